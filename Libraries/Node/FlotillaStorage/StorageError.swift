@@ -1,6 +1,6 @@
 /// Why a storage operation failed.
 public struct StorageError: Error, Equatable, CustomStringConvertible {
-    /// The class of an error.
+    /// The category of a storage error.
     public struct Code: Hashable, Sendable, CustomStringConvertible {
         private enum Value: String {
             case fileSystem = "file system"
@@ -16,15 +16,15 @@ public struct StorageError: Error, Equatable, CustomStringConvertible {
         }
         private let value: Value
         private init(_ value: Value) { self.value = value }
-        /// A system call failed. What was not confirmed before may not be durable.
+        /// A system call failed. Data that was not already reported as durable may not be durable.
         public static let fileSystem = Code(.fileSystem)
         /// Another process uses the directory.
         public static let locked = Code(.locked)
         /// The directory or file belongs to another node.
         public static let wrongNode = Code(.wrongNode)
-        /// The file has a major format version that this program does not know.
+        /// The file has a major format version that this release does not support.
         public static let version = Code(.version)
-        /// A file is damaged.
+        /// A file is corrupted.
         public static let corrupt = Code(.corrupt)
         /// A setting is invalid.
         public static let setting = Code(.setting)
@@ -34,17 +34,17 @@ public struct StorageError: Error, Equatable, CustomStringConvertible {
         public static let machine = Code(.machine)
         /// The data no longer exists.
         public static let gone = Code(.gone)
-        /// The disk does not respond. A thread may be blocked in a system call for good.
+        /// The disk does not respond. A thread may be blocked in a system call indefinitely.
         public static let hung = Code(.hung)
         /// The code's name.
         public var description: String { value.rawValue }
     }
 
-    /// The class of the error.
+    /// The category of the error.
     public let code: Code
-    /// What is wrong, where, and what to do about it. For people.
+    /// A human-readable message that says what failed, where, and what to do about it.
     public let message: String
-    /// The damaged places, if the code is `corrupt`.
+    /// The locations of the corruption, if the code is `corrupt`.
     public let damages: [Damage]
     /// The system call that failed, if the code is `fileSystem`.
     public let cause: FileSystemError?
@@ -66,8 +66,8 @@ extension StorageError {
     /// Whether the disk could not return stored data.
     var isOfDamage: Bool { cause?.isOfDamage ?? false }
 
-    /// Runs a read up to three times if the disk can't return the data: the cause may be temporary, and a failed read
-    /// can make a server unusable.
+    /// Runs `read`, with up to three attempts if the disk can't return the data. The cause may be temporary, and a
+    /// failed read can make a member unusable.
     static func retryingReads<Value>(
         _ read: () async throws(StorageError) -> Value
     ) async throws(StorageError) -> Value {

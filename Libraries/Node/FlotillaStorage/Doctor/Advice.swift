@@ -1,39 +1,40 @@
-/// What to do about each finding of the doctor.
+/// The advice that `Doctor`, which verifies a data directory, prints with each kind of finding.
 enum Advice {
-    /// No data is lost.
+    /// The advice for corruption that has caused no data loss.
     static let harmless = "No data is lost and no repair is needed, but check the disk's health."
-    /// The next start deletes the file.
+    /// The advice for a leftover file that the node deletes at its next startup.
     static let removed = "Nothing needs to be done: the next start removes it."
-    /// Data is missing in the write-ahead log.
+    /// The advice for data that is missing from the write-ahead log.
     static let log =
         "Keep the files; restore a copy that was made after the node last stopped (never an older copy), or remove "
         + "this node's members from their clusters and add them again with an empty data directory."
-    /// Data of a server is missing.
+    /// The advice for missing or corrupted data of a single member.
     static let server =
         "If a majority of the cluster's voters is intact, start the node: the cluster repairs or replaces the member. "
         + "Otherwise, keep the files, and restore a copy of the member's directory that was made after the node last "
         + "stopped."
-    /// A damaged checkpoint.
+    /// The advice for a corrupted state machine checkpoint.
     static let checkpoint = "Remove the file: the member does not need a checkpoint."
-    /// A damaged snapshot that a newer one has replaced.
+    /// The advice for a corrupted snapshot that a newer snapshot has replaced.
     static let superseded = "Remove the file: a newer snapshot has replaced it."
-    /// A missing or damaged identity file.
+    /// The advice for a missing or corrupted identity file, which records the node that owns a directory.
     static let identity = "Restore an intact copy, or start the node with an empty data directory."
-    /// The file with the approved versions of state machines.
+    /// The advice for an unreadable `SettingsFile`, which holds the approved state machine versions or the fleet's node
+    /// list.
     static let settingsFile =
         "Nothing needs to be done: the next start recreates the file, and other nodes supply its contents."
-    /// A file of another node.
+    /// The advice for a file that belongs to another node.
     static let otherNode = "Put the files of each node back into its own directories."
-    /// A file of another format.
+    /// The advice for a file with an unsupported format version.
     static let version = "Use the release that wrote the file."
-    /// The system can't read a file.
+    /// The advice for a file that the operating system can't read.
     static let fileSystem = "Check the disk and this user's read permission, then run the doctor again."
-    /// A file that no node creates.
+    /// The advice for a file that Flotilla did not create.
     static let unknown = "Nothing needs to be done: the node ignores it."
 }
 
 extension Damage.Kind {
-    /// The kind of damage, for people.
+    /// A human-readable explanation of this kind of corruption.
     var explanation: String {
         switch self {
         case .fileHeader: "the header is corrupted, or belongs to another file"

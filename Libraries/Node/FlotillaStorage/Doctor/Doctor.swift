@@ -1,15 +1,15 @@
 import FlotillaWire
 
-/// Verifies every byte of a stopped node's data directory and reports what is wrong.
+/// Verifies every byte of a stopped node's data directory and reports any problems.
 ///
-/// The doctor only reads. Unlike recovery, it does not sync what it has read, so its findings are about the files as
-/// the system shows them.
+/// The doctor only reads. Unlike recovery, it does not sync the files that it has read, so its findings describe the
+/// files as the operating system returns them, which may include data that is not yet durable.
 package struct Doctor: Sendable {
     private let dataDirectory: String
     private let walDirectory: String
     private let files: AsyncFiles
 
-    /// A doctor for a data directory.
+    /// Creates a doctor for a data directory.
     ///
     /// - Parameter walDirectory: the directory of the write-ahead log; `nil` for `wal` in the data directory.
     package init(dataDirectory: String, walDirectory: String? = nil, files: AsyncFiles) {
@@ -18,14 +18,14 @@ package struct Doctor: Sendable {
         self.files = files
     }
 
-    /// Examines everything, on the executor of the calling task.
+    /// Examines the data directory and the write-ahead log, on the executor of the calling task.
     ///
-    /// Unreadable files are reported like damage, and the doctor continues with the rest. In memory it keeps at most
-    /// the longest file of the write-ahead log, and the indexes and metadata of each server's segments and snapshots.
+    /// An unreadable file is reported like a corrupted file, and the examination continues. Memory use is limited to
+    /// the longest write-ahead log file, plus the indexes and metadata of each member's segments and snapshots.
     ///
-    /// - Parameter report: called with each finding, as soon as the affected server is known.
-    /// - Throws: `locked` if a node runs on the directory, `setting` if it is not the directory of a node, and the
-    ///   error of the file system if it can't be listed.
+    /// - Parameter report: called with each finding, as soon as the affected member is known.
+    /// - Throws: `locked` if a node is running on the directory, `setting` if the directory is not a node's data
+    ///   directory, and the file system's error if the directory can't be listed.
     package func examine(_ report: @escaping @Sendable (Finding) -> Void) async throws(StorageError) -> DoctorSummary {
         let names = try await asStorageError { () async throws(FileSystemError) in try await files.list(dataDirectory) }
         let directory = NodeDirectory(path: dataDirectory, walPath: walDirectory, names: names, files: files)
@@ -35,7 +35,7 @@ package struct Doctor: Sendable {
         var log = FindingLog(report)
         let lock = try await directory.lock(&log)
         await examine(directory, &log)
-        // Closing the file releases the lock. If that fails, the end of the process does.
+        // Closing the file releases the lock. If the close fails, the lock is released when the process exits.
         if let lock { _ = try? await files.perform(.close(lock)) }
         return log.summary
     }

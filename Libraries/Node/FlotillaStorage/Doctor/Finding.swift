@@ -1,22 +1,22 @@
 import FlotillaWire
 
-/// A finding of the doctor in a data directory.
+/// A problem or note that `Doctor` reports about a data directory.
 package struct Finding: Sendable, Equatable, CustomStringConvertible {
     /// How serious a finding is.
     package enum Severity: String, Sendable {
         /// No data is lost, and nothing needs to be done.
         case note
-        /// Data is damaged or missing.
+        /// Data is corrupted or missing.
         case problem
     }
 
-    /// A server, with its names if the write-ahead log has them.
+    /// Identifies the affected member, including its name and its cluster's name if the write-ahead log records them.
     package struct Server: Sendable, Equatable, CustomStringConvertible {
-        /// The server's UID.
+        /// The member's UID.
         package var uid: ServerUID
-        /// The server's name; `nil` if unknown.
+        /// The member's name; `nil` if unknown.
         package var id: ServerID?
-        /// The name of its cluster; `nil` if unknown.
+        /// The name of the member's cluster; `nil` if unknown.
         package var cluster: ClusterName?
 
         /// The UID, and the names if they are known.
@@ -34,15 +34,15 @@ package struct Finding: Sendable, Equatable, CustomStringConvertible {
     package var offset: UInt64
     /// The number of affected bytes; 0 if unknown.
     package var length: UInt64
-    /// The affected server; `nil` if there is none or if it is unknown.
+    /// The affected member; `nil` if no member is affected or the member is unknown.
     package var server: Server?
     /// The affected entries, if known.
     package var entries: ClosedRange<LogIndex>?
-    /// What was found. For people.
+    /// A human-readable description of the finding.
     package var text: String
-    /// What to do about it, in one sentence. For people.
+    /// One human-readable sentence that tells the operator what to do.
     package var advice: String
-    /// Whether nobody needs the file, and the next start removes it.
+    /// Whether the file is no longer needed and the node will delete the file at its next startup.
     package var willBeRemoved: Bool { advice == Advice.removed }
 
     init(
@@ -74,14 +74,14 @@ package struct Finding: Sendable, Equatable, CustomStringConvertible {
 package struct DoctorSummary: Sendable, Equatable {
     /// The number of examined files.
     package var files: UInt64 = 0
-    /// The size of these files in bytes.
+    /// The total size of the examined files in bytes.
     package var bytes: UInt64 = 0
-    /// The number of servers in the write-ahead log, without deleted ones.
+    /// The number of members in the write-ahead log, excluding deleted members.
     package var servers: UInt64 = 0
     /// The number of verified entries in the write-ahead log and in segments. An entry in both counts twice.
     package var entries: UInt64 = 0
-    /// The number of problems.
+    /// The number of findings with the severity `problem`.
     package var problems: UInt64 = 0
-    /// The number of notes.
+    /// The number of findings with the severity `note`.
     package var notes: UInt64 = 0
 }

@@ -4,12 +4,12 @@ import FlotillaWire
 struct FindingLog {
     private let report: @Sendable (Finding) -> Void
     private(set) var summary = DoctorSummary()
-    /// The names of the servers in the write-ahead log.
+    /// The names of the members in the write-ahead log.
     private var names: [ServerUID: Finding.Server] = [:]
 
     init(_ report: @escaping @Sendable (Finding) -> Void) { self.report = report }
 
-    /// Sets the names of all servers in the write-ahead log.
+    /// Stores the names of all members in the write-ahead log, so that later findings can include the names.
     mutating func name(_ servers: [ServerCreation]) {
         for creation in servers {
             names[creation.uid] = Finding.Server(uid: creation.uid, id: creation.id, cluster: creation.clusterName)
@@ -34,7 +34,7 @@ struct FindingLog {
         report(finding)
     }
 
-    /// Reports something without consequences.
+    /// Reports a finding that involves no data loss.
     mutating func note(
         _ file: String, at offset: UInt64 = 0, length: UInt64 = 0, server: ServerUID? = nil, _ text: String,
         advice: String
@@ -49,9 +49,9 @@ struct FindingLog {
         add(Finding(.problem, file, at: offset, server: server.map(named), entries: entries, text, advice: advice))
     }
 
-    /// Reports damage: as a note if no data is lost, otherwise as a problem.
+    /// Reports corruption as a note if no data is lost, and otherwise as a problem.
     ///
-    /// - Parameter remark: an addition to the text.
+    /// - Parameter remark: text to append to the finding's description.
     mutating func add(_ damage: Damage, advice: String, remark: String? = nil) {
         add(
             Finding(
@@ -63,7 +63,8 @@ struct FindingLog {
 
     /// Reports why a file can't be read.
     ///
-    /// - Parameter offset: the place of the node ID or format version in the file, for errors about these.
+    /// - Parameter offset: the file offset of the node ID or the format version, which is reported if the error
+    ///   concerns that field.
     mutating func add(
         _ error: StorageError, file: String, at offset: UInt64 = 0, server: ServerUID? = nil, advice: String
     ) {

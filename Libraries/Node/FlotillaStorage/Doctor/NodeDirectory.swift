@@ -1,7 +1,7 @@
 import FlotillaWire
 
-/// Examines the data directory and the directory of the write-ahead log: the lock, the identity files, and all files
-/// outside of the log and the servers' directories.
+/// Examines the data directory and the write-ahead log's directory: the lock file, the identity files, and all other
+/// files that belong to neither the write-ahead log nor a member.
 struct NodeDirectory {
     static let lockName = "LOCK"
     static let logName = "wal"
@@ -9,7 +9,7 @@ struct NodeDirectory {
 
     let path: String
     let walPath: String
-    /// The names in the data directory.
+    /// The names of the files and directories in the data directory.
     let names: [String]
     let files: AsyncFiles
 
@@ -33,10 +33,10 @@ struct NodeDirectory {
         ].contains(name)
     }
 
-    /// Locks the directory if it has a lock file, so that no node starts on it meanwhile.
+    /// Locks the directory if it has a lock file, so that no node can start on the directory during the examination.
     ///
-    /// - Returns: the lock file, which must be closed at the end.
-    /// - Throws: `locked` if another process has the lock.
+    /// - Returns: the lock file, which the caller must close after the examination.
+    /// - Throws: `locked` if another process holds the lock.
     func lock(_ log: inout FindingLog) async throws(StorageError) -> OpenFile? {
         guard names.contains(Self.lockName) else { return nil }
         let lockPath = "\(path)/\(Self.lockName)"
@@ -47,7 +47,7 @@ struct NodeDirectory {
                 try await files.perform(.lock(file))
                 return file
             } catch {
-                // Report the failed lock.
+                // Ignore an error from closing the file, so that the locking error is reported.
                 _ = try? await files.perform(.close(file))
                 throw error
             }
@@ -63,10 +63,10 @@ struct NodeDirectory {
         }
     }
 
-    /// The names in the directory of the write-ahead log; `nil` if it can't be read.
+    /// Returns the file names in the write-ahead log's directory, or `nil` if the directory can't be read.
     func walNames(_ log: inout FindingLog) async -> [String]? {
         do throws(FileSystemError) { return try await files.list(walPath) } catch {
-            // An interrupted first start has not created it yet.
+            // A missing directory is not a problem if the node's first startup was interrupted before creating it.
             if error.isNotFound, isUnfinished([]) { return [] }
             let advice =
                 error.isNotFound
@@ -79,7 +79,7 @@ struct NodeDirectory {
 
     /// Examines the identity files, and all files that no other examination covers.
     ///
-    /// - Returns: the node that the files belong to; `none` if no file says so.
+    /// - Returns: the ID of the node that owns the files; `none` if no file contains the ID.
     func identity(walNames: [String]?, _ log: inout FindingLog) async -> NodeID {
         reportOtherFiles(&log)
         await report(approvals, of: "the approved state machine versions", &log)
@@ -131,7 +131,8 @@ struct NodeDirectory {
             path(of: .data), "the node ID file of the data directory is missing", advice: Advice.identity)
     }
 
-    /// Whether there is no file that only a node with an identity creates.
+    /// Returns whether the node's first startup was interrupted: there is no identity file, no `servers` directory and
+    /// no write-ahead log file.
     private func isUnfinished(_ walNames: [String]) -> Bool {
         !names.contains(NodeIdentity.Place.data.fileName) && !names.contains(Self.serversName)
             && !walNames.contains { WALFormat.sequence(ofFile: $0) != nil }
@@ -149,10 +150,11 @@ struct NodeDirectory {
         }
     }
 
-    /// A damaged file is only a note, because other nodes have its contents too.
+    /// Checks a settings file. Corruption is reported only as a note, because other nodes can supply the file's
+    /// contents.
     private func report<Contents>(_ file: SettingsFile<Contents>, of what: String, _ log: inout FindingLog) async {
         guard names.contains(file.format.name) else { return }
-        // If this fails, reading the file reports why.
+        // Ignore an error here, because reading the file below reports the cause.
         if let size = try? await files.size(file.path) { log.count(bytes: size) }
         do throws(StorageError) {
             guard try await file.read().damage != nil else { return }
@@ -162,7 +164,7 @@ struct NodeDirectory {
         }
     }
 
-    /// The node that the files of the write-ahead log belong to, according to their headers.
+    /// Returns the node ID from the first readable header of a write-ahead log file, or `nil` if no header is readable.
     private func nodeID(ofFiles walNames: [String]) async -> NodeID? {
         let memory = AlignedMemory(capacity: WALFormat.blockBytes)
         for name in walNames where WALFormat.sequence(ofFile: name) != nil {

@@ -9,7 +9,8 @@ struct SegmentExamination {
     private let number: UInt64
     private let needs: [LogIndex]
     private var memory = AlignedMemory(capacity: 0)
-    /// Damage that is not reported yet, because it may continue in the next entry.
+    /// Corruption that has not been reported yet, because it may extend into the next entry. Adjacent corrupted entries
+    /// are reported as one finding.
     private var pending: Damage?
     private var verified: UInt64 = 0
     /// The needed entries that the segment does not contain.
@@ -46,7 +47,7 @@ struct SegmentExamination {
         }
     }
 
-    /// Verifies each entry, and then that the index matches all of them.
+    /// Verifies each entry, and then checks that the segment's index matches the entries.
     private mutating func verify(_ segment: SegmentFile, size: UInt64, _ log: inout FindingLog) async {
         var builder = SegmentIndexBuilder(entries: segment.index.count)
         var position = 0
@@ -78,13 +79,14 @@ struct SegmentExamination {
         UInt64(SegmentFormat.entriesOffset + segment.index.record(at: position).offset)
     }
 
-    /// Reads entries by position. Returns fewer bytes only if the file is too short.
+    /// Reads the entries at positions `first` through `last` of the segment. Returns fewer bytes only if the file is
+    /// too short.
     private mutating func read(
         _ first: Int, through last: Int, of segment: SegmentFile, size: UInt64
     ) async throws(FileSystemError) -> UnsafeRawBufferPointer {
         let start = offset(of: first, in: segment)
         let wanted = segment.index.end(of: last) - segment.index.record(at: first).offset
-        // A damaged length must not cause a large allocation.
+        // Limit the read to the file size, so that a corrupted length can't cause a large allocation.
         let count = min(wanted, Int(clamping: size - min(size, start)))
         if memory.capacity < count { memory = AlignedMemory(capacity: count) }
         let got = try await files.read(segment.file, at: start, count: count, into: memory)
@@ -121,7 +123,7 @@ struct SegmentExamination {
 }
 
 extension SegmentIndexBuilder {
-    /// Adds a verified entry. Returns `false` for a configuration that can't be decoded.
+    /// Adds a verified entry. Returns `false` if the entry is a cluster configuration that can't be decoded.
     fileprivate mutating func add(_ entry: UnsafeRawBufferPointer) -> Bool {
         guard let base = entry.baseAddress, add(header: base) else { return true }
         do throws(WireError) {
@@ -138,7 +140,8 @@ extension SegmentIndexBuilder {
 }
 
 extension Damage {
-    /// Joins this damage with the next one, if they are of the same kind and adjacent.
+    /// Merges this corruption report with `next`. Returns `nil` unless both reports are of the same kind and cover
+    /// adjacent entries in the same file.
     fileprivate func joined(with next: Damage) -> Damage? {
         guard kind == next.kind, file == next.file, offset + length == next.offset, let entries,
             let others = next.entries

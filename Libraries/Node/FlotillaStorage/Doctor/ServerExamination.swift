@@ -1,6 +1,6 @@
 import FlotillaWire
 
-/// Examines the files of one server.
+/// Examines the files of one member.
 struct ServerExamination {
     let uid: ServerUID
     let path: String
@@ -10,12 +10,12 @@ struct ServerExamination {
     private let others: [String]
     /// The segments and snapshots that recovery would load.
     private(set) var found: ServerFiles
-    /// Segments that compacted ones have replaced.
+    /// The numbers of the segments that compacted segments have replaced.
     private var replaced: [UInt64] = []
-    /// Segments that were installed for a missing snapshot.
+    /// The numbers of the segments that were received together with a snapshot that is now missing.
     private var orphans: [UInt64] = []
 
-    /// - Parameter names: the names in the server's directory.
+    /// - Parameter names: the names in the member's directory.
     init(uid: ServerUID, path: String, names: [String], files: AsyncFiles) {
         self.uid = uid
         self.path = path
@@ -23,13 +23,13 @@ struct ServerExamination {
         segments = names.compactMap { SegmentFormat.number(ofFile: $0) }.sorted()
         snapshots = names.compactMap { SnapshotFile.parts(of: $0) }.sorted { ($0.index, $0.term) < ($1.index, $1.term) }
         others = names.filter { SegmentFormat.number(ofFile: $0) == nil && SnapshotFile.parts(of: $0) == nil }
-        // The cluster is known only when the write-ahead log has been read.
+        // Pass no cluster ID, because the ID is known only after the write-ahead log has been read.
         found = ServerFiles(uid: uid, directory: SnapshotDirectory(path: path, server: uid, cluster: .none))
     }
 
     private var segmentFiles: SegmentFiles { SegmentFiles(directory: path, uid: uid, files: files) }
 
-    /// Reads the headers and indexes of all files, as recovery does. `run` reports those that can't be read.
+    /// Reads the headers and indexes of all files, as recovery does. Skips unreadable files, which `run` reports later.
     mutating func load() async {
         var loaded = LoadedSegments(uid: uid)
         for number in segments.reversed() {
@@ -50,7 +50,8 @@ struct ServerExamination {
             exceptFor: found.metadata?.index ?? .zero, term: found.metadata?.term ?? .zero)
     }
 
-    /// Verifies every byte, and compares the files with the server in the write-ahead log, if it is there.
+    /// Verifies every byte of the member's files. If the write-ahead log has a record of the member (`known`), also
+    /// checks that the files contain the data that the log expects.
     func run(as known: RecoveredServer?, with wal: WALExamination, _ log: inout FindingLog) async {
         reportOtherFiles(&log)
         var server = known
@@ -108,7 +109,7 @@ struct ServerExamination {
 }
 
 extension RecoveredServer {
-    /// Reports data that must exist according to the write-ahead log, and is missing in the server's files.
+    /// Reports data that must exist according to the write-ahead logbut is missing from the member's files.
     func reportMissingData(in directory: String, with wal: WALExamination, _ log: inout FindingLog) {
         let uid = creation.uid
         for damage in missingData(in: directory) where damage.kind != .endMissing || !wal.isDamaged(uid) {

@@ -1,6 +1,6 @@
 import FlotillaWire
 
-/// Examines the directories of all servers.
+/// Examines the directories of all members.
 struct ServersExamination {
     private let directory: String
     private let files: AsyncFiles
@@ -12,12 +12,12 @@ struct ServersExamination {
         self.files = files
     }
 
-    /// What each server has in segments and snapshots.
+    /// The state that each member's segments and snapshots contain, on top of which the write-ahead log is replayed.
     var bases: [ServerUID: RecoveredBase] {
         [ServerUID: RecoveredBase](uniqueKeysWithValues: servers.map { ($0.uid, $0.found.base) })
     }
 
-    /// Reads the headers and indexes of all servers' files.
+    /// Reads the headers and indexes of all members' files.
     mutating func load(_ log: inout FindingLog) async {
         do throws(FileSystemError) {
             for name in try await files.list(directory) {
@@ -44,7 +44,7 @@ struct ServersExamination {
         }
     }
 
-    /// Verifies every byte of the files, and compares them with the write-ahead log.
+    /// Verifies every byte of all members' files, and compares the files with the write-ahead log.
     func run(with wal: WALExamination, _ log: inout FindingLog) async {
         for server in servers {
             let known = wal.servers.first { $0.creation.uid == server.uid }

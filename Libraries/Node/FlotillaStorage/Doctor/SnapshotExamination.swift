@@ -4,9 +4,9 @@ import FlotillaWire
 struct SnapshotExamination {
     let parts: (kind: SnapshotKind, index: LogIndex, term: Term)
     let directory: SnapshotDirectory
-    /// Whether the server would start from it.
+    /// Whether this file is the newest snapshot, from which the member would restore its state at startup.
     let isNewest: Bool
-    /// Whether a newer snapshot has replaced it.
+    /// Whether a newer snapshot has replaced this file.
     let isSuperseded: Bool
     let files: AsyncFiles
 
@@ -20,7 +20,8 @@ struct SnapshotExamination {
 
     /// Verifies the whole file.
     ///
-    /// - Returns: the entries that the snapshot needs, if the server would start from it.
+    /// - Returns: the indexes of the log entries that the snapshot needs; `nil` if the file is corrupted or is not the
+    ///   newest snapshot.
     func run(_ log: inout FindingLog) async -> LiveIndexes? {
         log.count(bytes: (try? await files.size(path)) ?? 0)
         var reader: SnapshotReader

@@ -5,29 +5,29 @@ struct WALExamination {
     private let directory: String
     private let files: AsyncFiles
     private var reader: WALReader
-    /// Why files can't be read, by sequence number.
+    /// The error for each file that can't be read, by the file's sequence number.
     private var refusals: [UInt64: StorageError] = [:]
-    /// The servers that were not deleted: their records, applied on top of their segments and snapshots.
+    /// The state of each member that was not deleted, after replaying its records on top of its segments and snapshots.
     private(set) var servers: [RecoveredServer] = []
-    /// Whether the log has no damage for which the affected server is unknown.
+    /// Whether all corruption in the write-ahead log, if there is any, can be attributed to specific members.
     private(set) var isWhole = true
 
     /// - Parameters:
     ///   - nodeID: the node that the files should belong to.
-    ///   - bases: what each server has in segments and snapshots.
+    ///   - bases: the state in each member's segments and snapshots.
     init(directory: String, nodeID: NodeID, bases: [ServerUID: RecoveredBase], files: AsyncFiles) {
         self.directory = directory
         self.files = files
         reader = WALReader(directory: directory, nodeID: nodeID, bases: bases, filter: .nothing, files: files)
     }
 
-    /// Whether the log says that a server was deleted.
+    /// Returns whether the write-ahead log records that the member was deleted.
     func isDeleted(_ uid: ServerUID) -> Bool { reader.replay.nodeState.isDeleted(uid) }
 
-    /// Whether any data of a server in the log is damaged.
+    /// Returns whether any of the member's data in the write-ahead log is corrupted.
     func isDamaged(_ uid: ServerUID) -> Bool { reader.replay.isDamaged(uid) }
 
-    /// Examines all files with these names; `nil` if the directory can't be read.
+    /// Examines the files with these names. Pass `nil` if the write-ahead log's directory can't be read.
     mutating func run(_ names: [String]?, _ log: inout FindingLog) async {
         guard let names else {
             isWhole = false
@@ -46,8 +46,8 @@ struct WALExamination {
         for summary in summaries { report(summary, last: written.last, &log) }
     }
 
-    /// Reads the files that are needed, as recovery does. A released file may still exist, and its damage does not
-    /// matter.
+    /// Reads the files that the write-ahead log still needs, as recovery does. A file that the log has released (no
+    /// longer needs) may still exist, and corruption in such a file is ignored.
     ///
     /// - Returns: the needed files.
     private mutating func readNeeded(_ files: [WALFileSummary]) async -> [WALFileSummary] {
@@ -105,7 +105,8 @@ struct WALExamination {
         }
     }
 
-    /// Checks that all files exist, up to the highest one that may hold batches.
+    /// Checks that no write-ahead log file is missing, up to the sequence number that is recorded in the file
+    /// `highest`.
     private mutating func checkHighest(
         _ names: [String], _ summaries: [WALFileSummary], _ log: inout FindingLog
     ) async {
@@ -154,7 +155,8 @@ struct WALExamination {
         }
     }
 
-    /// An addition for damage that may only be a consequence of other damage.
+    /// Returns a remark to append to a finding if this kind of corruption may only be a consequence of other corruption
+    /// in the write-ahead log.
     func remark(on kind: Damage.Kind) -> String? {
         let isConsequence = kind == .gap || kind == .unknownServer || kind == .snapshotMissing
         return isConsequence && !isWhole ? "possibly because of other corruption in the write-ahead log" : nil

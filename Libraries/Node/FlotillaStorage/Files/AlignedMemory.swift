@@ -1,12 +1,13 @@
-/// Memory whose address is a multiple of 4 KiB, as direct I/O requires. It starts as zeros.
+/// A buffer whose address is a multiple of 4 KiB, as direct I/O requires. The buffer is initially filled with zeros.
 ///
-/// Sendable without a lock because it has one owner at a time. Whoever submits an operation with it must not touch it
-/// until the operation's completion has arrived. These two hand-overs order all accesses.
+/// The class is `Sendable` without a lock because a buffer has one owner at a time. Code that submits a file operation
+/// with the buffer must not access the buffer until the operation has completed. The submission and the completion
+/// order all accesses.
 public final class AlignedMemory: @unchecked Sendable {
     /// The alignment for direct I/O of addresses, file offsets and lengths, in bytes.
     public static let alignment = 4_096
 
-    /// The first byte.
+    /// The address of the first byte.
     public let base: UnsafeMutableRawPointer
     /// The size in bytes, a multiple of the alignment.
     public let capacity: Int
@@ -21,10 +22,10 @@ public final class AlignedMemory: @unchecked Sendable {
 
     deinit { base.deallocate() }
 
-    /// All bytes.
+    /// A read-only view of the whole buffer.
     public var bytes: UnsafeRawBufferPointer { UnsafeRawBufferPointer(start: base, count: capacity) }
 
-    /// The next multiple of the alignment.
+    /// Rounds `count` up to a multiple of `alignment`.
     @inlinable
     public static func roundUp(_ count: Int) -> Int { (count + alignment - 1) & ~(alignment - 1) }
 }

@@ -1,8 +1,8 @@
-/// Storage gives files and directories their final names only with these functions, so that no directory sync is
-/// forgotten.
+/// Crash-safe operations on file and directory names. The storage layer gives files and directories their final names
+/// only with these functions, so that no directory sync is omitted.
 extension AsyncFiles {
-    /// Replaces a small file atomically: a crash leaves either the old file or the new one. The new one is written
-    /// under a temporary name, synced and renamed, and the directory is synced.
+    /// Replaces a small file atomically: a crash leaves either the old file or the new file. Writes the new file under
+    /// a temporary name, syncs and renames the file, and then syncs the directory.
     ///
     /// - Parameter memory: holds the contents in its first `count` bytes.
     public func durablyReplace(
@@ -38,7 +38,7 @@ extension AsyncFiles {
         try await perform(.syncDirectory(path: directory))
     }
 
-    /// Creates a directory and all missing ones above it, and syncs the parent of each.
+    /// Creates a directory and any missing parent directories, and syncs the parent of each new directory.
     public func durablyMakeDirectory(_ path: String) async throws(FileSystemError) {
         var missing: [String] = []
         var current = path
@@ -46,12 +46,14 @@ extension AsyncFiles {
             missing.append(current)
             current = Self.parent(of: current)
         }
-        // The process that created the lowest existing directory may have been killed before the name was durable.
+        // Sync the parent of the deepest existing directory too. The process that created that directory may have been
+        // killed before the directory's name was durable.
         if !current.isEmpty, current != "/" { try await syncParentIfAllowed(of: current) }
         for directory in missing.reversed() { try await durablyMakeLastDirectory(of: directory) }
     }
 
-    /// Creates a directory in one that exists durably, unless it is there, and syncs its parent.
+    /// Creates a directory unless it already exists, and syncs its parent. The parent directory must already be
+    /// durable.
     func durablyMakeLastDirectory(of path: String) async throws(FileSystemError) {
         do {
             try await perform(.makeDirectory(path: path))
@@ -61,7 +63,8 @@ extension AsyncFiles {
         try await syncParent(of: path)
     }
 
-    /// If this user may not read the directory above, someone else has created it and is responsible for its name.
+    /// Syncs the parent directory of `path`, and ignores permission errors. If this user can't read the parent, another
+    /// user created `path` and is responsible for making its name durable.
     private func syncParentIfAllowed(of path: String) async throws(FileSystemError) {
         do { try await syncParent(of: path) } catch {
             guard error.isNotAllowed else { throw error }

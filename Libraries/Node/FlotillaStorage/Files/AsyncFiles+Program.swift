@@ -1,9 +1,10 @@
 import CFlotilla
 import FlotillaWire
 
-/// Identifies the running program by its file.
+/// Identifies the running executable by the contents of its file.
 extension AsyncFiles {
-    /// Identifies a program by the length and the checksum of its file. Dynamically linked libraries don't count.
+    /// Returns a fingerprint of an executable, made from the length and the checksum of its file. Dynamically linked
+    /// libraries are not included.
     ///
     /// - Returns: `nil` if the task was cancelled.
     package func identityOfProgram(at path: String = RunningProgram.path) async throws(FileSystemError) -> UInt64? {

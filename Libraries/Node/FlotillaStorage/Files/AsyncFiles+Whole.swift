@@ -4,7 +4,7 @@ import NIOCore
 extension AsyncFiles {
     /// Reads a whole file.
     ///
-    /// - Throws: `EFBIG` if it is longer than `limit`, and errors of the file system.
+    /// - Throws: `EFBIG` if the file is longer than `limit`, and errors of the file system.
     func contents(of path: String, atMost limit: Int) async throws(FileSystemError) -> ByteBuffer {
         let size = try await size(path) ?? 0
         guard size <= UInt64(limit) else { throw FileSystemError.tooLong(path) }

@@ -1,11 +1,11 @@
 import CFlotilla
 import Synchronization
 
-/// A file system with async functions, for background jobs. Each call submits one operation and suspends until it is
-/// complete.
+/// An async interface to a `FileSystem`, for background jobs. Each call submits one operation and suspends until the
+/// operation is complete.
 ///
-/// A job resumes on its own executor. In a node, the task prefers a background thread that a `PosixFileSystem` may
-/// block; in a simulation, a deterministic queue. This class chooses no thread.
+/// This class does not choose a thread: a job resumes on its own executor. In a node, that executor is a background
+/// thread that a `PosixFileSystem` may block. In a simulation, it is a deterministic queue.
 public final class AsyncFiles: Sendable {
     private typealias Continuation = CheckedContinuation<Result<FileValue, FileSystemError>, Never>
 
@@ -41,9 +41,11 @@ public final class AsyncFiles: Sendable {
     private let fileSystem: any FileSystem
     private let pause: @Sendable (_ nanoseconds: UInt64) async -> Void
 
-    /// Uses the file system that `make` creates with a completion handler.
+    /// Wraps the file system that `make` creates. `make` receives the completion handler that the file system must
+    /// call.
     ///
-    /// - Parameter pause: suspends for a time. The default does not.
+    /// - Parameter pause: suspends the calling task for the given time, to throttle low-priority jobs. The default
+    ///   returns immediately.
     public init(
         pause: @escaping @Sendable (_ nanoseconds: UInt64) async -> Void = { _ in },
         _ make: (@escaping FileCompletionHandler) -> any FileSystem
@@ -53,24 +55,25 @@ public final class AsyncFiles: Sendable {
         self.pause = pause
     }
 
-    /// Uses the files of the operating system.
+    /// Creates an instance that uses the operating system's file system.
     public convenience init() {
-        // A cancelled task ends the pause early, which does no harm.
+        // Ignore the cancellation error from `sleep`, because a shortened pause is harmless.
         self.init(pause: { try? await Task.sleep(nanoseconds: $0) }, { PosixFileSystem(handler: $0) })
     }
 
-    /// How many operations are complete; `nil` while none is running. If this number stays the same for long, the disk
-    /// hangs.
+    /// The number of completed operations; `nil` while no operation is running. If the number stays the same for a long
+    /// time, the disk has stalled.
     package var progress: UInt64? { waiting.progress }
 
-    /// Pauses a low-priority job for as long as it has worked since the last pause, to leave processor and disk to
-    /// others.
+    /// Pauses a low-priority job for as long as the job has worked since `began`, up to `longestRest`, to leave CPU
+    /// time and disk bandwidth for other work. Then resets `began` to the current time.
     func throttle(since began: inout UInt64) async {
         await pause(min(flotilla_monotonic_nanoseconds() &- began, Self.longestRest))
         began = flotilla_monotonic_nanoseconds()
     }
 
-    /// The maximum pause. With longer ones, a job on a stalled disk would only take twice as long.
+    /// The maximum pause of a throttled job, in nanoseconds. Without a limit, a job that had waited for a stalled disk
+    /// would pause for just as long again.
     private static let longestRest: UInt64 = 20_000_000
 
     /// Runs one operation.
@@ -100,18 +103,18 @@ public final class AsyncFiles: Sendable {
         return got
     }
 
-    /// The maximum size of one write of a background job, so that writes of the log don't wait long behind it.
+    /// The maximum size of one write by a background job, so that write-ahead log writes are not delayed for long.
     static let burstBytes = 128 << 10
 
-    /// Starts writing a range from the page cache to the disk and waits for it, so that the sync at the end has little
+    /// Writes a range from the page cache to the disk and waits for the write, so that the file's final sync has little
     /// left to write. After an error, no data in the file can be trusted.
     func writeOut(_ file: OpenFile, at offset: UInt64, count: Int) async throws(FileSystemError) {
-        // Small ranges are not worth a system call. The sync writes them.
+        // Skip small ranges, which are not worth a system call. The final sync writes them.
         guard count >= Self.burstBytes / 2 else { return }
         try await perform(.writeOut(file, at: offset, count: count))
     }
 
-    /// The names in a directory, in ascending order.
+    /// Returns the names of the entries in a directory, in ascending order.
     public func list(_ path: String) async throws(FileSystemError) -> [String] {
         guard case .names(let names) = try await perform(.list(path: path)) else {
             preconditionFailure("a listing that gives no names")
@@ -132,7 +135,7 @@ public final class AsyncFiles: Sendable {
         }
     }
 
-    /// Opens a file, calls `body`, and closes the file in any case.
+    /// Opens a file, calls `body`, and closes the file even if `body` throws.
     @discardableResult
     public func with<Value>(
         _ path: String, _ options: OpenOptions = [],
@@ -143,7 +146,7 @@ public final class AsyncFiles: Sendable {
         do {
             value = try await body(file)
         } catch {
-            // Report the first error.
+            // Ignore an error from closing the file, so that the original error is thrown.
             _ = try? await perform(.close(file))
             throw error
         }

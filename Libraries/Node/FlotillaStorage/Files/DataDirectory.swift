@@ -1,11 +1,12 @@
 import FlotillaWire
 import NIOCore
 
-/// A node's data directory, locked and checked to belong to the node, with an incarnation that is higher than at the
-/// last start.
+/// An open data directory. Opening locks the directory, checks that it belongs to this node, and increments the node's
+/// incarnation (its startup count).
 ///
-/// It contains the lock file `LOCK`, the identity file `node`, and the write-ahead log in `wal/`, unless that has a
-/// directory of its own. The directory of the log contains an identity file `owner`, which reveals a wrong directory.
+/// The directory contains the lock file `LOCK`, the identity file `node`, and the write-ahead log in `wal/`, unless the
+/// log has a separate directory. The log's directory contains the identity file `owner`, which is used to detect a log
+/// that belongs to another node.
 public struct DataDirectory: Sendable {
     /// The directory's path.
     public let path: String
@@ -15,9 +16,10 @@ public struct DataDirectory: Sendable {
     public let nodeID: NodeID
     /// The node's name.
     public let name: NodeName
-    /// The number of starts on this directory, including this one. It is durable.
+    /// The number of times that the node has started on this directory, including this startup. The number is already
+    /// durable.
     public let incarnation: Incarnation
-    /// The random numbers of this start and the previous one; `previous` is 0 if there was none.
+    /// The random numbers that identify this startup and the previous startup. `previous` is 0 at the first startup.
     public let start: (number: UInt64, previous: UInt64)
     private let lock: OpenFile
 
@@ -25,10 +27,11 @@ public struct DataDirectory: Sendable {
     ///
     /// - Parameters:
     ///   - walPath: the directory of the write-ahead log; `nil` for `wal` in `path`.
-    ///   - newNodeID: the ID for the node if the directory is new. Pass a new random one for each start: its lower half
-    ///     becomes the random number of the start.
-    /// - Throws: `locked` if another process uses the directory; `wrongNode` if it belongs to a node of another name,
-    ///   or the directory of the log to another node; `version` and `corrupt` for an identity file that can't be read.
+    ///   - newNodeID: the ID for the node if the directory is new. Pass a new random ID at each startup, because its
+    ///     lower 64 bits become the random number that identifies the startup.
+    /// - Throws: `locked` if another process uses the directory; `wrongNode` if the directory belongs to a node with
+    ///   another name, or if the log's directory belongs to another node; `version` or `corrupt` for an identity file
+    ///   that can't be read.
     public static func open(
         path: String, walPath: String? = nil, name: NodeName, newNodeID: NodeID, files: AsyncFiles
     ) async throws(StorageError) -> DataDirectory {
@@ -42,7 +45,7 @@ public struct DataDirectory: Sendable {
                 path: path, walPath: opening.walPath, nodeID: identity.nodeID, name: name,
                 incarnation: identity.incarnation, start: (identity.start, previous), lock: lock)
         } catch {
-            // Report the first error. Closing releases the lock.
+            // Close the file to release the lock. Ignore an error from closing, so that the original error is thrown.
             _ = try? await files.perform(.close(lock))
             throw error
         }
@@ -64,7 +67,8 @@ private struct Opening {
     let name: NodeName
     let files: AsyncFiles
 
-    /// Creates the directory unless it has an identity file. It gets that only when its own name is durable.
+    /// Creates the data directory durably. Does nothing if the identity file exists, because that file is written only
+    /// after the directory's name is durable.
     func makeDirectory() async throws(StorageError) {
         try await asStorageError { () async throws(FileSystemError) in
             guard try await files.size("\(path)/\(Self.identityName)") == nil else { return }
@@ -81,7 +85,7 @@ private struct Opening {
             try await files.perform(.lock(file))
             return file
         } catch {
-            // Report the failed lock.
+            // Ignore an error from closing the file, so that the locking error is thrown.
             _ = try? await files.perform(.close(file))
             guard error.isLocked else { throw StorageError(error) }
             throw StorageError(
@@ -89,9 +93,9 @@ private struct Opening {
         }
     }
 
-    /// Reads or creates the identity, and saves it with the next incarnation.
+    /// Reads or creates the node's identity, increments its incarnation, and saves the identity file.
     ///
-    /// - Returns: the identity, and the random number of the previous start.
+    /// - Returns: the identity, and the random number that identified the previous startup.
     func identity(newNodeID: NodeID) async throws(StorageError) -> (NodeIdentity, previousStart: UInt64) {
         var identity: NodeIdentity
         if let found = try await NodeIdentity.read(.data, in: path, files: files) {
@@ -129,7 +133,8 @@ private struct Opening {
         }
     }
 
-    /// Creates the directory for a new node's log. If it already contains a log, that belongs to another node.
+    /// Creates the write-ahead log's directory for a new node. Throws `wrongNode` if the directory already contains log
+    /// files, which must belong to another node.
     private func makeLogDirectory(_ identity: NodeIdentity) async throws(StorageError) {
         try await asStorageError { () async throws(FileSystemError) in
             try await files.durablyMakeDirectory(walPath)

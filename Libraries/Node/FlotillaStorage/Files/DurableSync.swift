@@ -6,9 +6,9 @@
     import Darwin
 #endif
 
-/// Syncs that also empty the drive's cache. On macOS `fsync` and `O_DSYNC` don't do that.
+/// Sync calls that also flush the drive's write cache, which `fsync` and `O_DSYNC` don't do on macOS.
 ///
-/// Each call returns 0, or -1 with `errno`.
+/// Each function returns 0 on success. On failure, it returns -1 and sets `errno`.
 package enum DurableSync {
     /// Whether a write to a file that was opened with `O_DSYNC` is durable when it returns.
     static var comesWithOpenFlag: Bool {
@@ -19,11 +19,11 @@ package enum DurableSync {
         #endif
     }
 
-    /// Makes the data and the metadata of a file durable, or the names in a directory.
+    /// Makes a file's data and metadata durable. For a directory, makes the directory entries durable.
     package static func all(_ descriptor: Int32) -> Int32 {
         #if canImport(Darwin)
             if fcntl(descriptor, F_FULLFSYNC) == 0 { return 0 }
-            // Some network file systems have only `fsync`.
+            // Fall back to `fsync`, because some network file systems don't support `F_FULLFSYNC`.
             guard errno == ENOTSUP else { return -1 }
         #endif
         return fsync(descriptor)

@@ -1,10 +1,10 @@
 /// Options for opening a file.
 public struct OpenOptions: OptionSet, Hashable, Sendable {
-    /// The bits.
+    /// The options as a bit mask.
     public let rawValue: UInt8
-    /// The options with these bits.
+    /// Creates the options from a bit mask.
     public init(rawValue: UInt8) { self.rawValue = rawValue }
-    /// For writing as well as reading.
+    /// Opens the file for writing as well as reading.
     public static let write = OpenOptions(rawValue: 1)
     /// Creates the file if it does not exist.
     public static let create = OpenOptions(rawValue: 2)
@@ -15,11 +15,11 @@ public struct OpenOptions: OptionSet, Hashable, Sendable {
     public static let direct = OpenOptions(rawValue: 8)
     /// Each write returns only when its data is durable.
     public static let dataSync = OpenOptions(rawValue: 16)
-    /// Truncates the file to its first `AlignedMemory.alignment` bytes, which frees the rest of its space. It must be
-    /// that long, and opened for writing.
+    /// Truncates the file to its first `AlignedMemory.alignment` bytes, which frees the rest of its disk space. The
+    /// file must be at least that long. Requires `write`.
     public static let headOnly = OpenOptions(rawValue: 32)
-    /// A hint that what is written will seldom be read, so long writes may bypass the page cache. Unlike `direct`, it
-    /// asks nothing of their offsets and lengths.
+    /// A hint that the written data will seldom be read, so long writes may bypass the page cache. Unlike `direct`,
+    /// this option does not require aligned offsets and lengths.
     public static let uncached = OpenOptions(rawValue: 64)
 }
 
@@ -31,13 +31,15 @@ public enum FileOperation: Sendable {
     case close(OpenFile)
     /// Reads up to `count` bytes into the start of the memory. Returns `.count`.
     case read(OpenFile, at: UInt64, count: Int, into: AlignedMemory)
-    /// Writes the first `count` bytes of the memory, either all of them or it fails. Returns `.done`.
+    /// Writes the first `count` bytes of the buffer. Returns `.done`, or fails if not all bytes could be written.
     case write(OpenFile, at: UInt64, count: Int, from: AlignedMemory)
-    /// Fills the file with `count` zeros from its start. Returns `.done`. They are not durable before a sync.
+    /// Writes `count` zero bytes at the start of the file. Returns `.done`. The zeros are not durable until the file is
+    /// synced.
     case zeroFill(OpenFile, count: UInt64)
-    /// Writes a range from the page cache to the disk and waits for that. Returns `.done`. This makes nothing durable.
-    /// It leaves less to a later sync, which would otherwise delay the write-ahead log on the same disk. A failure may
-    /// be the only report of lost data, so the file can't be trusted after it.
+    /// Writes a range from the page cache to the disk and waits for the write. Returns `.done`.
+    ///
+    /// The operation makes nothing durable, but it shortens a later sync, which would otherwise delay the write-ahead
+    /// log on the same disk. A failure may be the only report of lost data, so the file can't be trusted afterwards.
     case writeOut(OpenFile, at: UInt64, count: Int)
     /// Makes the written data durable, with only the metadata that is needed to read it (`fdatasync`). Returns `.done`.
     case syncData(OpenFile)
@@ -45,7 +47,7 @@ public enum FileOperation: Sendable {
     case syncAll(OpenFile)
     /// Makes the names in a directory durable. Returns `.done`.
     case syncDirectory(path: String)
-    /// Renames a file, and replaces an existing one of that name. Returns `.done`.
+    /// Renames a file, replacing any existing file with the new name. Returns `.done`.
     case rename(from: String, to: String)
     /// Deletes a file. Returns `.done`.
     case remove(path: String)
@@ -57,12 +59,12 @@ public enum FileOperation: Sendable {
     case removeDirectory(path: String)
     /// Looks up the length of a file. Returns `.size`, or fails with `ENOENT`.
     case size(path: String)
-    /// Looks up the free space on the disk of a directory. Returns `.room`.
+    /// Looks up the free and total space of the disk that holds a directory. Returns `.room`.
     case room(path: String)
     /// Locks a file exclusively until it is closed. Returns `.done`, or fails with `EWOULDBLOCK`.
     case lock(OpenFile)
 
-    /// The name of the operation in errors.
+    /// The name of the operation, for use in error messages.
     public var name: String {
         switch self {
         case .open: "open"

@@ -1,24 +1,24 @@
 import Synchronization
 
-/// The file system as storage uses it: operations that are submitted and completed.
+/// The asynchronous interface through which the storage layer accesses files.
 ///
-/// Storage submits an operation with a token, and gets a completion with the same token. `PosixFileSystem` completes
-/// each operation before `submit` returns. A simulated file system completes it whenever it likes, and can crash
-/// between any two operations.
+/// The caller submits an operation with a token, and receives a completion with the same token. `PosixFileSystem`
+/// completes each operation before `submit` returns. A simulated file system may complete an operation at any later
+/// time, and can simulate a crash between any two operations.
 public protocol FileSystem: AnyObject, Sendable {
-    /// Starts an operation. The file system passes its completion to the handler that it was created with, exactly once
-    /// and possibly before this call returns.
+    /// Starts an operation. The file system passes the operation's completion exactly once to the handler with which
+    /// the file system was created, possibly before this call returns.
     func submit(_ operation: FileOperation, token: UInt64)
 }
 
-/// Receives completions, on any thread.
+/// A callback that receives the results of file operations. It may be called on any thread.
 public typealias FileCompletionHandler = @Sendable (FileCompletion) -> Void
 
 /// An open file.
 public struct OpenFile: Hashable, Sendable {
-    /// The number that the file system has given to the file.
+    /// The file descriptor that the file system has assigned to the file.
     public let rawValue: Int32
-    /// The file with this number.
+    /// Wraps a file descriptor.
     public init(_ rawValue: Int32) { self.rawValue = rawValue }
 }
 
@@ -32,8 +32,8 @@ public enum FileValue: Equatable, Sendable {
     case count(Int)
     /// The length of a file in bytes.
     case size(UInt64)
-    /// The free and the total space of a disk in bytes. If its file system is shorter of inodes, the free and total
-    /// number of these.
+    /// The free and the total space of a disk in bytes. If the file system has a smaller fraction of free inodes than
+    /// of free blocks, the values are the free and total numbers of inodes instead.
     case room(free: UInt64, of: UInt64)
     /// The names in a directory in ascending order, without `.` and `..`.
     case names([String])
@@ -55,8 +55,8 @@ public struct FileCompletion: Sendable {
     }
 }
 
-/// Keeps completions until their owner takes them. So a file system that completes operations inside `submit` does not
-/// call back into the code that is submitting.
+/// Buffers completions until the queue's owner calls `take`. This prevents a file system that completes operations
+/// inside `submit` from calling back into the submitting code.
 public final class CompletionQueue: Sendable {
     private let waiting = Mutex<[FileCompletion]>([])
 

@@ -28,17 +28,19 @@ public struct FileSystemError: Error, Equatable, CustomStringConvertible {
 
     /// Whether there is no space: the disk is full, or the user's quota is used up.
     public var isOutOfSpace: Bool { errno == ENOSPC || errno == EDQUOT }
-    /// Whether the operation only reads.
+    /// Whether the failed operation was an open, a read, a directory listing or a size lookup.
     public var isOfReading: Bool { ["open", "read", "list", "look up"].contains(operation) }
-    /// Whether the disk, or the file system on it, can't return stored data. That is how most damage shows.
+    /// Whether a read failed because the disk or its file system can't return stored data. Most corruption appears as
+    /// such an error.
     public var isOfDamage: Bool { isOfReading && (errno == EIO || errno == EBADMSG || errno == Self.needsCleaning) }
-    /// The error of Linux file systems for damage to their own structures (`EUCLEAN`). Other systems don't define it.
+    /// The error number (`EUCLEAN`) with which Linux file systems report corruption of their own structures. Other
+    /// systems don't define it.
     private static let needsCleaning: Int32 = 117
     /// Whether the file or directory does not exist.
     public var isNotFound: Bool { errno == ENOENT }
     /// Whether this user lacks the permission.
     public var isNotAllowed: Bool { errno == EACCES || errno == EPERM }
-    /// Whether the name already exists.
+    /// Whether the operation failed because the file or directory already exists.
     public var isAlreadyThere: Bool { errno == EEXIST }
     /// Whether another process holds the lock.
     public var isLocked: Bool { errno == EWOULDBLOCK }

@@ -1,11 +1,11 @@
 import FlotillaWire
 import NIOCore
 
-/// The file `highest` in the directory of the write-ahead log. It names the last file of the log.
+/// The file `highest` in the write-ahead log's directory, which records the sequence number of the log's last file.
 ///
-/// Without it, a log whose newest files are missing would look like a shorter log, and one without any files like a new
-/// one. So the number of a file is durable in `highest` before the file can get its first batch. Recovery rejects a log
-/// that lacks a file up to this number.
+/// Without this record, a log whose newest files are missing would look like a shorter log, and a log without any files
+/// would look like a new log. A log file's number is therefore made durable in `highest` before the first batch is
+/// written to that file. Recovery rejects a log if a needed file up to this number is missing.
 ///
 /// | offset | bytes | field |
 /// | --- | --- | --- |
@@ -27,7 +27,8 @@ struct HighestFile {
     /// The file's path.
     var path: String { "\(directory)/\(Self.name)" }
 
-    /// The number in the file; 0 if it does not exist, before the first file of the log was prepared.
+    /// Returns the recorded sequence number, or 0 if `highest` does not exist because no log file has been prepared
+    /// yet.
     func read() async throws(StorageError) -> UInt64 {
         let memory = AlignedMemory(capacity: WALFormat.blockBytes)
         let count = try await asStorageError { () async throws(FileSystemError) -> Int? in
@@ -67,14 +68,14 @@ struct HighestFile {
         return bytes.little(UInt64.self, at: 32)
     }
 
-    /// Replaces the number durably.
+    /// Durably replaces the recorded sequence number.
     func write(_ sequence: UInt64) async throws(FileSystemError) {
         try await writeTemporary(sequence)
         try await confirm()
     }
 
-    /// Writes a number to a temporary file, while the old one still counts. So a lack of disk space shows before
-    /// anything depends on the new number.
+    /// Writes a sequence number to a temporary file. The old number stays in effect until `confirm` is called, so a
+    /// lack of disk space is detected before anything depends on the new number.
     func writeTemporary(_ sequence: UInt64) async throws(FileSystemError) {
         var body = ByteBuffer()
         body.writeIdentifier(nodeID)
@@ -93,6 +94,6 @@ struct HighestFile {
         try await files.writeTemporary(Self.name, in: directory, count: buffer.readableBytes, from: memory)
     }
 
-    /// Replaces the number by the one in the temporary file.
+    /// Puts the sequence number from `writeTemporary` into effect by durably renaming the temporary file.
     func confirm() async throws(FileSystemError) { try await files.renameTemporary(Self.name, in: directory) }
 }

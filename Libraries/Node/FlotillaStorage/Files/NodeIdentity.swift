@@ -1,7 +1,8 @@
 import FlotillaWire
 import NIOCore
 
-/// An identity file: `node` in the data directory, `owner` in the directory of the write-ahead log.
+/// The contents of an identity file, which records the node that owns a directory. The file is named `node` in the data
+/// directory, and `owner` in the write-ahead log's directory.
 ///
 /// | offset | bytes | field |
 /// | --- | --- | --- |
@@ -30,12 +31,14 @@ struct NodeIdentity: Equatable {
     var nodeID: NodeID
     var incarnation: Incarnation
     var name: NodeName
-    /// The random number of the last start. Two starts from copies of the same files have different ones.
+    /// A random number that identifies the node's most recent startup. Two startups from copies of the same files have
+    /// different numbers.
     var start: UInt64 = 0
-    /// What the node may have stored. It is part of the major version, so that earlier releases refuse the directory.
+    /// The format level of the data that the node may have stored. The level is encoded in the file's major version, so
+    /// that releases that don't support the level refuse to start on the directory.
     var level = FormatLevel.original
 
-    /// The file's contents.
+    /// Returns the encoded contents of the identity file for the given directory.
     func encoded(for place: Place) -> ByteBuffer {
         var body = ByteBuffer()
         body.writeIdentifier(nodeID)
@@ -82,7 +85,7 @@ struct NodeIdentity: Equatable {
             nodeID = try reader.identifier()
             incarnation = Incarnation(try reader.integer())
             name = try reader.nodeName()
-            // Files of earlier releases don't have it.
+            // Files written by earlier releases don't have the `start` field.
             if reader.remaining > 0 { start = try reader.integer() }
         } catch {
             throw damaged(error.message, at: 16)
@@ -97,9 +100,9 @@ struct NodeIdentity: Equatable {
 }
 
 extension NodeIdentity {
-    /// Reads the identity file of a directory; `nil` if there is none.
+    /// Reads the identity file of a directory. Returns `nil` if the file does not exist.
     ///
-    /// - Throws: `corrupt` and `version` for a file that can't be read, and errors of the file system.
+    /// - Throws: `corrupt` or `version` for a file that can't be decoded, and errors of the file system.
     static func read(
         _ place: Place, in directory: String, files: AsyncFiles
     ) async throws(StorageError) -> NodeIdentity? {
@@ -122,7 +125,7 @@ extension NodeIdentity {
         }
     }
 
-    /// Marks a data directory with a format level, unless it has it.
+    /// Records a format level in the data directory's identity file. Never lowers the recorded level.
     static func raise(to level: FormatLevel, in directory: String, files: AsyncFiles) async throws(StorageError) {
         guard var identity = try await read(.data, in: directory, files: files) else {
             throw StorageError(.wrongNode, "the data directory \(directory) has lost its file '\(Place.data.fileName)'")

@@ -9,12 +9,12 @@ import Synchronization
     import Darwin
 #endif
 
-/// The files of the operating system. Each operation runs on the thread that submits it, and is complete when `submit`
-/// returns. This file and `DurableSync` contain all system calls of storage.
+/// A `FileSystem` that makes POSIX system calls. Each operation runs on the thread that submits it, and is complete
+/// when `submit` returns. This file and `DurableSync` contain the system calls for all `FileOperation`s.
 public final class PosixFileSystem: FileSystem {
     /// Whether this process has used a file system that does not support directory syncs.
     package static let skipsDirectorySyncs = Atomic(false)
-    /// The reserve of this process.
+    /// The file descriptors that this process keeps in reserve, for use when it reaches its limit of open files.
     private static let spareDescriptors = SpareDescriptors()
 
     private let handler: FileCompletionHandler
@@ -23,10 +23,11 @@ public final class PosixFileSystem: FileSystem {
     /// The open files whose long writes bypass the page cache.
     private let uncached = Mutex<Set<OpenFile>>([])
 
-    /// A file system that passes its completions to `handler`.
+    /// Creates a file system that passes its completions to `handler`.
     public init(handler: @escaping FileCompletionHandler) {
         self.handler = handler
-        // A static value is only created at its first use. By then, there may be nothing left to reserve.
+        // Reserve the descriptors now. Swift initializes a static property at its first use, and by then the process
+        // may have run out of descriptors.
         _ = Self.spareDescriptors
     }
 
@@ -86,11 +87,11 @@ public final class PosixFileSystem: FileSystem {
 /// The error number of a failed system call.
 private struct SystemError: Error {
     let number: Int32
-    /// The path of the file, if it is not open any more.
+    /// The path of the file, if the file is already closed and its path can no longer be looked up.
     var path: String?
 }
 
-/// Runs a system call, again if a signal interrupts it. Throws its error number.
+/// Runs a system call, and retries it if a signal interrupts it. Throws the error number if the call fails.
 @discardableResult
 private func call(_ body: () -> Int) throws(SystemError) -> Int {
     while true {
@@ -101,7 +102,7 @@ private func call(_ body: () -> Int) throws(SystemError) -> Int {
     }
 }
 
-/// The system's `rename`, which the class can't call by that name.
+/// Calls the C library's `rename`, which can't be called by that name from inside `PosixFileSystem`.
 private func systemRename(_ old: String, _ new: String) -> Int32 { rename(old, new) }
 
 extension PosixFileSystem {
@@ -110,7 +111,7 @@ extension PosixFileSystem {
         if options.contains(.create) { flags |= O_CREAT }
         if options.contains(.createNew) { flags |= O_CREAT | O_EXCL }
         if options.contains(.direct) {
-            // Fail on a system without the flag, so that the caller can choose another way.
+            // Fail if the operating system has no direct I/O flag, so that the caller can fall back to buffered I/O.
             guard flotilla_open_flag_direct() != 0 else { throw SystemError(number: EINVAL) }
             flags |= flotilla_open_flag_direct()
         }
@@ -132,24 +133,28 @@ extension PosixFileSystem {
         return OpenFile(descriptor)
     }
 
-    /// Opens a file or directory, with a reserved descriptor if there is no other.
+    /// Opens a file or directory. If the process has run out of file descriptors, closes a reserved descriptor and
+    /// retries.
     private func descriptor(of path: String, _ flags: Int32) throws(SystemError) -> Int32 {
         while true {
             do { return Int32(truncatingIfNeeded: try call { Int(systemOpen(path, flags)) }) } catch {
-                // A new connection may be faster, so one descriptor may not be enough.
+                // Retry in a loop, because a new network connection may take the freed descriptor before this thread
+                // does.
                 guard error.number == EMFILE, Self.spareDescriptors.release() else { throw error }
             }
         }
     }
 
     private func close(_ file: OpenFile) throws(SystemError) {
-        // Before the call, since another thread may get the descriptor's number right after it.
+        // Remove the descriptor from the tables before closing it, because another thread may reuse the descriptor's
+        // number immediately afterwards.
         let path = paths.withLock { $0.removeValue(forKey: file.rawValue) }
         uncached.withLock { _ = $0.remove(file) }
-        // Closing releases a lock only when nobody else has the file open. A child process that was just forked has.
+        // Unlock explicitly. Closing releases the lock only if no other process has the file open, and a newly forked
+        // child process has inherited the descriptor.
         _ = flock(file.rawValue, LOCK_UN)
-        // Never repeated: after `EINTR`, Linux has closed the descriptor, and another thread may already use its
-        // number.
+        // Never retry `close`. After `EINTR`, Linux has closed the descriptor, and another thread may already be using
+        // its number.
         let number = systemClose(file.rawValue) < 0 ? errno : 0
         Self.spareDescriptors.refill()
         if number != 0, number != EINTR { throw SystemError(number: number, path: path) }
@@ -164,10 +169,12 @@ extension PosixFileSystem {
             let position = off_t(offset) + off_t(done)
             let got: Int
             do {
-                // A short read need not mean the end of the file: the next one may report a bad sector.
+                // Keep reading after a short read. A short read need not mean the end of the file, and the next read
+                // may report a bad sector.
                 got = try call { pread(file.rawValue, memory.base + done, count - done, position) }
             } catch {
-                // A direct read can continue only at a multiple of the alignment. It stops elsewhere only at the end.
+                // With direct I/O, a read at an unaligned offset fails with `EINVAL`. The previous read can stop at
+                // such an offset only at the end of the file, so treat the error as the end of the file.
                 guard error.number == EINVAL, done % AlignedMemory.alignment != 0 else { throw error }
                 break
             }
@@ -177,9 +184,10 @@ extension PosixFileSystem {
         return done
     }
 
-    /// Writes the whole blocks of a long write directly, if the file is `uncached` and its file system can.
+    /// Writes the whole blocks of a long write with direct I/O, if the file was opened with `uncached` and its file
+    /// system supports direct I/O.
     ///
-    /// - Returns: how many bytes were written.
+    /// - Returns: the number of bytes written. The caller must write the rest.
     private func writeUncached(
         _ file: OpenFile, at offset: UInt64, count: Int, from memory: AlignedMemory
     ) throws(SystemError) -> Int {
@@ -200,7 +208,7 @@ extension PosixFileSystem {
         return whole
     }
 
-    /// - Parameter skipped: how many of the bytes are written already.
+    /// - Parameter skipped: the number of leading bytes that have already been written.
     private func write(
         _ file: OpenFile, at offset: UInt64, count: Int, from memory: AlignedMemory, after skipped: Int = 0
     ) throws(SystemError) {
@@ -216,9 +224,11 @@ extension PosixFileSystem {
 
     private func zeroFill(_ file: OpenFile, count: UInt64) throws(SystemError) {
         #if !canImport(Darwin)
-            // Fails at once if there is no space, and lets the file system choose one long extent.
+            // Preallocate the space, which fails immediately if the disk is full and lets the file system choose one
+            // long extent.
             let refused = posix_fallocate(file.rawValue, 0, off_t(count))
-            // A signal interrupts it on some file systems. The writes below do without it.
+            // Continue if preallocation is unsupported or, as happens on some file systems, interrupted by a signal.
+            // The writes below don't depend on preallocation.
             if ![0, EOPNOTSUPP, EINVAL, EINTR].contains(refused) { throw SystemError(number: refused) }
         #endif
         let zeros = AlignedMemory(capacity: 1 << 20)
@@ -231,12 +241,13 @@ extension PosixFileSystem {
     }
 
     private func writeOut(_ file: OpenFile, at offset: UInt64, count: Int) throws(SystemError) {
-        // At most a part of a block is in the page cache.
+        // Skip files that are written with direct I/O, because at most a partial block is in the page cache.
         if uncached.withLock({ $0.contains(file) }) { return }
         do {
             try call { Int(flotilla_write_out(file.rawValue, Int64(offset), Int64(count))) }
         } catch {
-            // A system without this call writes the data when it likes. The sync that follows waits for it.
+            // Ignore the error if the operating system lacks this call. The system then writes the data in its own
+            // time, and the sync that follows waits for the data.
             guard error.number == ENOSYS else { throw error }
         }
     }
@@ -248,7 +259,8 @@ extension PosixFileSystem {
             Self.spareDescriptors.refill()
         }
         do { try call { Int(DurableSync.all(descriptor)) } } catch {
-            // Some network and user-space file systems make names durable themselves and don't support this call.
+            // Ignore "not supported" errors. Some network and user-space file systems make directory entries durable
+            // themselves and don't support syncing a directory.
             guard [EINVAL, ENOTSUP, EOPNOTSUPP].contains(error.number) else { throw error }
             Self.skipsDirectorySyncs.store(true, ordering: .relaxed)
         }
@@ -276,8 +288,8 @@ extension PosixFileSystem {
         return names.sorted()
     }
 
-    /// Reads the name in place. An entry ends with its name, so a copy of all 256 bytes of `d_name` could read past the memory
-    /// of the directory.
+    /// Returns the name of a directory entry, without copying `d_name`. An entry ends after its name, so copying all
+    /// 256 bytes of `d_name` could read past the end of the directory's buffer.
     package static func name(of entry: UnsafeMutablePointer<dirent>) -> String {
         withUnsafeBytes(of: &entry.pointee.d_name) { bytes in
             String(decoding: bytes.prefix { $0 != 0 }, as: UTF8.self)
@@ -287,7 +299,8 @@ extension PosixFileSystem {
     private func room(of path: String) throws(SystemError) -> FileValue {
         var information = statvfs()
         try call { Int(statvfs(path, &information)) }
-        // Many small files can use up the inodes before the blocks. Some file systems don't count inodes.
+        // Report inodes instead of bytes if inodes are scarcer, because many small files can use up the inodes before
+        // the blocks. File systems that don't count inodes report zero.
         let (files, freeFiles) = (UInt64(information.f_files), UInt64(information.f_favail))
         let (blocks, freeBlocks) = (UInt64(information.f_blocks), UInt64(information.f_bavail))
         if files > 0, Double(freeFiles) / Double(files) < Double(freeBlocks) / Double(max(blocks, 1)) {
@@ -304,8 +317,8 @@ extension PosixFileSystem {
     }
 }
 
-/// The system's `open`, which the class can't call by that name.
+/// Calls the C library's `open`, which is shadowed by a method inside `PosixFileSystem`.
 private func systemOpen(_ path: String, _ flags: Int32) -> Int32 { open(path, flags, 0o644) }
 
-/// The system's `close`, which the class can't call by that name.
+/// Calls the C library's `close`, which is shadowed by a method inside `PosixFileSystem`.
 private func systemClose(_ descriptor: Int32) -> Int32 { close(descriptor) }

@@ -3,10 +3,10 @@
     import MachO
 #endif
 
-/// The program that this process runs.
+/// Locates the executable of the current process.
 package enum RunningProgram {
-    /// The path of its file. On Linux it leads there even if the file was replaced since the start. On macOS it does not,
-    /// so read the file early. It is empty if the system does not tell.
+    /// The path of the executable; empty if the operating system does not provide it. On Linux, the path refers to the
+    /// running executable even if the file was replaced after startup. On macOS it does not, so read the file early.
     package static var path: String {
         #if canImport(Darwin)
             var size = UInt32(PATH_MAX)

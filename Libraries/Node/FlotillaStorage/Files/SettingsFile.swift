@@ -1,8 +1,8 @@
 import FlotillaWire
 import NIOCore
 
-/// A small file in a data directory that is replaced as a whole. Other nodes have what it says too, so the node starts
-/// even if the file is damaged.
+/// A small file in a data directory that is always replaced as a whole. Other nodes store the same information, so the
+/// node starts even if the file is corrupted.
 ///
 /// | offset | bytes | field |
 /// | --- | --- | --- |
@@ -12,7 +12,7 @@ import NIOCore
 /// | 12 | … | contents |
 /// | … | 4 | CRC32C of everything before |
 struct SettingsFile<Contents: Sendable>: Sendable {
-    /// What differs between such files.
+    /// The name, magic number and encoding of one kind of settings file.
     struct Format: Sendable {
         let name: String
         let magic: UInt64
@@ -34,7 +34,7 @@ struct SettingsFile<Contents: Sendable>: Sendable {
     private let directory: String
     private let files: AsyncFiles
 
-    /// The file in a data directory.
+    /// Creates an accessor for the file with this format in a data directory.
     init(_ format: Format, in directory: String, files: AsyncFiles) {
         self.format = format
         self.directory = directory
@@ -44,11 +44,11 @@ struct SettingsFile<Contents: Sendable>: Sendable {
     /// The file's path.
     var path: String { "\(directory)/\(format.name)" }
 
-    /// Reads the contents.
+    /// Reads the file's contents.
     ///
-    /// - Returns: `nil` if the file does not exist or can't be read. In the second case also the damage: the file is
-    ///   written anew then.
-    /// - Throws: `version` for a file of another format, and other errors of the file system.
+    /// - Returns: the contents, or `nil` if the file does not exist or is corrupted. For a corrupted file, `damage`
+    ///   describes the corruption, and the node later rewrites the file.
+    /// - Throws: `version` for an unsupported format version, and file system errors that don't indicate corruption.
     func read() async throws(StorageError) -> (contents: Contents?, damage: Damage?) {
         let damage = Damage(file: path, offset: 0, kind: .fileHeader)
         let byteCountMax = Self.headBytes + format.contentBytesMax + Self.checksumBytes
@@ -80,7 +80,7 @@ struct SettingsFile<Contents: Sendable>: Sendable {
         }
         covered.moveReaderIndex(forwardBy: Self.headBytes)
         var reader = WireReader(covered)
-        // Any error here means that the file is damaged.
+        // Treat any decoding error as corruption of the file.
         return try? format.decode(&reader)
     }
 
@@ -95,16 +95,17 @@ struct SettingsFile<Contents: Sendable>: Sendable {
         try await files.durablyReplace(format.name, in: directory, with: buffer)
     }
 
-    /// Deletes the file that an interrupted write has left.
+    /// Deletes the temporary file that an interrupted write has left.
     func removeUnfinished() async {
-        // A failure does no harm, and the next write deletes the file too.
+        // Ignore errors, because the temporary file is harmless and the next write deletes it too.
         _ = try? await files.removeIfThere("\(directory)/\(format.unfinishedName)")
     }
 }
 
 extension SettingsFile.Format where Contents == [Approval] {
-    /// The file `approved`, with the magic `FLOTVERS`: which versions of state machines are approved. It has the number of
-    /// machines (4), and for each its name (text), the version (4), and 1 if the node only assumes the approval, else 0 (1).
+    /// The format of the file `approved` (magic `FLOTVERS`), which lists the approved state machine versions. The
+    /// contents are the number of state machines (4 bytes), and for each state machine its name (text), its version (4
+    /// bytes), and a flag (1 byte) that is 1 if the node only assumes the approval.
     static var approvals: Self {
         Self(
             name: "approved", magic: 0x5352_4556_544f_4c46,
@@ -119,7 +120,8 @@ extension SettingsFile.Format where Contents == [Approval] {
 }
 
 extension SettingsFile.Format where Contents == Roster {
-    /// The file `fleet`, with the magic `FLOTROST`: the roster, encoded as on the wire.
+    /// The format of the file `fleet` (magic `FLOTROST`), which holds the roster, the table of the fleet's nodes, in
+    /// its wire encoding.
     static var roster: Self {
         Self(
             name: "fleet", magic: 0x5453_4f52_544f_4c46,

@@ -8,24 +8,26 @@ import Synchronization
     import Darwin
 #endif
 
-/// File descriptors that are reserved for storage.
+/// File descriptors that are reserved for the storage layer.
 ///
-/// Connections can use up all others. Without a reserve, the node could then not open its next log file or segment, and
-/// would end as if its disk had failed. As soon as the clients were back, it would end again.
+/// Network connections can use up all other descriptors. Without a reserve, the node would then be unable to open its
+/// next write-ahead log file or segment, and would exit as if its disk had failed. After a restart, the node would exit
+/// again as soon as the clients reconnected.
 final class SpareDescriptors: Sendable {
-    /// More than storage usually needs at a time: the segments in its cache, and the files of a few jobs.
+    /// The maximum size of the reserve. The storage layer usually needs fewer descriptors than this for its cached
+    /// segments and the files of a few background jobs.
     private static let countMax = 96
 
     private let count: Int
     private let reserve = Mutex<[Int32]>([])
 
-    /// Reserves descriptors, but at most an eighth of those that the process may have.
+    /// Reserves up to `countMax` descriptors, but at most an eighth of the process's limit of open files.
     init() {
         count = min(Self.countMax, sysconf(Int32(_SC_OPEN_MAX)) / 8)
         refill()
     }
 
-    /// Replaces released descriptors. To be called when a file was closed.
+    /// Reopens descriptors until the reserve is full again. Call this method after closing a file.
     func refill() {
         reserve.withLock { reserve in
             while reserve.count < count {
@@ -36,7 +38,7 @@ final class SpareDescriptors: Sendable {
         }
     }
 
-    /// Makes one descriptor available. Returns `false` if none is left.
+    /// Closes one reserved descriptor, so that the caller can open a file. Returns `false` if the reserve is empty.
     func release() -> Bool {
         guard let descriptor = reserve.withLock({ $0.popLast() }) else { return false }
         close(descriptor)

@@ -1,12 +1,12 @@
 extension ApplyMark {
-    /// The name of the mark's file in a data directory.
+    /// The name of the file in the data directory that stores the `ApplyMark`.
     public static let fileName = "apply.mark"
 
-    /// Opens the mark of a data directory, which must stay locked until the file is closed.
+    /// Opens the `ApplyMark` of a data directory. The directory must stay locked until the returned file is closed.
     ///
-    /// - Returns: the mark, its file, and the damage if the file held no valid mark. Then a new mark is begun, and no
-    ///   data is lost.
-    /// - Throws: `StorageError` with `version` if a newer program has written the file, and with `fileSystem` if it
+    /// - Returns: the mark, its file, and a corruption report if the file's contents were invalid. In that case the
+    ///   mark starts empty, and no member's data is lost.
+    /// - Throws: `StorageError` with `version` if a newer release wrote the file, and with `fileSystem` if the file
     ///   can't be opened or read.
     package static func open(
         in directory: String

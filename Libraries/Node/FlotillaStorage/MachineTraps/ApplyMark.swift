@@ -1,16 +1,17 @@
 import FlotillaWire
 
-/// Remembers which entries are being applied, in case they crash the process. The mark is a page of memory that is kept
-/// in a file. If the process ends while a state machine applies entries, the next start finds them there.
+/// Records which log entries a state machine is applying, in case the entries crash the process. The record is a page
+/// of memory that is saved to a file, so that the next startup can find the entries.
 ///
-/// If the same entries of a server were being applied at two ends of the node, they are poisoned: the server must not
-/// apply them again until someone asks for it. So one server can't keep the others of its node from running. Between
-/// the two, the node may have ended at entries of other servers, but not while it applied nothing.
+/// If the process terminated twice while applying the same entries of a member, the entries are *poisoned*: the member
+/// must not apply them again until it is explicitly told to retry. One member therefore can't keep crashing a node that
+/// also hosts other members. Between the two terminations, the process may have terminated while applying other
+/// members' entries, but a termination while nothing was being applied resets the count.
 ///
-/// The mark never waits for a disk; an `ApplyMarkWatch` and a signal handler write the page to its `ApplyMarkFile`. Not
-/// thread-safe: one thread owns it.
+/// This class never waits for the disk. An `ApplyMarkWatch` and a signal handler write the page to its `ApplyMarkFile`.
+/// The class is not thread-safe and must be used by only one thread.
 public final class ApplyMark {
-    /// A range of entries of one server.
+    /// A range of entries of one member.
     public struct Range: Equatable, Sendable {
         public var uid: ServerUID
         public var indexes: ClosedRange<LogIndex>
@@ -22,17 +23,19 @@ public final class ApplyMark {
     }
 
     private let page: ApplyMarkPage
-    /// What was being applied at the last ends of the node, the latest last. Entries that were applied since then are
-    /// removed.
+    /// The entries that were being applied when earlier runs of the node terminated, with the most recent last. A range
+    /// is removed once its entries have been applied successfully.
     private var suspects: [Range]
-    /// What was being applied when the node ended, unless it was applied since then. If there are several, the latest.
+    /// The most recent entries that were being applied when the node terminated and that have not been applied
+    /// successfully since; `nil` if there are none.
     public var suspect: Range? { suspects.last }
-    /// The entries that ended the node twice.
+    /// The entries that were being applied at two terminations of the node, and that must therefore not be applied
+    /// again.
     public private(set) var poisoned: [Range]
 
-    /// Takes over a page, with what an earlier process has left in it.
+    /// Creates a mark from a page that may contain the state of the previous run of the node.
     ///
-    /// - Throws: `StorageError` if the page has an unknown version, or is no such page.
+    /// - Throws: `StorageError` if the page has an unknown version or the wrong magic number.
     public init(_ page: ApplyMarkPage) throws(StorageError) {
         try page.check()
         self.page = page
@@ -40,50 +43,55 @@ public final class ApplyMark {
         page.contents = ApplyMarkPage.Contents(suspects: suspects, poisoned: poisoned)
     }
 
-    /// A mark without a file.
+    /// Creates an empty mark that is not saved to a file.
     public convenience init() {
-        // A page of zeros is a new one, and always valid.
+        // This can't throw, because a new page is all zeros, which is always valid.
         try! self.init(ApplyMarkPage())
     }
 
-    /// Called before entries are applied.
+    /// Records that the member is about to apply the entries from `first` through `last`.
     public func begin(_ uid: ServerUID, from first: LogIndex, through last: LogIndex) {
         page.applying = Range(uid: uid, indexes: first...max(first, last))
     }
 
-    /// Called when the entries of a server were applied through an index.
+    /// Records that the member has applied its entries through `last`. The entries are then no longer suspected of
+    /// crashing the node.
     public func end(_ uid: ServerUID, through last: LogIndex) {
         page.applying = nil
         guard suspects.contains(where: { $0.uid == uid && last >= $0.indexes.upperBound }) else { return }
-        // There is at most one for each server.
+        // `suspects` has at most one range per member, so this removes only the range that was just applied.
         suspects.removeAll { $0.uid == uid }
         page.suspects = suspects
     }
 
-    /// The poisoned entries of a server; `nil` if there are none.
+    /// Returns the member's entries that have crashed the node twice and must not be applied; `nil` if there are none.
     public func poison(of uid: ServerUID) -> ClosedRange<LogIndex>? { poisoned.first { $0.uid == uid }?.indexes }
 
-    /// Removes the poison of a server. Called when someone wants it to apply its entries again, or when it is deleted.
+    /// Allows a member to apply its poisoned entries again. Called when a retry is requested, or when the member is
+    /// deleted.
     public func clear(_ uid: ServerUID) {
         guard poisoned.contains(where: { $0.uid == uid }) else { return }
         poisoned.removeAll { $0.uid == uid }
         page.poisoned = poisoned
     }
 
-    /// Decides which entries are suspect or poisoned, now that the process has ended.
+    /// Computes the suspect and poisoned entries from the page that the previous run left. Entries become suspect when
+    /// the process first terminates while applying them, and poisoned the second time.
     private static func judge(_ left: ApplyMarkPage.Contents) -> (suspects: [Range], poisoned: [Range]) {
         guard let mark = left.applying else { return ([], left.poisoned) }
         var suspects = left.suspects.filter { $0.uid != mark.uid }
         var poisoned = left.poisoned
         if let before = left.suspects.last(where: { $0.uid == mark.uid }), mark.indexes.overlaps(before.indexes) {
             poisoned.removeAll { $0.uid == mark.uid }
-            // The oldest is dropped. It is found again if it still crashes the node.
+            // If the list is full, drop the oldest range. Those entries are poisoned again if they still crash the
+            // node.
             if poisoned.count == ApplyMarkPage.poisonedMax { poisoned.removeFirst() }
             poisoned.append(Range(uid: mark.uid, indexes: mark.indexes.clamped(to: before.indexes)))
         } else {
             suspects.append(mark)
         }
-        // The oldest suspects are dropped too. The latest one has its own place in the page.
+        // Drop the oldest suspects that don't fit into the page. The `+ 1` is for the most recent suspect, which has
+        // its own field in the page.
         return (Array(suspects.suffix(ApplyMarkPage.poisonedMax - poisoned.count + 1)), poisoned)
     }
 }

@@ -8,26 +8,27 @@ import CFlotilla
     import Darwin
 #endif
 
-/// The file that keeps an `ApplyMarkPage` after the process has ended. Writes may wait for the disk, so they must not
-/// run on an event loop.
+/// The file that preserves an `ApplyMarkPage` after the process has terminated. Writes may block on the disk, so they
+/// must not run on an event loop.
 package final class ApplyMarkFile: Sendable {
-    /// The page that is written when a state machine traps.
+    /// The page that the signal handler writes to the file when a state machine crashes the process.
     package let page: ApplyMarkPage
     private let path: String
     private let descriptor: Int32
 
-    /// Opens or creates a file and reads it into a page of zeros. The file must be closed with `close`.
+    /// Opens or creates the file and reads it into `page`, which must be all zeros. The caller must close the file with
+    /// `close`.
     init(_ path: String, page: ApplyMarkPage) throws(FileSystemError) {
         self.path = path
         self.page = page
         descriptor = flotilla_open_page(path, page.memory, ApplyMarkPage.byteCount)
         guard descriptor >= 0 else { throw FileSystemError(operation: "open", path: path, errno: errno) }
-        // The signal handler may use the page until the file is closed.
+        // Retain the page, because the signal handler may use it until the file is closed.
         _ = Unmanaged.passRetained(page)
     }
 
-    /// Has the page written when a state machine traps. This installs a signal handler for the whole process, and all
-    /// its nodes.
+    /// Installs a signal handler that writes the page to the file when a state machine crashes the process. The handler
+    /// is shared by all nodes in the process.
     package func writeAtTraps() throws(FileSystemError) {
         guard flotilla_write_pages_at_traps() == 0 else {
             throw FileSystemError(operation: "handle signals for", path: path, errno: errno)
@@ -41,7 +42,7 @@ package final class ApplyMarkFile: Sendable {
         }
     }
 
-    /// Closes the file. To be called once, after the last write.
+    /// Closes the file. Call this method once, after the last write.
     package func close() {
         flotilla_close_page(descriptor)
         Unmanaged.passUnretained(page).release()

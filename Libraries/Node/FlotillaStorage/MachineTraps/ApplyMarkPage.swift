@@ -2,24 +2,25 @@ import CFlotilla
 import FlotillaWire
 import Synchronization
 
-/// The memory of an `ApplyMark`, in the same format as its file. One thread writes to it. Any thread may read it at any
-/// time.
+/// The memory of an `ApplyMark`, in the same format as its file. Only one thread writes to the page, but any thread may
+/// read the page at any time.
 ///
 /// | offset | bytes | field |
 /// | --- | --- | --- |
 /// | 0 | 4 | magic, `FLTA` |
 /// | 4 | 2 + 2 | version, 1.0 |
 /// | 8 | 8 | 1 while entries are being applied, else 0 |
-/// | 16 | 32 | these entries: server, first and last index |
-/// | 48 | 32 | the entries that were being applied when the node last ended; zeros for none |
+/// | 16 | 32 | these entries: member, first and last index |
+/// | 48 | 32 | the entries that were being applied when the node last terminated; zeros for none |
 /// | 80 | 8 | number of poisoned ranges |
-/// | 88 | 32 each | poisoned ranges: server, first and last index |
-/// | … | 32 each | the entries that were being applied at earlier ends of the node, the latest first |
-/// | 4088 | 8 | number of these |
+/// | 88 | 32 each | poisoned ranges: member, first and last index |
+/// | … | 32 each | the entries that were being applied at earlier terminations of the node, the latest first |
+/// | 4088 | 8 | number of these earlier ranges |
 ///
-/// Behind the page, in memory only, is the number of the thread that applies the entries.
+/// The ID of the thread that applies the entries follows the page, in memory only.
 ///
-/// Sendable because each of its words is atomic, and the memory stays in place as long as the object lives.
+/// The class is `Sendable` because each word is atomic, and the memory stays at the same address as long as the object
+/// lives.
 public final class ApplyMarkPage: @unchecked Sendable {
     /// The contents of a page.
     struct Contents: Equatable {
@@ -35,14 +36,16 @@ public final class ApplyMarkPage: @unchecked Sendable {
     private static let magic: UInt32 = 0x4154_4c46
     private static let rangeBytes = 32
     private static let listOffset = 88
-    /// The offset of the number of earlier suspects. These end there.
+    /// The offset of the field that counts the ranges from earlier terminations of the node. Those ranges are stored
+    /// directly before this offset.
     private static let earlierOffset = byteCount - 8
-    /// The maximum number of poisoned ranges and earlier suspects together.
+    /// The maximum number of entry ranges that fit into the page's two lists together: the poisoned ranges and the
+    /// suspect ranges from earlier terminations.
     static let poisonedMax = (byteCount - listOffset) / rangeBytes
 
     private let words: UnsafeMutablePointer<Atomic<UInt64>>
 
-    /// A new page, which is all zeros.
+    /// Creates an empty page, which is all zeros.
     public init() {
         words = .allocate(capacity: Self.wordCount)
         for place in 0..<Self.wordCount { (words + place).initialize(to: Atomic(0)) }
@@ -50,16 +53,16 @@ public final class ApplyMarkPage: @unchecked Sendable {
 
     deinit { words.deinitialize(count: Self.wordCount).deallocate() }
 
-    /// The first byte, for system calls.
+    /// The address of the page's first byte, for system calls.
     var memory: UnsafeMutableRawPointer { UnsafeMutableRawPointer(words) }
 
-    /// The number at an offset, which is a multiple of eight.
+    /// The 64-bit word at a byte offset, which must be a multiple of eight.
     private subscript(offset: Int) -> UInt64 {
         get { UInt64(littleEndian: words[offset / 8].load(ordering: .relaxed)) }
         set { words[offset / 8].store(newValue.littleEndian, ordering: .relaxed) }
     }
 
-    /// Throws for a page of an unknown version, and for one that is no such page.
+    /// Throws if the page has an unknown version or the wrong magic number. An empty page is valid.
     func check() throws(StorageError) {
         let found = UInt32(truncatingIfNeeded: self[0])
         if found == 0 { return }
@@ -68,11 +71,11 @@ public final class ApplyMarkPage: @unchecked Sendable {
         guard major == 1 else { throw StorageError(.version, "it has version \(major), and this program knows 1") }
     }
 
-    /// Turns it into a new page.
+    /// Resets the page to all zeros.
     func clear() { for place in 0..<Self.wordCount { self[place * 8] = 0 } }
 
-    /// The whole contents. A read during a change may return a mix of old and new. Setting it makes this a page of
-    /// version 1.0.
+    /// The decoded contents of the page. A read that overlaps a write may return a mix of old and new values. The
+    /// setter also writes the magic number and version 1.0.
     var contents: Contents {
         get { Contents(applying: applying, suspects: suspects, poisoned: poisoned) }
         set {
@@ -89,14 +92,15 @@ public final class ApplyMarkPage: @unchecked Sendable {
         set {
             if let newValue {
                 store(newValue, at: 16)
-                // If another thread traps, these entries are not the cause.
+                // Record the applying thread, so that the signal handler does not blame these entries if another thread
+                // crashes.
                 words[Self.threadOffset / 8].store(flotilla_thread(), ordering: .relaxed)
             }
             self[8] = newValue == nil ? 0 : 1
         }
     }
 
-    /// The entries that were being applied at the last ends of the node, the latest last.
+    /// The entries that were being applied when earlier runs of the node terminated, with the most recent last.
     var suspects: [ApplyMark.Range] {
         get {
             let count = min(Int(clamping: self[Self.earlierOffset]), Self.poisonedMax)
@@ -114,7 +118,7 @@ public final class ApplyMarkPage: @unchecked Sendable {
         }
     }
 
-    /// The entries that must not be applied.
+    /// The entries that must not be applied, because they have crashed the node twice.
     var poisoned: [ApplyMark.Range] {
         get {
             let count = min(Int(clamping: self[80]), Self.poisonedMax)

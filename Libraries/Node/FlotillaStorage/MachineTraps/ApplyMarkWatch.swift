@@ -1,37 +1,39 @@
 import CFlotilla
 
-/// Decides when to write a mark's page to its file while the process runs. If the process is killed, no signal handler
-/// runs, so entries that take long must be in the file before that.
+/// Periodically checks an `ApplyMarkPage` and writes the page to its file when necessary. No signal handler runs if the
+/// process is killed, so entries that take a long time to apply must be recorded in the file beforehand.
 ///
-/// Nearly all entries are applied in a moment, and are never written.
+/// Nearly all entries are applied too quickly to be recorded in the file.
 package struct ApplyMarkWatch {
     private let file: ApplyMarkFile
-    /// The copy that is written. The page itself may change during a write, and then nobody would know what the file
-    /// contains.
+    /// A private copy of the page, from which the file is written. The shared page may change during a write, which
+    /// would leave the file's contents unknown.
     private let copy = ApplyMarkPage()
     /// The contents of the page at the last check.
     private var seen = ApplyMarkPage.Contents()
     /// The contents of the file; `nil` if unknown.
     private var written: ApplyMarkPage.Contents?
-    /// The count of signal handlers that have written the file, at the last check.
+    /// The number of times that the signal handler had written the file, as of the last check.
     private var traps: UInt32 = 0
 
     package init(_ file: ApplyMarkFile) { self.file = file }
 
-    /// Checks the page, and writes the file if its contents must change. Entries are written only if two checks in a
-    /// row find them being applied. May wait for the disk.
+    /// Checks the page, and writes the file if its contents must change. Entries that are being applied are recorded
+    /// only if two consecutive checks find the same entries. May block on the disk.
     ///
     /// - Returns: whether the page has changed since the last check.
     package mutating func look() throws(FileSystemError) -> Bool {
-        // Signal handlers that start from now on write after this check, so theirs is the last word.
+        // Make signal handlers wait until this check has finished, so that this check can't overwrite what a handler
+        // writes.
         let traps = flotilla_hold_traps()
         defer { flotilla_release_traps() }
         let now = file.page.contents
         let hasChanged = now != seen
         var due = now
         if traps != self.traps {
-            // The process may be ending because of the entries that it applies, however short they take. If it
-            // survives, the next check corrects the file.
+            // A signal handler has written the file, so the current entries may be crashing the process. Record them
+            // even if this is the first check that sees them. If the process survives, the next check corrects the
+            // file.
             written = nil
         } else if now.applying != seen.applying {
             due.applying = nil

@@ -3,11 +3,11 @@ import NIOCore
 
 /// Functions for encoded entries that are stored back to back. The entries must have been verified before.
 enum EntryRun {
-    /// The offset in an entry's header of the two checksums that identify the entry: that of its body and that of its
-    /// header.
+    /// The offset, in an entry's header, of the two checksums that identify the entry: the body's checksum and the
+    /// header's checksum.
     static let identityOffset = 32
 
-    /// The length of the encoded entry at an address. At least its whole header must be there.
+    /// Returns the length of the encoded entry at an address. At least the entry's whole header must be readable.
     @inline(__always)
     static func length(at base: UnsafeRawPointer) -> Int {
         EntryHeader.byteCount + Int(UInt32(littleEndian: base.loadUnaligned(fromByteOffset: 4, as: UInt32.self)))
@@ -19,8 +19,9 @@ enum EntryRun {
         UInt64(littleEndian: base.loadUnaligned(fromByteOffset: 8, as: UInt64.self))
     }
 
-    /// The checksum over the identifying checksums of `count` entries. These must fill `bytes` exactly, with
-    /// consecutive indexes from `first` on. The bodies are not read, as their checksums cover them.
+    /// Returns a checksum over the header and body checksums of `count` entries. The entries must fill `bytes` exactly,
+    /// and have consecutive indexes that start at `first`. The bodies are not read, because their checksums already
+    /// cover them.
     static func checksum(_ bytes: UnsafeRawBufferPointer, first: LogIndex, count: Int) -> UInt32 {
         precondition(count > 0, "a run without entries")
         guard let base = bytes.baseAddress else { preconditionFailure("a run without bytes") }
@@ -51,7 +52,8 @@ enum EntryRun {
         return offset
     }
 
-    /// How many of the first `count` entries fit into `limit` bytes, and their size.
+    /// Returns how many of the first `count` entries fit into `limit` bytes, and the total size of the entries that
+    /// fit.
     static func prefix(of count: Int, in bytes: UnsafeRawBufferPointer, limit: Int) -> (count: Int, bytes: Int) {
         guard count > 0, let base = bytes.baseAddress else { return (0, 0) }
         var offset = 0
@@ -66,7 +68,8 @@ enum EntryRun {
 }
 
 extension ByteBuffer {
-    /// Takes the first entries out of verified ones, as a slice that shares memory.
+    /// Removes up to `count` encoded entries from the front of the buffer, and returns them as a slice that shares the
+    /// buffer's memory. The entries must have been verified.
     package mutating func readEntries(atMost count: Int) -> ByteBuffer {
         let length = withUnsafeReadableBytes { bytes in
             guard bytes.count > count * EntryHeader.byteCount, let base = bytes.baseAddress else { return bytes.count }

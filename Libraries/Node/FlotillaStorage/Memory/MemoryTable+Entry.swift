@@ -1,12 +1,12 @@
 import FlotillaWire
 import NIOCore
 
-/// Finds single entries without walking through their whole batch.
+/// Lookup of single entries without scanning the whole batch that contains them.
 extension MemoryTable {
-    /// The number of entries from one mark to the next.
+    /// The interval, in entries, at which `marks` stores the byte offsets of a batch's entries.
     private static let markStride = 8
 
-    /// An encoded entry; `nil` if the table does not contain it.
+    /// Returns the encoded entry at an index, or `nil` if the table does not contain the entry.
     public func entry(at index: LogIndex) -> ByteBuffer? {
         guard contains(index) else { return nil }
         let batch = batch(with: index)
@@ -19,7 +19,7 @@ extension MemoryTable {
     }
 
     private func start(of index: LogIndex, in batch: Region) -> Int {
-        // Small batches are not worth marks.
+        // Scan a small batch directly, because a table of offsets would not be worth building.
         guard batch.bytes.readableBytes >= Self.smallBatchBytes else { return offset(of: index, in: batch) }
         let place = index - batch.first
         let mark = Int(marks(of: batch)[place / Self.markStride])
@@ -28,7 +28,8 @@ extension MemoryTable {
         }
     }
 
-    /// The marks of a batch. They are created at the first use, and extended when the batch has grown.
+    /// Returns the byte offset of every `markStride`-th entry of a batch. The offsets are computed on first use, and
+    /// extended when the batch has grown.
     private func marks(of batch: Region) -> [UInt32] {
         let count = (batch.count + Self.markStride - 1) / Self.markStride
         var made = marks[batch.first] ?? [0]

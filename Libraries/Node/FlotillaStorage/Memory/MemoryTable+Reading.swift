@@ -3,10 +3,10 @@ import FlotillaWire
 import NIOCore
 
 extension MemoryTable {
-    /// The last entry from `from` on that fits into a number of bytes, and the size of these entries. Returns at least
-    /// one entry, whatever its size.
+    /// Finds the longest prefix of the range `from...through` that fits into `limit` bytes, and returns the prefix's
+    /// last index and size. The prefix includes at least one entry, even if that entry exceeds the limit.
     ///
-    /// Only where the range begins or ends inside a batch are entries walked one by one.
+    /// Entries are scanned individually only where the range begins or ends inside a batch.
     public func extent(
         from: LogIndex, through: LogIndex, bytes limit: Int
     ) -> (through: LogIndex, bytes: Int) {
@@ -29,7 +29,8 @@ extension MemoryTable {
         return (through, used)
     }
 
-    /// The first entries of a range, as far as they are stored back to back. They share memory with the table.
+    /// Returns the longest prefix of the range `from...through` that is stored contiguously. The result shares memory
+    /// with the table.
     @inline(__always)
     package func run(from: LogIndex, through: LogIndex) -> Region {
         precondition(from <= through && contains(from) && contains(through), "a range that is not in the table")
@@ -46,7 +47,8 @@ extension MemoryTable {
         return part(of: batch, from: from, through: min(through, batch.last))
     }
 
-    /// Like `run`, for the one reader that goes through the log in order. The table remembers where it has stopped.
+    /// Like `run`, but also caches the position at which the read stopped, so that the next sequential read needs no
+    /// scan. Intended for the single reader that applies the entries in order.
     package func readOn(from: LogIndex, through: LogIndex) -> Region {
         let start = from == newest.index ? newest.offset : offset(of: from, in: batch(with: from))
         let run = run(from: from, through: through)
@@ -71,7 +73,7 @@ extension MemoryTable {
         return regions
     }
 
-    /// The first index of those last entries up to `last` that fit into a number of bytes together.
+    /// Returns the first index of the longest run of entries that ends at `last` and fits into `limit` bytes.
     package func start(ofBytes limit: Int, through last: LogIndex) -> LogIndex {
         var excess = byteCount(through: last) - limit
         var next = firstIndex
@@ -83,7 +85,7 @@ extension MemoryTable {
         return next
     }
 
-    /// The size of the entries through an index.
+    /// Returns the total size in bytes of the table's entries up to and including `last`.
     package func byteCount(through last: LogIndex) -> Int {
         guard last >= firstIndex, !isEmpty else { return 0 }
         return extent(from: firstIndex, through: min(last, lastIndex), bytes: .max).bytes
@@ -101,7 +103,7 @@ extension MemoryTable {
         return closed[low]
     }
 
-    /// Some entries of a batch, as a slice that shares memory.
+    /// Returns the entries `first` through `last` of a batch, as a slice that shares the batch's memory.
     @inline(__always)
     func part(of batch: Region, from first: LogIndex, through last: LogIndex) -> Region {
         let start = offset(of: first, in: batch)
@@ -109,7 +111,8 @@ extension MemoryTable {
         return Region(first: first, count: last - first + 1, bytes: batch.slice(start, end - start))
     }
 
-    /// The offset of an entry in its batch, or of the end of the batch. It walks there from the nearest known position.
+    /// Returns the byte offset of an entry in its batch, or the batch's size if `index` directly follows the batch.
+    /// Scans forward from the nearest known position.
     @inline(__always)
     func offset(of index: LogIndex, in batch: Region, after known: Position? = nil) -> Int {
         if index - batch.first == batch.count { return batch.bytes.readableBytes }
@@ -125,8 +128,8 @@ extension MemoryTable {
 }
 
 extension MemoryTable.Region {
-    /// The last entry from `first` on that fits into a number of bytes, and the size of these entries. Returns at least
-    /// one entry.
+    /// Finds the longest prefix of the range `first...last` that is in this region and fits into `limit` bytes, and
+    /// returns the prefix's last index and size. The prefix includes at least one entry.
     package func extent(
         from first: LogIndex, through last: LogIndex, bytes limit: Int
     ) -> (through: LogIndex, bytes: Int) {

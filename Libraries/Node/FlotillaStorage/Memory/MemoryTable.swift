@@ -3,14 +3,14 @@ import FlotillaMemory
 import FlotillaWire
 import NIOCore
 
-/// The newest entries of one server's log, in memory.
+/// The newest entries of one member's Raft log, in memory.
 ///
-/// Every entry is in the write-ahead log as well. When a flush has written it to a segment, the table can release it,
-/// and it is read from there (see `SegmentSet`).
+/// Every entry is also in the write-ahead log. After a flush has written an entry to a segment, the table can release
+/// the entry, and later reads use the segment (see `SegmentSet`).
 ///
-/// Entries stay encoded, and are returned as slices that share memory with the table. A large batch stays in the
-/// buffer in which it arrived. Small ones are copied to the end of a chunk, so that they need no allocation of their
-/// own. Each chunk is twice as large as the one before, up to 64 KiB.
+/// Entries stay encoded, and are returned as slices that share memory with the table. A large batch stays in the buffer
+/// in which it arrived. Small batches are appended to a shared buffer, called a chunk, so that they need no allocation
+/// of their own. Each new chunk is up to twice as large as the previous chunk, and at most 64 KiB.
 public final class MemoryTable {
     /// Consecutive entries, stored back to back.
     public struct Region: Sendable, Equatable {
@@ -25,26 +25,27 @@ public final class MemoryTable {
         public var last: LogIndex { first + (count - 1) }
     }
 
-    /// The offset of an entry in its batch.
+    /// An entry's log index and its byte offset in its batch.
     struct Position {
         var index = LogIndex.zero
         var offset = 0
     }
 
-    /// Smaller batches are copied into chunks.
+    /// Batches smaller than this size are copied into a shared buffer (a chunk) instead of keeping their own buffer.
     package static var smallBatchBytes: Int { 8 << 10 }
-    /// The maximum size of a chunk. A power of two, since `ByteBuffer` allocates these.
+    /// The maximum size of a chunk, the shared buffer for small batches. The size is a power of two, because
+    /// `ByteBuffer` rounds capacities up to a power of two.
     static let chunkBytes = 64 << 10
 
     private var base: LogIndex
-    /// The index of the last entry. If the table is empty, the index after which it begins.
+    /// The index of the last entry. If the table is empty, the index before `firstIndex`.
     public private(set) var lastIndex: LogIndex
     /// The size of all encoded entries in bytes.
     public private(set) var byteCount = 0
     /// The last batch. It has no entries only if the table is empty.
     private(set) var tail = Region(first: .zero, count: 0, bytes: ByteBuffer())
-    /// Where the entries begin that were appended last, and where `readOn` has stopped. Most reads begin at one of
-    /// these, and need not walk through a chunk.
+    /// Two cached positions: `newest` is the start of the most recently appended entries, and `cursor` is where
+    /// `readOn` last stopped. Most reads begin at one of these positions, and therefore need not scan a chunk.
     private(set) var newest = Position()
     var cursor = Position()
     /// The batches before `tail`.
@@ -53,13 +54,13 @@ public final class MemoryTable {
     /// `MemoryTable+Entry.swift`). The key is the index of the batch's first entry.
     var marks: [LogIndex: [UInt32]] = [:]
 
-    /// An empty table. Its first entry must directly follow `base`.
+    /// Creates an empty table whose first entry must directly follow `base`.
     public init(after base: LogIndex = .zero) {
         self.base = base
         lastIndex = base
     }
 
-    /// The index of the first entry. If the table is empty, the index that the first one must have.
+    /// The index of the first entry. If the table is empty, the index that the next appended entry must have.
     public var firstIndex: LogIndex { base.next }
 
     /// Whether the table contains no entry.
@@ -82,7 +83,8 @@ public final class MemoryTable {
             newest = Position(index: first, offset: tail.bytes.readableBytes - bytes.readableBytes)
             tail.count += count
         } else {
-            // Somebody keeps a slice of the chunk. That may happen to the next one too, so it begins small.
+            // A reader still holds a slice of the chunk, so appending to the chunk would copy it. Start a new chunk
+            // instead, and keep it small, because the same may happen again.
             begin(Region(first: first, count: count, bytes: Self.copy(bytes)))
         }
         byteCount += bytes.readableBytes
@@ -95,10 +97,12 @@ public final class MemoryTable {
         newest = Position(index: batch.first, offset: 0)
     }
 
-    /// The memory that appending and reading the newest entries need in the table itself.
+    /// The address range of this object's fields that are accessed when appending or reading the newest entries, for
+    /// CPU cache prefetching.
     package var memory: MemoryRange { MemoryRange(of: self, bytes: 128) }
 
-    /// The memory that they need in the last batch, if the next batch has a number of bytes.
+    /// Returns the address ranges to prefetch into the CPU cache before `bytes` more bytes are appended: the storage
+    /// object of the last batch's buffer, the buffer's free space, and the newest entries.
     package func memoryOfTail(expecting bytes: Int) -> (owner: MemoryRange, free: MemoryRange, newest: MemoryRange) {
         (
             MemoryRange(ownerOf: tail.bytes),
@@ -121,7 +125,8 @@ public final class MemoryTable {
         lastIndex = index.previous
     }
 
-    /// Releases the entries through an index. Some of them may stay, if a large batch contains them and later ones.
+    /// Releases the memory of the entries up to and including `index`. If a large batch contains both these entries and
+    /// later entries, that whole batch stays in the table.
     public func release(through index: LogIndex) {
         guard index > base, !isEmpty else { return }
         guard index < lastIndex else { return reset(after: lastIndex) }
@@ -137,9 +142,9 @@ public final class MemoryTable {
         base = index
     }
 
-    /// Removes all entries. The next one must directly follow `base`.
+    /// Removes all entries. The next appended entry must directly follow `base`.
     public func reset(after base: LogIndex) {
-        // A new queue, since a burst may have made the old one large.
+        // Replace the deque instead of emptying it, because a burst of entries may have given it a large capacity.
         closed = []
         tail = Region(first: .zero, count: 0, bytes: ByteBuffer())
         (newest, cursor) = (Position(), Position())
@@ -154,7 +159,8 @@ public final class MemoryTable {
         if !marks.isEmpty { marks[batch.first] = nil }
     }
 
-    /// Stops counting the entries of a batch outside of a range, and returns the others.
+    /// Returns the entries of a batch that are within `range`, and subtracts the size of the other entries from
+    /// `byteCount`.
     private func shorten(_ batch: Region, to range: ClosedRange<LogIndex>) -> Region {
         var part = part(of: batch, from: range.lowerBound, through: range.upperBound)
         part.bytes = Self.compact(part.bytes)
@@ -163,7 +169,8 @@ public final class MemoryTable {
         return part
     }
 
-    /// Copies the bytes if their buffer is much larger than they are, as for a slice of a network buffer.
+    /// Returns a copy of the bytes if their underlying buffer is more than twice their size, as is common for a slice
+    /// of a network buffer. Otherwise returns the bytes unchanged.
     private static func compact(_ bytes: ByteBuffer) -> ByteBuffer {
         bytes.storageCapacity > 2 * bytes.readableBytes ? copy(bytes) : bytes
     }
@@ -184,7 +191,8 @@ extension MemoryTable.Region {
         return slice
     }
 
-    /// The offset of the entry at an index, which may be the one behind the last.
+    /// Returns the byte offset of the entry at `index`, or the region's size if `index` directly follows the last
+    /// entry.
     func offset(of index: LogIndex) -> Int {
         if index == first { return 0 }
         if index - first == count { return bytes.readableBytes }

@@ -1,65 +1,70 @@
 import FlotillaWire
 
-/// A damaged place in a file: the bytes were durable once, and are no longer what was written.
+/// A report of corruption in a file: bytes that were once durable no longer match what was written.
 public struct Damage: Equatable, Sendable, CustomStringConvertible {
-    /// What is damaged.
+    /// The part of a file that is corrupted or missing.
     public enum Kind: String, Sendable, CaseIterable {
-        /// The file's own header.
+        /// The file's header is corrupted.
         case fileHeader = "file header"
         /// The file is shorter or longer than its header says.
         case fileLength = "file length"
         /// A file is missing.
         case fileMissing = "missing file"
-        /// The header of a batch, so that its length is unknown.
+        /// The header of a write-ahead log batch is corrupted, so the batch's length is unknown.
         case batchHeader = "batch header"
-        /// A batch that is right in itself but does not continue the previous one.
+        /// A write-ahead log batch is intact, but does not refer to the checksum of the previous batch.
         case batchChain = "batch chain"
-        /// Batches are missing that were written, as a later file shows.
+        /// Batches are missing from a write-ahead log file, although a later file shows that they were written.
         case batchesMissing = "missing batches"
-        /// The envelope of a record. The rest of its batch can't be read.
+        /// The header (envelope) of a write-ahead log record is corrupted, so the rest of the record's batch can't be
+        /// read.
         case recordEnvelope = "record envelope"
-        /// The payload of a record other than entries.
+        /// The payload of a write-ahead log record is corrupted. Corruption of individual log entries has its own
+        /// cases.
         case recordPayload = "record"
-        /// The header of an entry. The rest of its record can't be read.
+        /// The header of a log entry is corrupted. In the write-ahead log, the later entries of the same record can't
+        /// be read.
         case entryHeader = "entry header"
-        /// The body of an entry. Its header is right, so it is known which entry this is.
+        /// The body of a log entry is corrupted. The entry's header is intact, so its index and term are known.
         case entryBody = "entry body"
-        /// The index of a segment, so that its entries can't be located.
+        /// The index of a segment is corrupted, so the segment's entries can't be located.
         case segmentIndex = "segment index"
-        /// A part of a file that could be repaired from the rest of the file. No data is lost.
+        /// A corrupted part of a file that could be reconstructed from the rest of the file. No data is lost.
         case mended = "part that could be made good"
         /// Unused bytes that are not zero. No data is lost.
         case padding = "padding"
-        /// Entries that don't continue their server's log.
+        /// Entries are missing from the middle of a member's Raft log, or are out of sequence.
         case gap = "gap in a log"
-        /// The last entries of a log. No file has them, and no record says that they were truncated.
+        /// The last entries of a Raft log are missing: no file contains them, and no record says that they were
+        /// truncated.
         case endMissing = "missing end of a log"
-        /// A record of a server that was never created.
+        /// The write-ahead log has a record of a member whose creation it has not recorded.
         case unknownServer = "record of an unknown server"
-        /// A snapshot that replaced a part of the log. It is missing or can't be read.
+        /// A snapshot that replaced a part of the Raft log is missing or can't be read.
         case snapshotMissing = "missing snapshot"
-        /// A block of a snapshot. The rest of the snapshot can't be read.
+        /// A block of a snapshot is corrupted, so the rest of the snapshot can't be read.
         case snapshotBlock = "block of a snapshot"
-        /// The directory of a server.
+        /// A member's directory can't be read.
         case directory
-        /// The end block of a snapshot, which shows that the snapshot is whole.
+        /// A snapshot's end block, which proves that the snapshot is complete, is corrupted or missing.
         case snapshotEnd = "end of a snapshot"
     }
 
     /// The file's path.
     public let file: String
-    /// The offset in the file at which the damage begins.
+    /// The offset in the file at which the corruption begins.
     public let offset: UInt64
-    /// The number of damaged bytes; 0 if unknown.
+    /// The number of corrupted bytes; 0 if unknown.
     public let length: UInt64
-    /// What is damaged.
+    /// The part of the file that is corrupted or missing.
     public let kind: Kind
-    /// The affected server; `nil` if there is none or if it is unknown.
+    /// The affected member; `nil` if no member is affected or the member is unknown.
     public let server: ServerUID?
     /// The affected entries, if known.
     public let entries: ClosedRange<LogIndex>?
 
-    /// Whether the disk refused to read the data. It may be undamaged, and readable at the next start.
+    /// Whether the disk returned a read error for the data. The data may be intact, and may be readable at the next
+    /// startup.
     public let isRefusal: Bool
 
     public init(
@@ -78,10 +83,10 @@ public struct Damage: Equatable, Sendable, CustomStringConvertible {
     /// Whether no data is lost.
     public var isHarmless: Bool { kind == .padding || kind == .mended }
 
-    /// Whether data is missing that may be in another file that can't be read.
+    /// Whether this report describes missing data, which may exist in another file that can't be read.
     var isAbsence: Bool { kind == .gap || kind == .endMissing || kind == .snapshotMissing }
 
-    /// One line for people.
+    /// A one-line, human-readable description.
     public var description: String {
         var text = "\(file) at offset \(offset): \(kind.rawValue)"
         if isRefusal { text += " that the disk can't read" }

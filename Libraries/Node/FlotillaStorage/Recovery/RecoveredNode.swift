@@ -2,28 +2,29 @@ import FlotillaWire
 
 /// The state of a node as recovery has found it on disk.
 public struct RecoveredNode {
-    /// The undamaged servers, in the order of their creation.
+    /// The intact members, in the order of their creation.
     public var servers: [RecoveredServer]
-    /// The damaged servers, in ascending order of their UIDs. For each that has a `damage`, append a `serverLost`
-    /// record to the log, unless it may come back.
+    /// The members whose data is unusable, in ascending order of their UIDs. For each member that has a `damage`, the
+    /// caller must append a `serverLost` record to the write-ahead log, unless `mayComeBack` is true.
     public var lost: [LostServer]
-    /// The other nodes that this one has met, in ascending order of their IDs.
+    /// The other nodes that this node has recorded as peers, in ascending order of their IDs.
     public var peers: [KnownPeer]
-    /// The deleted servers, in ascending order of their UIDs.
+    /// The deleted members, in ascending order of their UIDs.
     public var tombstones: [Tombstone]
-    /// Deleted servers whose files still exist.
+    /// Deleted members whose files still exist.
     public var deletedDirectories: [ServerUID] = []
-    /// The approved versions of state machines; `nil` if none were saved or the file can't be read.
+    /// The approved state machine versions; `nil` if none were saved or the file can't be read.
     public var approvals: [Approval]?
-    /// The node's copy of the roster; `nil` if none was saved or the file can't be read.
+    /// The node's copy of the roster, the table of the fleet's nodes; `nil` if no copy was saved or the file can't be
+    /// read.
     public var roster: Roster?
-    /// The level that the data directory is marked with.
+    /// The format level that is recorded in the data directory's identity file.
     public var formatLevel = FormatLevel.original
-    /// The servers with entries in each full file of the write-ahead log, oldest file first.
+    /// For each full write-ahead log file, the members that have entries in the file. The oldest file is first.
     public var closedFiles: [WALFileContents]
-    /// What the write-ahead log needs to continue.
+    /// The state with which the `WriteAheadLog` resumes writing.
     public var start: WALStart
-    /// Counts what was read.
+    /// Statistics about the data that recovery has read.
     public var report: RecoveryReport
 }
 
@@ -35,23 +36,23 @@ extension RecoveredNode {
             report: RecoveryReport())
     }
 
-    /// Whether the node has never met another one or hosted a server.
+    /// Whether the node has never recorded a peer or hosted a member.
     package var isFresh: Bool { servers.isEmpty && lost.isEmpty && tombstones.isEmpty && peers.isEmpty }
 }
 
-/// Statistics of a recovery. For people.
+/// Statistics about a recovery, for display to operators.
 public struct RecoveryReport: Equatable, Sendable {
-    /// The number of files that held batches.
+    /// The number of write-ahead log files that contained batches.
     public var files = 0
     /// The size of all batches in bytes, including padding.
     public var bytes: UInt64 = 0
-    /// The number of batches.
+    /// The number of write-ahead log batches that were read.
     public var batches: UInt64 = 0
-    /// The number of records in them.
+    /// The number of records in all batches that were read.
     public var records: UInt64 = 0
-    /// The number of bytes in torn batches. No record in them was reported as durable.
+    /// The number of bytes in torn (partially written) batches. No record in these batches was reported as durable.
     public var tornBytes: UInt64 = 0
-    /// Damage without loss of data.
+    /// The corruption that caused no data loss.
     public var harmless: [Damage] = []
     /// How long the recovery took, in nanoseconds. The caller sets it, because recovery reads no clock.
     public var nanoseconds: UInt64 = 0
@@ -59,17 +60,19 @@ public struct RecoveryReport: Equatable, Sendable {
     public init() {}
 }
 
-/// A server whose data is damaged. It never votes, acknowledges or counts again under its UID.
+/// A member whose data is corrupted. Under this UID, the member never again votes, acknowledges entries or counts
+/// towards a majority.
 public struct LostServer: Sendable {
-    /// The server's UID.
+    /// The member's UID.
     public var uid: ServerUID
-    /// The creation of the server; `nil` if it can't be read.
+    /// The parameters with which the member was created; `nil` if they can't be read.
     public var creation: ServerCreation?
-    /// The decisive damage; `nil` if the log says that the server was lost at an earlier start.
+    /// The corruption that made the member unusable; `nil` if the write-ahead log records that the member was already
+    /// `lost` at an earlier startup.
     public var damage: Damage?
 
-    /// Whether the next start may find the server undamaged, because the disk refused a read. Until then, its entries
-    /// in the log must be kept.
+    /// Whether the member is unusable because of a disk read error, so that the next startup may find its data intact.
+    /// Until then, the member's entries in the write-ahead log must be kept.
     public var mayComeBack: Bool { damage?.isRefusal ?? false }
 
     public init(uid: ServerUID, creation: ServerCreation?, damage: Damage?) {

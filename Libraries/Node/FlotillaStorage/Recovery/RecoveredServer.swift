@@ -1,43 +1,46 @@
 import FlotillaWire
 
-/// A server as recovery has found it: the records of the write-ahead log, applied on top of its snapshots and segments.
+/// The recovered state of a member: the records of the write-ahead log, applied on top of the member's snapshots and
+/// segments.
 public struct RecoveredServer {
-    /// The creation of the server.
+    /// The parameters with which the member was created.
     public let creation: ServerCreation
-    /// The server's term and vote.
+    /// The member's term and vote.
     public var hardState = HardState.initial
-    /// The last entry that its newest snapshot covers; index zero without a snapshot. The server's log begins behind
-    /// it.
+    /// The last entry that the member's newest snapshot covers; index zero without a snapshot. The member's Raft log
+    /// begins after this entry.
     public private(set) var snapshot: SnapshotName
-    /// The entries that are not in segments. They may begin before the end of the snapshot, since the state machine may
-    /// still need some.
+    /// The entries that are not in segments. The table may begin before the snapshot's last index, because the state
+    /// machine may still need some of the earlier entries.
     public var table: MemoryTable { entries.table }
     private(set) var entries: RecoveredEntries
-    /// The terms of all entries in segments and in the table. Each run begins at an index and ends where the next one
-    /// begins, or with the table.
+    /// The terms of all entries in segments and in `table`. Each run of one term begins at `first` and ends where the
+    /// next run begins. The last run ends at the table's last entry.
     public var termRuns: [(first: LogIndex, term: Term)]
-    /// The cluster configurations in the log, in order. The first is that of the snapshot, or the initial one at index
-    /// 0.
+    /// The cluster configurations in the Raft log, in order. The first element is the snapshot's configuration, or the
+    /// initial configuration at index 0.
     public var configurations: [(index: LogIndex, configuration: ClusterConfiguration)]
-    /// How far the server had applied its log; 0 if no record says so.
+    /// The last index that the member had applied; 0 if the write-ahead log does not record it.
     public var lastApplied: LogIndex = .zero
-    /// The last entry that a durable snapshot covers according to the write-ahead log; `nil` if no record says so.
+    /// The last entry that a durable snapshot covers, according to the write-ahead log; `nil` if the log records no
+    /// snapshot.
     public var snapshotFloor: (index: LogIndex, term: Term)?
-    /// The leader's time in the last entry before the table, or at the end of the snapshot.
+    /// The leader's timestamp in the last entry before `table`, or in the snapshot's last entry.
     public var baseTime: UInt64
-    /// The server's segments and snapshots; `nil` if recovery has only read the write-ahead log.
+    /// The member's segments and snapshots; `nil` if recovery has only read the write-ahead log.
     package internal(set) var files: ServerFiles?
-    /// The last index that the log has reached, as the write-ahead log says, not counting truncated entries.
+    /// The index that the member's Raft log must reach according to the write-ahead log, excluding truncated entries.
+    /// Used to detect missing entries at the end of the Raft log.
     var knownEnd = LogIndex.zero
     /// The first index whose entry comes from the write-ahead log instead of a segment. Set by `attachFiles`.
     private(set) var firstUnflushedIndex = LogIndex.zero
     private let snapshotConfiguration: (index: LogIndex, configuration: ClusterConfiguration)?
-    /// The part of the log before each gap, in order. Its entries are kept, because they may be in the write-ahead log
-    /// only.
+    /// For each gap in the replayed Raft log, the part of the log that precedes the gap, in order. These entries are
+    /// kept because the write-ahead log may hold their only copy.
     private var beforeGaps: [(entries: RecoveredEntries, termRuns: [(first: LogIndex, term: Term)])] = []
     /// The term of the snapshot's last entry, according to the newest record that contains or names that entry.
     private var termAtSnapshot: Term?
-    /// Whether the server had a different log, which its snapshot has replaced.
+    /// Whether the member's snapshot replaced a Raft log that conflicted with the snapshot.
     private(set) var wasSuperseded = false
 
     init(creation: ServerCreation, base: RecoveredBase = RecoveredBase()) {
@@ -57,31 +60,32 @@ public struct RecoveredServer {
     }
 }
 
-// How the records of the write-ahead log change the server, in the order in which they were written. Entries in
-// segments were in the write-ahead log first, and some of their records may still be there. These change nothing.
+// These methods replay the member's write-ahead log records, in the order in which the records were written. The
+// write-ahead log may still contain entries that were flushed to segments. Replaying those entries has no effect.
 extension RecoveredServer {
     /// Removes the entries from an index on.
     mutating func truncate(from: LogIndex) {
         guard from <= entries.lastIndex else { return }
-        // The parts behind it are truncated as well.
+        // Also discard the entries after any gap that follows `from`.
         _ = removeParts(after: from)
         entries.truncate(from: from)
         while let last = termRuns.last, last.first >= from { termRuns.removeLast() }
         while let last = configurations.last, last.index >= from, last.index > .zero { configurations.removeLast() }
     }
 
-    /// Adds entries, which replace those from their first index on unless they are the same. Returns `false` if their
-    /// terms fall.
+    /// Adds the entries of a record. If the entries conflict with existing entries, they replace the rest of the Raft
+    /// log. Returns `false` if their terms decrease.
     ///
-    /// They may leave a gap. When a file was to be released, entries in it may have been written again, to a file that
-    /// had newer entries of the server already.
+    /// The entries may leave a gap that a later record fills. Before an old write-ahead log file is released, its
+    /// entries may be rewritten to the current file, which can already contain newer entries of the member.
     mutating func append(
         _ record: EntriesRecord, runs: [(first: LogIndex, term: Term)],
         configurations new: [(index: LogIndex, configuration: ClusterConfiguration)], loadingFrom firstLoaded: LogIndex
     ) -> Bool {
         let later = removeParts(after: record.first)
         guard add(record, runs: runs, configurations: new, loadingFrom: firstLoaded) else { return false }
-        // All that follows the entries in the log was to be written again too, but a crash may have prevented that.
+        // Restore the later parts of the Raft log that were removed above. These entries were to be rewritten after
+        // this record too, but a crash may have prevented the rewrite.
         for part in later.reversed() {
             guard continues(with: part) else { break }
             putBack(part)
@@ -100,8 +104,8 @@ extension RecoveredServer {
         guard record.last > known else { return true }
         let first = max(record.first, known.next)
         if first > entries.lastIndex.next {
-            // The missing entries may follow later. They may also never come, if the snapshot covers them and does not
-            // need them.
+            // Leave a gap, which a later record may fill. The gap may also remain, if the snapshot covers the missing
+            // entries and does not need them.
             leaveGap(before: first)
         }
         truncate(from: first)
@@ -119,20 +123,22 @@ extension RecoveredServer {
         return true
     }
 
-    /// Applies a `snapshotFloor` record. If the log does not contain the snapshot's last entry, it begins again behind
-    /// it.
+    /// Applies a `snapshotFloor` record. If the Raft log does not contain the snapshot's last entry, the log restarts
+    /// after that entry.
     mutating func raiseFloor(to index: LogIndex, term: Term) {
         snapshotFloor = (index, term)
         if index == snapshot.index { termAtSnapshot = term }
         guard self.term(at: index) != term else { return }
-        // Entries behind the snapshot belong to the same log. Otherwise they would have been truncated before.
+        // If the replayed Raft log begins after the snapshot's last entry, keep its entries. Had they conflicted with
+        // the snapshot, an earlier record would have truncated them.
         guard index > entries.lastIndex || self.term(at: index) != nil else { return }
-        // Entries from a released file may have been written again, behind this record.
+        // Keep the earlier entries before a gap instead of discarding them, because entries from a released write-ahead
+        // log file may have been rewritten after this record.
         leaveGap(before: index.next)
     }
 
-    /// Called when all records are applied. A log that does not contain the snapshot's last entry was replaced by the
-    /// snapshot.
+    /// Completes the replay after all records have been applied. Discards a Raft log that does not contain the
+    /// snapshot's last entry, because the snapshot has replaced that log.
     mutating func finish() {
         if let floor = snapshotFloor, floor.index > snapshot.index {
             snapshot = SnapshotName(index: floor.index, term: floor.term)
@@ -145,8 +151,11 @@ extension RecoveredServer {
         configurations = [first] + configurations.filter { $0.index > max(snapshot.index, first.index) }
     }
 
-    /// Whether the snapshot belongs to a different log. If segments that came with the snapshot hide the end of the old
-    /// log, or if segments end before the snapshot, the next entry decides: terms never fall.
+    /// Whether the replayed Raft log conflicts with the snapshot.
+    ///
+    /// The log's term at the snapshot's last index may be unknown, because segments that were received with the
+    /// snapshot hide the old log's entries, or because the segments end before the snapshot. In that case, the log
+    /// conflicts if the next entry has a lower term than the snapshot, since terms never decrease within a log.
     private var differsFromSnapshot: Bool {
         if let term = termAtSnapshot ?? term(at: snapshot.index), term != snapshot.term { return true }
         return term(at: snapshot.index.next).map { $0 < snapshot.term } ?? false
@@ -160,11 +169,13 @@ extension RecoveredServer {
         files = reconciled
     }
 
-    /// The entries missing in the last gap; `nil` if there is none that matters.
+    /// The indexes of the entries that are missing in the last gap of the Raft log; `nil` if there is no gap or the
+    /// snapshot covers the gap.
     var missing: ClosedRange<LogIndex>? {
         guard let gap = beforeGaps.last, entries.firstIndex > snapshot.index.next else { return nil }
         let last = entries.firstIndex.previous
-        // If the earlier part leaves no gap, it belongs to a log that a snapshot has replaced. Its entries don't count.
+        // If the earlier part reaches the end of the gap, that part belongs to a log that a snapshot has replaced, so
+        // ignore its entries.
         let before = gap.entries.lastIndex < last ? gap.entries.lastIndex : .zero
         return max(before, snapshot.index).next...last
     }
@@ -195,18 +206,21 @@ extension RecoveredServer {
         return taken
     }
 
-    /// Whether a later part still belongs to the log. It does not if another leader's entries have replaced it.
+    /// Returns whether `part`, which followed a gap, still belongs to the Raft log. Returns `false` if another leader's
+    /// entries have replaced the part.
     private func continues(with part: LaterPart) -> Bool {
         let shared = min(entries.lastIndex, part.entries.lastIndex)
         guard shared >= part.entries.firstIndex else {
             return termRuns.last?.term ?? .zero <= part.termRuns.first?.term ?? .zero
         }
-        // Two logs with the same term at an index are the same up to there.
+        // Comparing the last shared entry is enough: two Raft logs with the same term at an index are identical up to
+        // that index.
         let other = part.termRuns.last { $0.first <= shared }
         return term(at: shared) == other?.term
     }
 
-    /// Adds a later part to the log again, with a gap before it if entries are still missing there.
+    /// Appends a previously removed part to the Raft log again. Leaves a gap if entries before the part are still
+    /// missing.
     private mutating func putBack(_ part: LaterPart) {
         let next = entries.lastIndex.next
         guard part.entries.lastIndex >= next else { return }
@@ -223,8 +237,8 @@ extension RecoveredServer {
         }
     }
 
-    /// Continues at an index behind missing entries, and keeps what is before the gap: the missing entries may still
-    /// come.
+    /// Continues the Raft log at `first`, after missing entries. Saves the entries before the gap, because a later
+    /// record may fill the gap.
     private mutating func leaveGap(before first: LogIndex) {
         if beforeGaps.isEmpty || entries.lastIndex >= entries.firstIndex {
             beforeGaps.append((entries, termRuns))
@@ -233,9 +247,12 @@ extension RecoveredServer {
         begin(after: first.previous)
     }
 
-    /// Ignores entries in segments whose terms are later than that of a record that would follow them. There are two
-    /// cases. If the record is older than the segments, its replacement follows later in the write-ahead log, beginning
-    /// with a truncation. If the segments are older, the entries in between are written again later in the log.
+    /// Ignores the entries in segments whose terms are higher than `term`, the term of a record that would follow them
+    /// at index `first`.
+    ///
+    /// This conflict has two causes. If the record is older than the segments, the write-ahead log later contains a
+    /// truncation and the entries that replace the record. If the segments are older, the write-ahead log later
+    /// contains rewritten copies of the entries in between.
     private mutating func dropLaterTerms(than term: Term, before first: LogIndex) {
         var end = entries.lastIndex
         while let last = termRuns.last, last.term > term {
@@ -247,22 +264,24 @@ extension RecoveredServer {
         begin(after: first.previous)
     }
 
-    /// Removes all entries. The next one must directly follow `index`.
+    /// Removes all entries. The next entry must directly follow `index`.
     private mutating func begin(after index: LogIndex) {
         entries.reset(after: index)
         termRuns = []
         configurations.removeAll { $0.index > index }
     }
 
-    /// The last of the record's entries that segments contain as well, from its first one on. Entries with the same
-    /// index and term are identical. If segments don't even contain the first, the index before it.
+    /// Returns the last index of the longest prefix of the record's entries that is already in segments. Entries with
+    /// the same index and term are identical. If the segments don't contain the record's first entry, returns the index
+    /// before that entry.
     private func sharedWithSegments(_ record: EntriesRecord, _ runs: [(first: LogIndex, term: Term)]) -> LogIndex {
         var index = record.first
         while index < entries.firstIndex, index <= record.last {
             guard let own = termRuns.lastIndex(where: { $0.first <= index }),
                 let other = runs.lastIndex(where: { $0.first <= index })
             else {
-                // Older segments were deleted because nobody needs their entries.
+                // Skip entries before the first segment if the snapshot covers them. Their segments were deleted
+                // because the entries are no longer needed.
                 guard index <= snapshot.index else { break }
                 index = min(termRuns.first?.first ?? entries.firstIndex, entries.firstIndex, record.last.next)
                 continue
@@ -274,9 +293,9 @@ extension RecoveredServer {
         return index.previous
     }
 
-    /// The last of the record's entries that the table contains as well, behind an index. These entries were written
-    /// again unchanged. The table keeps what follows them: a crash may have cut off the rest of what was being written
-    /// again.
+    /// Returns the last index of the record's entries after `known` that the table already contains. Such entries were
+    /// rewritten unchanged, so they must not truncate the table: a crash may have interrupted the rewrite before the
+    /// later entries were copied.
     private func sharedWithTable(
         _ record: EntriesRecord, _ runs: [(first: LogIndex, term: Term)], behind known: LogIndex
     ) -> LogIndex {
@@ -299,7 +318,7 @@ extension RecoveredServer {
     }
 }
 
-/// A part of a log behind a gap, while entries are added before it.
+/// A part of a Raft log that follows a gap. The part is set aside while earlier entries are replayed.
 private struct LaterPart {
     var entries: RecoveredEntries
     var termRuns: [(first: LogIndex, term: Term)]

@@ -2,11 +2,11 @@ import FlotillaWire
 
 /// How recovery makes the data durable that it has read.
 extension Recovery {
-    /// Makes the last file durable.
+    /// Makes the last write-ahead log file durable.
     ///
-    /// If the file had to be read through the page cache, this first writes the last batch again, with the same bytes.
-    /// After a failed sync, the system may treat that batch as written, and a new sync alone would never write it.
-    /// Every batch before it was durable before it began.
+    /// If the file had to be read through the page cache, this method first rewrites the last batch with the same
+    /// bytes. After a failed sync, the operating system may treat that batch as written, so another sync alone would
+    /// never write it. Earlier batches need no rewrite, because they were durable before the last batch was started.
     func makeDurable(_ summary: WALFileSummary) async throws(StorageError) {
         let doubtful = reader.readsCache ? reader.lastBatch : nil
         let copy = doubtful.map { copyOfMemory($0) }

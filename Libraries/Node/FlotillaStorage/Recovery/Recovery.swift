@@ -1,24 +1,25 @@
 import FlotillaWire
 
-/// Restores a node's state from its disk when the node starts: the write-ahead log on top of what each server has in
-/// segments and snapshots.
+/// Restores a node's state from disk at startup, by replaying the write-ahead log on top of each member's segments and
+/// snapshots.
 ///
-/// `ServersDirectory` loads the servers' files first. `WALReader` then reads the log and decides which batches are torn
-/// and which are damaged, and `WALReplay` applies the records. The result is a `RecoveredNode`, from which the
-/// `WriteAheadLog` and the servers continue.
+/// `ServersDirectory` first loads the members' files. `WALReader` then reads the write-ahead log and distinguishes torn
+/// batches from corrupted batches, and `WALReplay` applies the records. The result is a `RecoveredNode`, from which the
+/// `WriteAheadLog` and the members continue.
 ///
-/// A server never starts with a silently shorter log. If any of its data is damaged, it is lost and reported with the
-/// damage. If it is unknown whose data is damaged, recovery rejects the whole log.
+/// A member never starts with a Raft log that has silently lost entries. If any of a member's data is corrupted, the
+/// member is reported as `lost`, together with the corruption. If the affected member can't be determined, recovery
+/// rejects the whole write-ahead log.
 ///
-/// Recovery deletes unfinished files and completes the file `highest`. It changes nothing in the log, so it can be
-/// interrupted anywhere and repeated. It makes what it has read durable: a batch whose sync was interrupted may be
-/// whole in the page cache and still be lost in a power failure.
+/// Recovery deletes unfinished files and updates the file `highest`. It does not change the log's contents, so it can
+/// be interrupted at any point and repeated. Recovery also syncs the data that it has read, because a batch whose sync
+/// was interrupted may be complete in the page cache and still be lost in a power failure.
 public struct Recovery {
     private let settings: WALSettings
     let files: AsyncFiles
     private(set) var reader: WALReader
-    /// Files that the disk can't return, with the error. Whether they are needed is known when the others have been
-    /// read.
+    /// The error for each write-ahead log file that could not be read, by sequence number. The errors are deferred,
+    /// because only the other files show whether an unreadable file is still needed.
     private var refusals: [UInt64: StorageError] = [:]
     private var progress: @Sendable (RecoveryProgress) -> Void = { _ in }
 
@@ -33,7 +34,7 @@ public struct Recovery {
 
     /// Reads only the write-ahead log of a node, on the executor of the calling task.
     ///
-    /// - Parameter bases: what each server has in snapshots and segments.
+    /// - Parameter bases: the state in each member's snapshots and segments.
     public static func run(
         settings: WALSettings, nodeID: NodeID, bases: [ServerUID: RecoveredBase] = [:], files: AsyncFiles
     ) async throws(StorageError) -> sending RecoveredNode {
@@ -43,11 +44,11 @@ public struct Recovery {
         return recovery.result(recovery.reader.replay.sortedServers)
     }
 
-    /// Reads the write-ahead log of a node, and the segments and snapshots of its servers.
+    /// Reads the write-ahead log of a node, and the segments and snapshots of its members.
     ///
     /// - Parameters:
-    ///   - dataDirectory: the node's data directory, which holds the servers' files.
-    ///   - progress: called often, to report how much has been read. It must return quickly.
+    ///   - dataDirectory: the node's data directory, which holds the members' files.
+    ///   - progress: called often, to report how much has been read. The closure must return quickly.
     public static func run(
         settings: WALSettings, nodeID: NodeID, dataDirectory: String, files: AsyncFiles,
         progress: @escaping @Sendable (RecoveryProgress) -> Void = { _ in }
@@ -86,7 +87,8 @@ public struct Recovery {
             for server in servers {
                 let uid = server.creation.uid
                 await contents.servers[uid]?.findDeadEntries(using: files)
-                // The indexes only decrease, so the loop ends even if the disk returns different data each time.
+                // Only ever lower the first needed index, so that the loop terminates even if the disk returns
+                // different data on each pass.
                 let first = contents.firstNeededIndex(of: server)
                 needed[uid] = min(first, needed[uid] ?? first)
             }
@@ -103,7 +105,7 @@ public struct Recovery {
         return contents
     }
 
-    /// Compares the servers' files with the log, and reports missing data as damage.
+    /// Compares the members' files with the log, and reports missing data as corruption.
     private mutating func result(with contents: ServersDirectory.Contents) -> RecoveredNode {
         var servers = reader.replay.sortedServers
         for position in servers.indices {
@@ -130,7 +132,7 @@ public struct Recovery {
         let written = try await readBatches(of: summaries.filter(\.hasBatches))
         let highest = HighestFile(directory: settings.directory, nodeID: reader.nodeID, files: files)
         let noted = try await highest.read()
-        // One missing file is enough to reject the log.
+        // Report only the first missing file, which is enough to reject the write-ahead log.
         if let missing = reader.missing(summaries, through: noted).first {
             let path = "\(settings.directory)/\(WALFormat.fileName(missing.lowerBound))"
             reader.add(Damage(file: path, offset: 0, kind: .fileMissing))
@@ -139,7 +141,7 @@ public struct Recovery {
         try refuseDamage()
         if let last = written.last { try await makeDurable(last) }
         try await keepPrepared(&summaries, behind: written.last?.sequence ?? 0)
-        // The node may have stopped after a new file got its name, and before `highest` was updated.
+        // Update `highest` if the node stopped after naming a new log file but before recording the file's number.
         if let last = summaries.last?.sequence, last > noted { try await writeHighest(last) }
         reader.position.oldestSequence = reader.replay.oldestSequence
         reader.findReleasedFiles(summaries)
@@ -147,9 +149,11 @@ public struct Recovery {
         for summary in summaries { reader.position.lengths[summary.sequence] = summary.size }
     }
 
-    /// Reads the files that are needed. A released file may still exist, if the node stopped before it could delete it.
-    /// It is ignored: its entries must come from segments. Otherwise they would count as entries that only the log has,
-    /// and the next flush would replace a segment with only a part of its entries.
+    /// Reads the files that the write-ahead log still needs.
+    ///
+    /// A released file may still exist if the node stopped before deleting it. Such a file is ignored, and its entries
+    /// must come from segments. Otherwise those entries would be treated as unflushed, and the next flush would replace
+    /// a segment with only a part of the segment's entries.
     ///
     /// - Returns: the files that were read.
     private mutating func readBatches(of files: [WALFileSummary]) async throws(StorageError) -> [WALFileSummary] {
@@ -157,17 +161,19 @@ public struct Recovery {
         try await read(files)
         let needed = files.filter { $0.sequence >= reader.replay.oldestSequence }
         try requireRead(needed)
-        // Only the later files say which ones are needed, so the log is read again without the others.
+        // Only the later files record which files are still needed. If the first pass included released files, read the
+        // log again without them.
         guard needed.count < files.count, !needed.isEmpty else { return files }
         reader = inspected
         reader.forgetDamages(of: files.filter { $0.sequence < needed[0].sequence })
         try await read(needed)
-        // The disk may refuse now what it has returned before.
+        // Check again, because a file that was readable in the first pass may have failed in the second.
         try requireRead(needed)
         return needed
     }
 
-    /// Throws if the disk has refused to return one of these files. Without it, the log would seem to be shorter.
+    /// Throws if one of the needed files could not be read. Without that file, the write-ahead log would appear shorter
+    /// than it is.
     private func requireRead(_ needed: [WALFileSummary]) throws(StorageError) {
         if let refusal = needed.lazy.compactMap({ refusals[$0.sequence] }).first { throw refusal }
     }
@@ -223,8 +229,8 @@ extension Recovery {
         return summaries.sorted { $0.sequence < $1.sequence }
     }
 
-    /// Syncs the directory. If the node stopped while it prepared a file, the file's name may not be durable yet. The
-    /// file would then disappear in a power failure, with all that was written to it.
+    /// Syncs the write-ahead log's directory. If the node stopped while preparing a file, the file's name may not be
+    /// durable yet. A power failure would then destroy the file, including any batches that are written to it later.
     private func syncNames() async throws(StorageError) {
         try await asStorageError { () async throws(FileSystemError) in
             try await files.perform(.syncDirectory(path: settings.directory))
@@ -236,7 +242,8 @@ extension Recovery {
         try await asStorageError { () async throws(FileSystemError) in try await highest.write(sequence) }
     }
 
-    /// Keeps the prepared files that directly follow the last written one, and deletes all other files behind it.
+    /// Keeps the usable preallocated files that directly follow the last written file, and deletes the other unused
+    /// files after it. A file that contains a torn first batch is also kept.
     private mutating func keepPrepared(
         _ summaries: inout [WALFileSummary], behind last: UInt64
     ) async throws(StorageError) {
@@ -251,7 +258,8 @@ extension Recovery {
                 kept.append(summary)
                 reader.position.prepared.append(PreparedFile(header: header))
             } else {
-                // Lowered first: after a crash in between, the deleted file must not count as missing.
+                // Lower the number in `highest` before deleting the file, so that recovery after a crash between the
+                // two steps does not report the file as missing.
                 try await writeHighest(kept.last?.sequence ?? 0)
                 try await remove(WALFormat.fileName(summary.sequence))
             }

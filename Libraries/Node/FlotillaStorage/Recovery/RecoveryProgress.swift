@@ -1,6 +1,6 @@
 /// How much of the disk a recovery has read.
 public enum RecoveryProgress: Sendable, Equatable {
-    /// The number of servers whose files have been loaded.
+    /// The number of members whose files have been loaded.
     case servers(Int, of: Int)
     /// The number of files of the write-ahead log that have been read.
     case logFiles(Int, of: Int)

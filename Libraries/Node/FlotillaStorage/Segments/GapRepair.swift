@@ -1,14 +1,14 @@
 import FlotillaWire
 import NIOCore
 
-/// The parameters for finding and replacing entries that a snapshot needs and that no segment contains any more,
-/// because a file is missing.
+/// The parameters for a job that finds or restores log entries that a snapshot needs but that no segment contains,
+/// because a segment file is missing.
 package struct GapsOrder: Sendable {
-    /// The snapshot that says which entries are live.
+    /// The snapshot that lists the live entries, which are the entries that the state machine still needs.
     package var snapshot: SnapshotFile
-    /// The segments of the server.
+    /// The segments of the member.
     package var segments: SegmentSet
-    /// The index from which on entries are in memory.
+    /// The first index whose entry is in the memory table. Only earlier entries must be in segments.
     package var end: LogIndex
     /// The number of the first new segment, and a random salt.
     package var number: UInt64
@@ -23,19 +23,19 @@ package struct GapsOrder: Sendable {
     }
 }
 
-/// Restores live entries whose segments are missing, as a background job.
+/// A background job that restores entries that a snapshot needs and whose segment files are missing.
 struct GapRepair {
     let files: SegmentFiles
     let order: GapsOrder
     let live: LiveIndexes
     let limits: SegmentLimits
 
-    /// The live entries that are in no segment.
+    /// Returns the indexes of the entries that the snapshot needs but that no segment contains.
     ///
-    /// After a compaction, one segment can contain the entries on both sides of a gap. It shows the whole range without
-    /// having all entries, so its index must be read.
+    /// After a compaction, one segment can contain the entries on both sides of a gap. The segment's index range then
+    /// includes the missing entries, so this method must read the segment's index to find them.
     ///
-    /// - Throws: errors of the file system, except those that mean damage.
+    /// - Throws: file system errors, except errors that indicate corruption.
     func missing() async throws(StorageError) -> [LogIndex] {
         guard order.end > LogIndex(1) else { return [] }
         var missing: [LogIndex] = []
@@ -51,7 +51,7 @@ struct GapRepair {
         return missing
     }
 
-    /// The index of a segment; `nil` if its file is missing or too damaged.
+    /// Reads the index of a segment. Returns `nil` if the file is missing or too corrupted to locate its entries.
     private func index(of segment: Segment) async throws(StorageError) -> SegmentIndex? {
         do throws(StorageError) {
             let file = try await files.openWhole(segment)
@@ -64,18 +64,20 @@ struct GapRepair {
         }
     }
 
-    /// Writes entries to new segments, which are durable when this returns.
+    /// Writes entries to new segments, which are durable when this method returns.
     ///
-    /// The ranges of segments never overlap. So a new segment ends where the entries of an existing one come next.
+    /// The index ranges of segments must not overlap, so a new segment ends wherever an existing segment holds the next
+    /// entries.
     ///
     /// - Parameter found: encoded and verified entries, in ascending order.
-    /// - Throws: errors of the file system. Nothing has changed then.
+    /// - Throws: errors of the file system. In that case the member's segments are unchanged.
     func write(_ found: ByteBuffer) async throws(StorageError) -> [Segment] {
         var written: [Segment] = []
         var number = order.number
         do throws(StorageError) {
             for group in groups(of: found) {
-                // It replaces a segment that never existed, so it hides nothing.
+                // Write a compacted segment that replaces an unused segment number, so that the new segment hides no
+                // entries of existing segments.
                 var sequence = SegmentSequence(
                     files, kind: .compacted(replaces: number...number), limits: .format, from: number + 1,
                     salt: order.salt)
@@ -111,7 +113,7 @@ struct GapRepair {
 }
 
 extension ByteBuffer {
-    /// Removes and returns the first entry, which must be verified.
+    /// Removes and returns the first entry of the buffer. The entry must already have been verified.
     fileprivate mutating func readEntry() -> (index: LogIndex, bytes: ByteBuffer)? {
         let header = withUnsafeReadableBytes { bytes in
             bytes.count >= EntryHeader.byteCount ? bytes.baseAddress.flatMap { EntryHeader.loadTrusted(from: $0) } : nil

@@ -1,10 +1,10 @@
 import FlotillaWire
 import Synchronization
 
-/// The segment files that are kept open. When there are too many, it closes the one that was least recently used.
+/// A cache of open segment files. When the cache is over capacity, the least recently used file is closed.
 ///
-/// No call waits while it holds the lock. A file in use stays open until its last user has released it, even if its
-/// segment was deleted.
+/// No method waits for I/O while holding the lock. A file that is in use stays open until its last user has released
+/// it, even if its segment was deleted.
 final class OpenSegments: Sendable {
     private struct Key: Hashable {
         var uid: ServerUID
@@ -26,7 +26,8 @@ final class OpenSegments: Sendable {
 
     private struct State {
         var slots: [OpenFile: Slot] = [:]
-        /// The files that `acquire` finds. The others are closed once they have no user.
+        /// The file that `acquire` returns for each segment. Files that are only in `slots` are closed when their last
+        /// user releases them.
         var current: [Key: OpenFile] = [:]
         var uses: UInt64 = 0
     }
@@ -35,7 +36,7 @@ final class OpenSegments: Sendable {
     private let files: AsyncFiles
     private let state = Mutex(State())
 
-    /// - Parameter capacity: the maximum number of open files. More stay open if they are all in use.
+    /// - Parameter capacity: the maximum number of open files. The limit is exceeded only while all files are in use.
     init(capacity: Int, files: AsyncFiles) {
         precondition(capacity > 0, "a cache that holds nothing")
         self.capacity = capacity
@@ -58,7 +59,8 @@ final class OpenSegments: Sendable {
         }
     }
 
-    /// Adds an opened file and takes it. It replaces another file of the same segment.
+    /// Adds an open file to the cache, replacing any other file of the same segment. The file counts as acquired, so
+    /// the caller must release it.
     func add(_ file: OpenFile, for segment: Segment) async {
         await closeSurplus { state in
             state.uses += 1
@@ -77,7 +79,8 @@ final class OpenSegments: Sendable {
         }
     }
 
-    /// Closes the files of a server's segments that were deleted; all of them for `nil`.
+    /// Closes the files of a member's deleted segments once they are no longer in use. If `numbers` is `nil`, closes
+    /// all of the member's segment files.
     func forget(_ uid: ServerUID, numbers: [UInt64]?) async {
         await closeSurplus { state in
             let keys = state.current.keys.filter { $0.uid == uid && numbers?.contains($0.number) ?? true }
@@ -85,7 +88,7 @@ final class OpenSegments: Sendable {
         }
     }
 
-    /// Makes a change, and closes the files that are not wanted after it.
+    /// Applies `change` to the state, and then closes unused files that are obsolete or exceed the capacity.
     private func closeSurplus(after change: (inout State) -> Void) async {
         let surplus = state.withLock { state in
             change(&state)

@@ -1,21 +1,23 @@
 import FlotillaWire
 
-/// The description of a segment file that is kept in memory.
+/// The in-memory description of a segment file.
 package struct Segment: Sendable, Equatable {
     /// Why a segment was written.
     package enum Kind: Sendable, Equatable {
-        /// It contains all entries of a range, as they were in memory.
+        /// A segment that was flushed from the memory table and contains every entry of its index range.
         case flushed
-        /// It contains the live entries of older segments. It replaces all whose order is in the range and whose number
-        /// is lower than its own.
+        /// A segment that contains the still needed entries of older segments. It replaces every segment whose `order`
+        /// is in the range and whose number is lower than its own.
         case compacted(replaces: ClosedRange<UInt64>)
-        /// It was received together with the snapshot that ends with this entry.
+        /// A segment that was received from another node, together with the snapshot whose last entry has this index
+        /// and term.
         case installed(index: LogIndex, term: Term)
-        /// It contains those entries from memory that a snapshot still needed.
+        /// A segment that was flushed from the memory table, but omits the entries that a snapshot covers and does not
+        /// need.
         case thinned
     }
 
-    /// Consecutive entries of one term. They end where the next run begins.
+    /// A run of consecutive entries with the same term. A run ends where the next run begins.
     package struct TermRun: Sendable, Hashable {
         /// The index of the first entry.
         package var first: LogIndex
@@ -30,9 +32,9 @@ package struct Segment: Sendable, Equatable {
 
     /// A cluster configuration in the log.
     package struct StoredConfiguration: Sendable, Equatable {
-        /// The index of its entry.
+        /// The index of the log entry that contains the configuration.
         package var index: LogIndex
-        /// The members from this entry on.
+        /// The cluster's membership from this entry on.
         package var configuration: ClusterConfiguration
 
         package init(index: LogIndex, configuration: ClusterConfiguration) {
@@ -41,32 +43,32 @@ package struct Segment: Sendable, Equatable {
         }
     }
 
-    /// Which entries of older segments a segment hides, because they were replaced in the log or are covered by a
-    /// snapshot. Entries of older segments in between remain valid.
+    /// The entries of older segments that a segment invalidates (hides), because they were overwritten in the Raft log
+    /// or are covered by a snapshot. Older entries between `through` and `from` remain valid.
     package struct Hiding: Sendable, Equatable {
-        /// Hides entries up to this index; zero for none.
+        /// Entries of older segments up to and including this index are hidden. Zero hides no entries.
         package var through: LogIndex = .zero
-        /// Hides entries from this index on; `never` for none.
+        /// Entries of older segments from this index on are hidden. `never` hides no entries.
         package var from = Hiding.never
 
-        /// An index behind every possible entry.
+        /// An index that is higher than the index of any possible entry.
         package static let never = LogIndex(UInt64.max)
-        /// Hides nothing.
+        /// The value for a segment that hides no entries of older segments.
         package static let nothing = Hiding()
 
-        /// Hides everything that either of the two hides.
+        /// Returns a value that hides every entry that `self` or `other` hides.
         func union(_ other: Hiding) -> Hiding {
             Hiding(through: max(through, other.through), from: min(from, other.from))
         }
     }
 
-    /// The server that the segment belongs to.
+    /// The member that the segment belongs to.
     package var uid: ServerUID
-    /// The number in its file's name.
+    /// The segment's number, which is also in its file name.
     package var number: UInt64
     /// Why the segment was written.
     package var kind: Kind
-    /// A random number that distinguishes it from another file of the same number.
+    /// A random value that distinguishes this segment from another file with the same number.
     package var salt: UInt64
     /// The index of the first entry.
     package var first: LogIndex
@@ -78,25 +80,26 @@ package struct Segment: Sendable, Equatable {
     package var entryBytes: Int
     /// The size of the file in bytes.
     package var fileBytes: UInt64
-    /// Which entries of older segments it hides.
+    /// The entries of older segments that this segment invalidates.
     package var hiding: Hiding
     /// The terms of the entries.
     package var termRuns: [TermRun]
     /// The cluster configurations among the entries.
     package var configurations: [StoredConfiguration]
-    /// The leader's time in the last entry, in nanoseconds since 1970.
+    /// The leader's timestamp in the last entry, in nanoseconds since 1970.
     package var lastTime: UInt64
-    /// Whether the entries can be located. A segment that is too damaged for that shows no entries, but still hides
-    /// others.
+    /// Whether the segment's entries can be located. If corruption prevents that, the segment provides no entries, but
+    /// still hides entries of older segments.
     package var isReadable: Bool
-    /// The index from which on the entries are consecutive. A repaired segment has gaps only where a snapshot covers
-    /// it.
+    /// The index from which the segment's entries are consecutive up to `last`. A repaired segment has gaps only in the
+    /// range that a snapshot covers.
     package var denseFrom = LogIndex.zero
 
-    /// The position of the segment by age: a newer one has a higher order.
+    /// The segment's rank by age: a newer segment has a higher order. The order equals the segment's number, except
+    /// that a compacted segment takes the order of the oldest segment that it replaces.
     package var order: UInt64 { kind.order(number: number) }
 
-    /// The highest order of the segments that it has replaced; its own if there are none.
+    /// The highest `order` of the segments that this segment replaces, or its own order if it replaces no segment.
     var lastOrder: UInt64 { if case .compacted(let replaces) = kind { replaces.upperBound } else { order } }
 
     /// Whether all entries have consecutive indexes.
@@ -104,7 +107,7 @@ package struct Segment: Sendable, Equatable {
 }
 
 extension Segment.Kind {
-    /// The order of a segment of this kind with this number.
+    /// Returns the `Segment.order` (rank by age) of a segment of this kind with the given number.
     func order(number: UInt64) -> UInt64 {
         if case .compacted(let replaces) = self { return replaces.lowerBound }
         return number
@@ -112,7 +115,7 @@ extension Segment.Kind {
 }
 
 extension Segment {
-    /// The segment with a header and an index, which is `nil` if it could not be read.
+    /// Creates the description from a file's header and index. Pass `nil` for an index that could not be read.
     init(_ header: SegmentHeader, _ index: SegmentIndex?) {
         self.init(
             uid: header.uid, number: header.number, kind: header.kind, salt: header.salt, first: header.first,
@@ -126,7 +129,8 @@ extension Segment {
 /// A range of a segment's entries.
 package struct SegmentSlice: Sendable, Equatable {
     package var segment: Segment
-    /// The range of indexes. A sparse segment does not contain all of them.
+    /// The range of log indexes. A sparse segment, which omits unneeded entries, does not contain every index in the
+    /// range.
     package var range: ClosedRange<LogIndex>
 
     package init(segment: Segment, range: ClosedRange<LogIndex>) {
@@ -135,7 +139,7 @@ package struct SegmentSlice: Sendable, Equatable {
     }
 }
 
-/// Identifies an entry, so that its bytes can be verified wherever they come from.
+/// Identifies a log entry, so that a copy of the entry from any source can be verified.
 package struct EntryIdentity: Sendable, Hashable {
     /// The index of the entry.
     package var index: LogIndex

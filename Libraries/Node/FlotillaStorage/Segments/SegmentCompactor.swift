@@ -1,25 +1,28 @@
 import FlotillaWire
 import NIOCore
 
-/// Rewrites the live entries of several segments of one server to one sparse segment, as a background job.
+/// A background job that copies the live entries (the entries that the state machine still needs) from several segments
+/// of one member into one new segment.
 package struct SegmentCompactor: Sendable {
     /// The maximum size of one read in bytes.
     private static let readBytes = 1 << 20
-    /// Up to this many dead bytes between live ones are read along, which is faster than another read.
+    /// The maximum number of unneeded bytes between two live entries that one read may span. Reading these bytes is
+    /// faster than a second read.
     private static let gapBytes = 32 << 10
 
     private let files: SegmentFiles
     private let limits: SegmentLimits
 
-    /// A compactor for a server's segments.
+    /// Creates a compactor for a member's segments.
     package init(_ files: SegmentFiles, limits: SegmentLimits = SegmentLimits()) {
         self.files = files
         self.limits = limits
     }
 
-    /// Measures what is live in a segment. Reads its index, unless all or none of its entries are.
+    /// Returns the number and total size of a segment's live entries. Reads the segment's index, unless all or none of
+    /// its entries are live.
     ///
-    /// - Throws: `corrupt` with the damage if the index is damaged, and errors of the file system.
+    /// - Throws: `corrupt` if the index is corrupted, and errors of the file system.
     func measure(_ member: SegmentGroup.Member, live: LiveIndexes) async throws(StorageError) -> LiveShare {
         guard member.indexes(in: live).count < member.segment.count else { return LiveShare(allOf: member.segment) }
         var lengths: [Int] = []
@@ -29,26 +32,27 @@ package struct SegmentCompactor: Sendable {
 
     /// Reads and verifies the live entries of a segment, and writes nothing.
     ///
-    /// - Throws: like `rewrite`.
+    /// - Throws: the same errors as `rewrite`.
     func verify(_ member: SegmentGroup.Member, live: LiveIndexes) async throws(StorageError) {
         try await withLiveEntries(of: member, live) { (file, positions) async throws(StorageError) in
             try await read(positions, of: file) { _ in }
         }
     }
 
-    /// Verifies the live entries of a group and copies them to a new segment, which is durable when this returns.
+    /// Verifies the live entries of a group of segments and copies them to a new segment, which is durable when this
+    /// method returns.
     ///
-    /// Add it to the server's `SegmentSet`, which then drops the old segments, and delete their files. Until then, the
-    /// old segments show the same entries. If the live entries don't fit into one segment, only the older part of the
-    /// group is rewritten.
+    /// The caller must add the new segment to the member's `SegmentSet`, which then drops the old segments, and must
+    /// delete the old files. Until then, the old segments still provide the same entries. If the live entries don't fit
+    /// into one segment, only the older part of the group is rewritten.
     ///
     /// - Parameters:
-    ///   - live: the entries that the state machine may still read, all of them.
+    ///   - live: all entries that the state machine may still read.
     ///   - number: the number of the new segment.
     ///   - salt: a random number.
     /// - Returns: the new segment; `nil` if the group has no live entry.
-    /// - Throws: `corrupt` with the damage if an entry is damaged, and errors of the file system. The group is
-    ///   unchanged then, and no file is left.
+    /// - Throws: `corrupt` if an entry is corrupted, and errors of the file system. In that case the group is
+    ///   unchanged, and no new file remains.
     package func rewrite(
         _ group: SegmentGroup, live: LiveIndexes, into number: UInt64, salt: UInt64
     ) async throws(StorageError) -> Segment? {
@@ -67,15 +71,16 @@ package struct SegmentCompactor: Sendable {
             throw error
         }
         guard let last = taken.last else { return nil }
-        // Also what a compacted segment has replaced: the disk may have had no room to delete it.
+        // Use `lastOrder` to also replace the segments that `last` has itself replaced. Their files may still exist if
+        // a full disk prevented their deletion.
         sequence.kind = .compacted(replaces: first.segment.order...last.lastOrder)
         sequence.hiding = taken.reduce(.nothing) { $0.union($1.hiding) }
         return try await sequence.finish().first
     }
 
-    /// Copies the live entries of one segment.
+    /// Copies the live entries of one segment to the new segment.
     ///
-    /// - Returns: `false` if they no longer fit. Then nothing was copied.
+    /// - Returns: `false`, without copying anything, if the entries don't fit into the new segment.
     private func copy(
         _ member: SegmentGroup.Member, live: LiveIndexes, to sequence: inout SegmentSequence
     ) async throws(StorageError) -> Bool {
@@ -93,7 +98,8 @@ package struct SegmentCompactor: Sendable {
         return fits
     }
 
-    /// Opens a segment that has live entries, and calls `body` with their positions.
+    /// Opens a segment and calls `body` with the positions of its live entries. Does nothing if the segment has no live
+    /// entries.
     private func withLiveEntries(
         of member: SegmentGroup.Member, _ live: LiveIndexes,
         _ body: (SegmentFile, [Int]) async throws(StorageError) -> Void
@@ -126,7 +132,8 @@ package struct SegmentCompactor: Sendable {
         }
     }
 
-    /// The last of the positions that are read together with the one at `place`.
+    /// Returns the offset in `positions` of the last entry that can be fetched in the same read as the entry at
+    /// `positions[place]`.
     private func stretch(of positions: [Int], from place: Int, in file: SegmentFile) -> Int {
         let start = file.index.record(at: positions[place]).offset
         var last = place
@@ -139,7 +146,8 @@ package struct SegmentCompactor: Sendable {
         return last
     }
 
-    /// Reads entries with one operation, and drops the bytes between them.
+    /// Reads and verifies the entries at `positions` with a single read, and returns them without the bytes between
+    /// them.
     private func read(
         _ positions: ArraySlice<Int>, of file: SegmentFile, into memory: AlignedMemory
     ) async throws(StorageError) -> ByteBuffer {

@@ -1,15 +1,15 @@
 import FlotillaWire
 
-/// An open segment file, with its header and its index or a part of that.
+/// An open segment file, with its header and all or part of its index.
 struct SegmentFile: Sendable {
     let path: String
     let file: OpenFile
     let header: SegmentHeader
     let index: SegmentIndex
 
-    /// Reads the entries from position `first` through position `last` into the start of the memory.
+    /// Reads the entries from position `first` through position `last` into the start of `memory`.
     ///
-    /// - Returns: the number of bytes. It is too low only if the file is too short.
+    /// - Returns: the number of bytes read, which is less than the size of the entries only if the file is too short.
     func read(
         _ first: Int, through last: Int, into memory: AlignedMemory, files: AsyncFiles
     ) async throws(FileSystemError) -> Int {
@@ -21,10 +21,11 @@ struct SegmentFile: Sendable {
     /// The length of the entry at a position.
     func length(at position: Int) -> Int { index.end(of: position) - index.record(at: position).offset }
 
-    /// The identity of the entry at a position, as the index says, even if its bytes are damaged.
+    /// Returns the identity of the entry at a position. The identity comes from the segment's index, so it is available
+    /// even if the entry is corrupted.
     func identity(at position: Int) -> EntryIdentity { index.identity(index.record(at: position)) }
 
-    /// The damage of the entry at a position; `nil` if it is intact.
+    /// Verifies the entry at a position. Returns a corruption report, or `nil` if the entry is intact.
     ///
     /// - Parameters:
     ///   - bytes: bytes that were read from the file.
@@ -41,7 +42,7 @@ struct SegmentFile: Sendable {
         return kind.map { damage($0, at: position) }
     }
 
-    /// A damage report for the entry at a position.
+    /// A corruption report for the entry at a position.
     func damage(_ kind: Damage.Kind, at position: Int) -> Damage {
         let record = index.record(at: position)
         return Damage(
@@ -52,10 +53,10 @@ struct SegmentFile: Sendable {
 }
 
 extension SegmentFiles {
-    /// Opens the file of a segment.
+    /// Opens the file of a segment, and reads its header and its whole index.
     ///
-    /// - Throws: `corrupt` with the damage if the file can't be read. The damage is `fileMissing` if it does not exist
-    ///   or another segment has taken its place. Also errors of the file system.
+    /// - Throws: `corrupt` if the file can't be decoded, and errors of the file system. The error's `Damage.Kind` is
+    ///   `fileMissing` if the file does not exist or contains a different segment.
     func openWhole(_ segment: Segment) async throws(StorageError) -> SegmentFile {
         let path = path(segment.number)
         var damage = Damage(file: path, offset: 0, kind: .fileMissing, server: uid)
@@ -65,7 +66,8 @@ extension SegmentFiles {
             }
             // The file was only read, so a failed close loses nothing.
             _ = try? await files.perform(.close(file))
-            // An undamaged file of the same number, but of another segment.
+            // A different salt means that the file contains another segment with the same number, so report the
+            // requested segment as missing.
             let isOther = reader.header.map { $0.salt != segment.salt } ?? false
             if !isOther, let found = reader.damages.first(where: { !$0.isHarmless }) { damage = found }
         }

@@ -1,8 +1,9 @@
 import FlotillaWire
 
-/// Reads the header and the index of a segment file, and repairs each from the rest of the file if it is damaged.
+/// Reads the header and the index of a segment file. If either is corrupted, reconstructs it in memory from the rest of
+/// the file.
 struct SegmentFileReader {
-    /// The size of one read in bytes, when the entries must be read.
+    /// The size of one read in bytes, when the index must be rebuilt from the entries.
     private static let chunkBytes = 1 << 20
 
     private let path: String
@@ -13,14 +14,15 @@ struct SegmentFileReader {
     let size: UInt64
     private let files: AsyncFiles
     private var memory = AlignedMemory(capacity: SegmentFormat.entriesOffset)
-    /// The header; `nil` if both copies are damaged.
+    /// The header; `nil` if both copies are corrupted.
     private(set) var header: SegmentHeader?
-    /// The index; `nil` if it is damaged and could not be rebuilt.
+    /// The index; `nil` if it is corrupted and could not be rebuilt.
     private(set) var index: SegmentIndex?
-    /// The damage that was found.
+    /// The corruption that was found.
     private(set) var damages: [Damage] = []
 
-    /// A reader for an open file of `size` bytes, which should be the server's segment with this number.
+    /// Creates a reader for an open file of `size` bytes, which is expected to contain the member's segment with this
+    /// number.
     init(_ file: OpenFile, path: String, size: UInt64, uid: ServerUID, number: UInt64, files: AsyncFiles) {
         self.file = file
         self.path = path
@@ -30,7 +32,7 @@ struct SegmentFileReader {
         self.files = files
     }
 
-    /// The segment; `nil` if its header is damaged.
+    /// The segment; `nil` if its header is corrupted.
     var segment: Segment? { header.map { Segment($0, index) } }
 
     /// Reads the header and the index.
@@ -74,8 +76,8 @@ struct SegmentFileReader {
         return nil
     }
 
-    /// Reads the index and the copy of the header. If the copy is undamaged but different, neither of the two can be
-    /// trusted.
+    /// Reads the index and the copy of the header at the end of the file. If the copy is intact but differs from the
+    /// header, neither can be trusted, so `header` becomes `nil`.
     private mutating func readTail(_ header: SegmentHeader) async throws(StorageError) {
         guard size > header.tailOffset else { return }
         let wanted = min(header.tailLength + UInt64(SegmentHeader.byteCount), size - header.tailOffset)
@@ -94,7 +96,8 @@ struct SegmentFileReader {
         index = SegmentIndex(UnsafeRawBufferPointer(rebasing: bytes(got)[..<Int(header.tailLength)]), of: header)
     }
 
-    /// Rebuilds the index from the entries; `nil` if not all of their headers are those that were written.
+    /// Rebuilds the index by scanning the entries. Returns `nil` if any entry header differs from the header that was
+    /// originally written.
     private mutating func rebuilt(_ header: SegmentHeader) async throws(StorageError) -> SegmentIndex? {
         guard size >= header.tailOffset else { return nil }
         var builder = SegmentIndexBuilder(entries: Int(header.count))

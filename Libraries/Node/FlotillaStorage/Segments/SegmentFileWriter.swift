@@ -3,18 +3,19 @@ import NIOCore
 
 /// Writes one segment file under a temporary name.
 ///
-/// It writes the file in order through one chunk of memory. The header comes last, when all its fields are known.
+/// The file is written sequentially through a single buffer. The header is written last, when all of its fields are
+/// known.
 struct SegmentFileWriter: Sendable {
     let number: UInt64
-    /// The temporary path.
+    /// The file's temporary path.
     let temporary: String
-    /// Collects the index of the file. Add entries here before their bytes are `put`.
+    /// Builds the index of the file. Add entries to the index before passing their bytes to `put`.
     var index: SegmentIndexBuilder
     private let file: OpenFile
     private let files: AsyncFiles
     private let chunk: AlignedMemory
     private var isOpen = true
-    /// The first chunk begins with room for the header.
+    /// The number of bytes used in `chunk`. The initial value reserves space for the file's header.
     private var filled = SegmentFormat.entriesOffset
     private var written: UInt64 = 0
 
@@ -22,7 +23,7 @@ struct SegmentFileWriter: Sendable {
     ///
     /// - Parameters:
     ///   - entries: the approximate number of entries.
-    ///   - chunk: memory that no one else uses until the file is finished or abandoned.
+    ///   - chunk: the write buffer, which no other code may use until the file is finished or abandoned.
     init(
         number: UInt64, temporary: String, entries: Int, chunk: AlignedMemory, isSeldomRead: Bool, files: AsyncFiles
     ) async throws(FileSystemError) {
@@ -78,7 +79,8 @@ struct SegmentFileWriter: Sendable {
         try await put(tail, from: 0, count: tail.readableBytes)
         let copy = ByteBuffer(bytes: Self.encoded(header))
         try await put(copy, from: 0, count: copy.readableBytes)
-        // A file that fits into the chunk is written at once.
+        // If nothing has been written yet, the whole file is still in the buffer, and is written together with the
+        // header in a single write.
         if written > 0 { try await flush() }
         header.store(to: clearHeaderBlock())
         try await files.perform(.write(file, at: 0, count: max(filled, SegmentFormat.entriesOffset), from: chunk))
@@ -90,7 +92,7 @@ struct SegmentFileWriter: Sendable {
 
     /// Closes and deletes the file.
     func abandon() async {
-        // Errors are ignored, to report the one before. This only frees space.
+        // Ignore errors, so that the caller reports the original failure. This cleanup only frees disk space.
         if isOpen { _ = try? await files.perform(.close(file)) }
         _ = try? await files.removeIfThere(temporary)
     }

@@ -1,13 +1,13 @@
 import FlotillaWire
 
-/// Names, opens and deletes the segment files of one server.
+/// Builds the paths of one member's segment files, and opens and deletes those files.
 package struct SegmentFiles: Sendable {
-    /// The server's directory. It must exist before a file is written.
+    /// The path of the member's directory. The directory must exist before a segment is written.
     package let directory: String
     package let uid: ServerUID
     let files: AsyncFiles
 
-    /// The segment files of a server in this directory.
+    /// Creates an accessor for a member's segment files in `directory`.
     package init(directory: String, uid: ServerUID, files: AsyncFiles) {
         self.directory = directory
         self.uid = uid
@@ -19,9 +19,9 @@ package struct SegmentFiles: Sendable {
 
     func temporaryPath(_ number: UInt64) -> String { path(number) + ".tmp" }
 
-    /// Deletes segments durably. The server's `SegmentSet` must not contain them any more, and their removal must not
-    /// make hidden entries visible again. Both is true for segments that the set has returned as disposable or
-    /// replaced.
+    /// Deletes segment files durably. The segments must no longer be in the member's `SegmentSet`, and their removal
+    /// must not make hidden entries of older segments visible again. Both conditions hold for segments that the set has
+    /// returned as disposable or replaced.
     package func remove(_ numbers: [UInt64]) async throws(StorageError) {
         guard !numbers.isEmpty else { return }
         do throws(FileSystemError) {
@@ -30,11 +30,11 @@ package struct SegmentFiles: Sendable {
         } catch { throw StorageError(error) }
     }
 
-    /// Deletes segments of a failed job, under their temporary or final names.
+    /// Deletes the segments of a failed job, under their temporary or final names.
     ///
-    /// The last one is durably deleted before the next. If a later segment exists, recovery assumes that the entries
-    /// before it were flushed as well. If one can't be deleted, those before it stay. They do no harm: the write-ahead
-    /// log still has their entries.
+    /// The segments are deleted durably one at a time, newest first, because recovery assumes that all entries before
+    /// an existing segment were flushed too. If a segment can't be deleted, the earlier segments are kept. They are
+    /// harmless, because the write-ahead log still contains their entries.
     func discard(_ numbers: [UInt64]) async {
         for number in numbers.reversed() {
             do throws(FileSystemError) {
@@ -47,7 +47,8 @@ package struct SegmentFiles: Sendable {
 
     /// Opens a segment and reads its header and index.
     ///
-    /// - Returns: the open file, which the caller must close, and what was read; `nil` if the file does not exist.
+    /// - Returns: the open file, which the caller must close, and a reader that holds the header and index; `nil` if
+    ///   the file does not exist.
     func open(_ number: UInt64) async throws(StorageError) -> (file: OpenFile, reader: SegmentFileReader)? {
         let path = path(number)
         let found: (OpenFile, UInt64)
@@ -55,13 +56,13 @@ package struct SegmentFiles: Sendable {
             guard let size = try await files.size(path) else { return nil }
             found = (try await files.open(path), size)
         } catch {
-            // It may be deleted between the two calls.
+            // The file may have been deleted between the size lookup and the open.
             if error.isNotFound { return nil }
             throw StorageError(error)
         }
         var reader = SegmentFileReader(found.0, path: path, size: found.1, uid: uid, number: number, files: files)
         do throws(StorageError) { try await reader.read() } catch {
-            // Report the first error.
+            // Ignore an error from closing the file, so that the original error is thrown.
             _ = try? await files.perform(.close(found.0))
             throw error
         }

@@ -8,8 +8,8 @@ import FlotillaWire
 /// | --- | --- |
 /// | 0 | a block of 4096 bytes: the `SegmentHeader`, then zeros |
 /// | 4096 | the encoded entries, back to back, in ascending order of their indexes |
-/// | behind them | the tail: the `SegmentIndex`, which locates and identifies each entry |
-/// | behind it | a copy of the `SegmentHeader` |
+/// | after the entries | the tail: the `SegmentIndex`, which locates and identifies each entry |
+/// | after the tail | a copy of the `SegmentHeader` |
 ///
 /// A reader rejects an unknown major version, and ignores what a newer minor version adds.
 package enum SegmentFormat {
@@ -19,7 +19,7 @@ package enum SegmentFormat {
     package static let entriesOffset = 4_096
     private static let suffix = ".seg"
 
-    /// The directory of a server's files, in the directory of all servers.
+    /// Returns the path of a member's directory inside `servers`, the parent directory of all members' directories.
     package static func directory(of uid: ServerUID, in servers: String) -> String { "\(servers)/\(uid)" }
 
     /// The name of a segment's file: sixteen lower-case hexadecimal digits of its number.
@@ -28,7 +28,7 @@ package enum SegmentFormat {
         return String(repeating: "0", count: 16 - digits.count) + digits + suffix
     }
 
-    /// The number in a file's name; `nil` if it is not the name of a segment.
+    /// Returns the segment number in a file name, or `nil` if the name is not a segment's file name.
     package static func number(ofFile name: String) -> UInt64? {
         guard name.hasSuffix(suffix), name.utf8.count == 20,
             let number = UInt64(name.dropLast(suffix.utf8.count), radix: 16), number > 0, number < UInt64.max,
@@ -50,7 +50,7 @@ package struct SegmentLimits: Sendable, Equatable {
         self.maxEntries = maxEntries
     }
 
-    /// Throws for an invalid setting, and names it as users know it.
+    /// Throws if a limit is invalid. The error message uses the name of the user-facing setting.
     package func validate() throws(StorageError) {
         guard maxEntries >= 1, maxEntries <= 1 << 24 else {
             throw StorageError(.setting, "the setting segment-max-entries is \(maxEntries), not in 1 ... \(1 << 24)")
@@ -62,7 +62,7 @@ package struct SegmentLimits: Sendable, Equatable {
         }
     }
 
-    /// The limits of the format. They apply to entries that are copied from segments with other limits, so that these
-    /// are not split.
+    /// The largest limits that the file format allows. Used when entries are copied from existing segments, which may
+    /// have been written with other limits, so that the copy is not split.
     static let format = SegmentLimits(maxBytes: 2 << 30, maxEntries: 1 << 24)
 }

@@ -10,7 +10,7 @@ import FlotillaWire
 /// | 12 | 4 | kind: 1 flushed, 2 compacted, 3 installed, 4 thinned |
 /// | 16 | 16 | ServerUID |
 /// | 32 | 8 | number, as in the file's name |
-/// | 40 | 8 | order: a newer segment has a higher one |
+/// | 40 | 8 | order: rank by age, higher for a newer segment |
 /// | 48 | 8 | salt, random |
 /// | 56 | 8 | index of the first entry |
 /// | 64 | 8 | index of the last entry |
@@ -39,24 +39,25 @@ struct SegmentHeader: Equatable, Sendable {
     var entryBytes: UInt32
     var tailLength: UInt64
     var hiding: Segment.Hiding
-    /// The checksum of the index records of all entries. It shows whether a rebuilt index is right.
+    /// The checksum of the index records of all entries. Used to verify an index that was rebuilt from the entries.
     var recordsChecksum: UInt32
 
-    /// The offset of the tail.
+    /// The file offset of the tail, which holds the `SegmentIndex`.
     var tailOffset: UInt64 { UInt64(SegmentFormat.entriesOffset) + UInt64(entryBytes) }
     /// The offset of the header's copy.
     var copyOffset: UInt64 { tailOffset + tailLength }
     /// The length of the file.
     var fileLength: UInt64 { copyOffset + UInt64(Self.byteCount) }
 
-    /// The start value for the tail's checksum, which makes the tail valid only in this file.
+    /// The initial value for the checksum of the segment's index. The value depends on the salt, the member and the
+    /// segment number, so an index from another file fails verification.
     var seed: UInt32 {
         withUnsafeBytes(
             of: (salt.littleEndian, uid.high.littleEndian, uid.low.littleEndian, number.littleEndian)
         ) { Checksum.crc32c($0) }
     }
 
-    /// Writes the header into 160 bytes of zeros.
+    /// Encodes the header at `base`, which must point to 160 zero bytes.
     func store(to base: UnsafeMutableRawPointer) {
         func put<Number: FixedWidthInteger & BitwiseCopyable>(_ value: Number, at offset: Int) {
             base.storeBytes(of: value.littleEndian, toByteOffset: offset, as: Number.self)
@@ -85,9 +86,9 @@ struct SegmentHeader: Equatable, Sendable {
         put(Checksum.crc32c(base, count: 156), at: 156)
     }
 
-    /// Reads the header at an offset; `nil` if it is damaged or has impossible values.
+    /// Reads the header at an offset; `nil` if it is corrupted or has impossible values.
     ///
-    /// - Throws: `version` if it is undamaged but has an unknown format.
+    /// - Throws: `version` if the header is intact but has an unknown format version.
     static func load(
         from bytes: UnsafeRawBufferPointer, at start: Int, path: String
     ) throws(StorageError) -> SegmentHeader? {
@@ -142,7 +143,8 @@ struct SegmentHeader: Equatable, Sendable {
         self.recordsChecksum = recordsChecksum
     }
 
-    /// Whether the values are consistent, so that all other code can rely on them.
+    /// Whether the header's fields are consistent with each other. Other code relies on this check and does not repeat
+    /// it.
     private var isPossible: Bool {
         guard number > 0, count > 0, first > .zero, last >= first, last.rawValue <= Limits.position,
             UInt64(count) <= last.rawValue - first.rawValue + 1,

@@ -1,7 +1,7 @@
 import FlotillaWire
 import NIOCore
 
-/// The tail of a segment file. It locates and identifies each entry.
+/// The index that is stored at the end (the tail) of a segment file. The index locates and identifies each entry.
 ///
 /// | offset | bytes | field |
 /// | --- | --- | --- |
@@ -11,14 +11,14 @@ import NIOCore
 /// | 12 | 4 | reserved, 0 |
 /// | 16 | 8 | the leader's time in the last entry |
 /// | 24 | 20 each | per entry: index (8), offset from the first entry (4), checksum of its body (4) and of its header (4) |
-/// | behind them | 16 each | per term run: index of its first entry (8), term (8) |
-/// | behind them | | per configuration: index of its entry (8), length (4), encoded configuration |
+/// | after that | 16 each | per term run: index of its first entry (8), term (8) |
+/// | after that | | per configuration: index of its entry (8), length (4), encoded configuration |
 /// | last 4 | 4 | CRC32C over all before, continuing that of the file's salt, ServerUID and number |
 ///
 /// A reader ignores bytes between the configurations and the checksum, so that a newer minor version can add fields.
 ///
-/// Because of the checksums of its header and body, an entry from another file is invalid here, even if it has the
-/// right index and is undamaged.
+/// The index stores the checksums of each entry's header and body. A different entry from another file therefore fails
+/// verification, even if that entry is intact and has the expected log index.
 struct SegmentIndex: Sendable {
     static let magic: UInt32 = 0x5849_5346
     static let headBytes = 24
@@ -26,13 +26,13 @@ struct SegmentIndex: Sendable {
     static let runBytes = 16
     static let checksumBytes = 4
 
-    /// The minimum length of the tail for a number of entries.
+    /// Returns the minimum encoded size of an index with this number of entries.
     static func byteCountMin(entries: Int) -> Int { headBytes + entries * recordBytes + runBytes + checksumBytes }
 
-    /// The tail's record of one entry.
+    /// The index record that locates and identifies one entry.
     struct Record: Equatable {
         var index: LogIndex
-        /// The offset from the first entry.
+        /// The entry's byte offset, counted from the segment's first entry.
         var offset: Int
         var bodyChecksum: UInt32
         var headerChecksum: UInt32
@@ -45,15 +45,17 @@ struct SegmentIndex: Sendable {
     let termRuns: [Segment.TermRun]
     let configurations: [Segment.StoredConfiguration]
     let lastTime: UInt64
-    /// The encoded records from the position `base` on: all of them, unless this is a `part`.
+    /// The encoded records, starting at position `base`. Contains the records of all entries, unless this value was
+    /// created by `part(from:records:)`.
     private var records: [UInt8]
     private var base = 0
 
-    /// About how much memory it takes.
+    /// The approximate memory use of the index in bytes.
     var byteCount: Int { records.count }
 
-    /// The same index with only some of its records. It locates the entries of these, but for the last one if more
-    /// follow.
+    /// Returns a copy of the index that holds only `records`, which start at `position`. The copy can locate the
+    /// entries of these records. The exception is the last record if the segment has more entries, because only the
+    /// next record tells where an entry ends.
     func part(from position: Int, records: [UInt8]) -> SegmentIndex {
         var part = self
         (part.base, part.records) = (position, records)
@@ -79,7 +81,7 @@ struct SegmentIndex: Sendable {
         records = builder.records
     }
 
-    /// Reads the tail of the file with this header; `nil` if it is damaged.
+    /// Decodes the index from the tail of the file that has this header. Returns `nil` if the index is corrupted.
     init?(_ tail: UnsafeRawBufferPointer, of header: SegmentHeader) {
         guard UInt64(tail.count) == header.tailLength, let base = tail.baseAddress,
             Checksum.crc32c(base, count: tail.count - Self.checksumBytes, continuing: header.seed)
@@ -126,7 +128,8 @@ struct SegmentIndex: Sendable {
         return found
     }
 
-    /// Whether the values are consistent, so that all other code can rely on them.
+    /// Whether the index's records and term runs are consistent. Other code relies on this check and does not repeat
+    /// it.
     private var isPossible: Bool {
         guard termRuns.first?.first == first, record(at: 0).index == first, record(at: 0).offset == 0,
             record(at: count - 1).index == last
@@ -165,7 +168,7 @@ extension SegmentIndex {
     func position(notBelow index: LogIndex) -> Int {
         guard index > first else { return 0 }
         guard index <= last else { return count }
-        // In a dense segment, the index gives the position. A sparse one is searched.
+        // If the segment has no gaps, compute the position directly from the log index. Otherwise use a binary search.
         if last - first == count - 1 { return index - first }
         var low = base
         var high = base + records.count / Self.recordBytes - 1
@@ -182,8 +185,8 @@ extension SegmentIndex {
         return position < count && record(at: position).index == index ? position : nil
     }
 
-    /// The last position up to `last` such that the entries from `position` on have at most `limit` bytes. At least
-    /// `position` itself.
+    /// Returns the highest position up to `last` such that the entries from `position` through that position fit into
+    /// `limit` bytes. The result is never less than `position`.
     func furthest(from position: Int, through last: Int, limit: Int) -> Int {
         let start = record(at: position).offset
         var low = position
@@ -206,12 +209,13 @@ extension SegmentIndex {
         return termRuns[low].term
     }
 
-    /// The identity of the entry with this record, even if its bytes are damaged.
+    /// Returns the identity of the entry that `record` describes, without reading the entry.
     func identity(_ record: Record) -> EntryIdentity {
         EntryIdentity(index: record.index, term: term(at: record.index), bodyChecksum: record.bodyChecksum)
     }
 
-    /// The damage of the bytes that should be the entry at a position; `nil` if they are right.
+    /// Checks `bytes` against the index record at `position`. Returns the kind of corruption, or `nil` if the bytes are
+    /// the expected entry.
     func damage(_ bytes: UnsafeRawBufferPointer, at position: Int) -> Damage.Kind? {
         let record = record(at: position)
         guard bytes.count == end(of: position) - record.offset, let base = bytes.baseAddress,
@@ -225,9 +229,10 @@ extension SegmentIndex {
 }
 
 extension SegmentIndex {
-    /// The index from which on all entries are consecutive.
+    /// The log index from which the segment's entries are consecutive up to its last entry.
     var denseFrom: LogIndex {
-        // Binary search. The number of missing entries between a position and the last one never grows towards the end.
+        // Use a binary search. The number of missing entries between a position and the last position never increases
+        // as the position advances.
         var (low, high) = (0, count - 1)
         while low < high {
             let middle = (low + high) / 2

@@ -1,7 +1,7 @@
 import FlotillaWire
 import NIOCore
 
-/// Builds the tail of a segment, entry by entry.
+/// Builds the `SegmentIndex` of a segment, entry by entry.
 struct SegmentIndexBuilder: Sendable {
     private(set) var count = 0
     private(set) var entryBytes = 0
@@ -16,9 +16,9 @@ struct SegmentIndexBuilder: Sendable {
     /// - Parameter entries: the approximate number of entries.
     init(entries: Int) { records.reserveCapacity(entries * SegmentIndex.recordBytes) }
 
-    /// Adds the entry whose header is at an address. Its index must be higher than the last one.
+    /// Adds the entry whose header is at `base`. The entry's log index must be higher than `last`.
     ///
-    /// - Returns: whether it is a configuration. Then call `addConfiguration` next.
+    /// - Returns: whether the entry is a cluster configuration. If so, the caller must call `addConfiguration` next.
     mutating func add(header base: UnsafeRawPointer) -> Bool {
         let place = records.count
         records.append(contentsOf: repeatElement(0, count: SegmentIndex.recordBytes))
@@ -26,7 +26,7 @@ struct SegmentIndexBuilder: Sendable {
     }
 
     /// Adds entries that are stored back to back. The caller has verified that their indexes ascend and are higher than
-    /// the last one.
+    /// `last`.
     ///
     /// - Throws: `WireError` for a configuration that can't be decoded.
     mutating func add(_ entries: UnsafeRawBufferPointer, count added: Int) throws(WireError) {
@@ -44,13 +44,15 @@ struct SegmentIndexBuilder: Sendable {
         }
     }
 
-    /// Writes the record of an entry to its place in `records`, which must exist.
+    /// Writes an entry's index record at offset `place` in `records`, which must already be large enough. Returns
+    /// whether the entry is a cluster configuration.
     @inline(__always)
     private mutating func add(_ base: UnsafeRawPointer, at place: Int) -> Bool {
         let index = EntryRun.index(at: base)
         let term = Term(UInt64(littleEndian: base.loadUnaligned(fromByteOffset: 16, as: UInt64.self)))
         let offset = UInt32(truncatingIfNeeded: entryBytes).littleEndian
-        // The header has both checksums in the same order and encoding as the record.
+        // Copy both checksums as one word, because the entry header stores them in the same order and encoding as the
+        // index record.
         let identity = base.loadUnaligned(fromByteOffset: EntryRun.identityOffset, as: UInt64.self)
         records.withUnsafeMutableBytes { records in
             records.storeBytes(of: index.littleEndian, toByteOffset: place, as: UInt64.self)
@@ -66,7 +68,7 @@ struct SegmentIndexBuilder: Sendable {
         return base.load(as: UInt8.self) == EntryKind.configuration.rawValue
     }
 
-    /// Adds the cluster configuration in the body of the last entry.
+    /// Decodes and records the cluster configuration in `body`, which is the body of the most recently added entry.
     mutating func addConfiguration(_ body: UnsafeRawBufferPointer) throws(WireError) {
         var reader = WireReader(ByteBuffer(bytes: body))
         configurations.append(
@@ -76,7 +78,8 @@ struct SegmentIndexBuilder: Sendable {
     /// The CRC32C of the records.
     var recordsChecksum: UInt32 { Checksum.crc32c(records) }
 
-    /// The encoded tail for the file with this seed.
+    /// Returns the encoded index, which forms the tail of the segment file. `seed` is the file's initial checksum
+    /// value.
     func tail(seed: UInt32) -> ByteBuffer {
         var tail = ByteBuffer()
         tail.reserveCapacity(SegmentIndex.byteCountMin(entries: count) + termRuns.count * SegmentIndex.runBytes)

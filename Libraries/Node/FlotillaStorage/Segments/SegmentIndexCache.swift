@@ -1,9 +1,10 @@
 import FlotillaWire
 import Synchronization
 
-/// The verified indexes of segments, within a number of bytes. It does not matter whether their files are open.
+/// A size-limited cache of verified segment indexes. An index stays cached whether or not the segment's file is open.
 ///
-/// A quarter of the bytes is for outlines, and the rest for whole indexes. Those that were least recently used go first.
+/// A quarter of the capacity is for `SegmentOutline`s, which are compact summaries of indexes, and the rest is for
+/// whole indexes. The least recently used items are evicted first.
 final class SegmentIndexCache: Sendable {
     private struct Key: Hashable {
         var uid: ServerUID
@@ -44,7 +45,8 @@ final class SegmentIndexCache: Sendable {
 
     var byteCount: Int { state.withLock { $0.outlineBytes + $0.wholeBytes } }
 
-    /// The outline of a segment, and its whole index if that is still kept; `nil` if the segment must be verified.
+    /// Returns the outline of a segment, and its whole index if that is still cached. Returns `nil` if the segment is
+    /// not cached and must be verified again.
     func find(_ segment: Segment) -> (outline: SegmentOutline, whole: SegmentIndex?)? {
         state.withLock { state in
             guard let place = state.known.index(forKey: Key(uid: segment.uid, number: segment.number)),
@@ -56,7 +58,7 @@ final class SegmentIndexCache: Sendable {
         }
     }
 
-    /// Remembers a file whose whole index was verified.
+    /// Caches the outline and the index of a file whose whole index has been verified.
     func add(_ file: SegmentFile) {
         let outline = SegmentOutline(file)
         let key = Key(uid: file.header.uid, number: file.header.number)
@@ -67,7 +69,8 @@ final class SegmentIndexCache: Sendable {
             state.outlineBytes += outline.byteCount
             state.wholeBytes += file.index.byteCount
             guard state.outlineBytes > outlineLimit || state.wholeBytes > wholeLimit else { return }
-            // An eighth more than necessary, so that the next segments need no sorting.
+            // Evict down to seven eighths of each limit, so that the next few insertions don't have to sort the cache
+            // again.
             for (key, _) in state.known.map({ ($0.key, $0.value.lastUse) }).sorted(by: { $0.1 < $1.1 }) {
                 if state.outlineBytes > outlineLimit - outlineLimit / 8 { state.remove(key) }
                 if state.wholeBytes > wholeLimit - wholeLimit / 8 { state.dropWhole(key) }
@@ -75,7 +78,7 @@ final class SegmentIndexCache: Sendable {
         }
     }
 
-    /// Forgets segments of a server; all of them for `nil`.
+    /// Removes the given segments of a member from the cache, or all of the member's segments if `numbers` is `nil`.
     func forget(_ uid: ServerUID, numbers: [UInt64]?) {
         state.withLock { state in
             let keys = numbers?.map { Key(uid: uid, number: $0) } ?? state.known.keys.filter { $0.uid == uid }

@@ -1,16 +1,17 @@
 import FlotillaWire
 
-/// What is remembered of a verified segment without the records of its index: about a hundredth of these.
+/// A summary of a verified segment's index that needs about a hundredth of the memory of the index records.
 ///
-/// It divides the records into blocks, and has the first index and a checksum of each. So a reader finds, reads and
-/// verifies the few records that it needs.
+/// The outline divides the records into blocks, and stores the first log index and a checksum of each block. A reader
+/// can therefore find, read and verify only the few records that it needs.
 struct SegmentOutline: Sendable {
-    /// How many records a block has. It also has the first of the next block, which says where its last entry ends.
+    /// The number of index records in a block. A block's checksum also covers the first record of the next block, which
+    /// tells where the block's last entry ends.
     private static let blockRecords = 64
 
     let path: String
     let header: SegmentHeader
-    /// The index without any record.
+    /// The segment's index with its per-entry records removed.
     private let bare: SegmentIndex
     private let firstIndexes: [LogIndex]
     private let checksums: [UInt32]
@@ -26,12 +27,13 @@ struct SegmentOutline: Sendable {
         checksums = blocks.map { index.checksum(of: Self.positions(in: $0...$0, count: index.count)) }
     }
 
-    /// About how much memory it takes.
+    /// The approximate memory use of the outline in bytes.
     var byteCount: Int { 512 + 12 * checksums.count + SegmentIndex.runBytes * bare.termRuns.count }
 
-    /// Reads the part of the index that has a range of entries.
+    /// Reads and verifies the part of the segment's index that covers a range of entries.
     ///
-    /// - Returns: `nil` if the file does not have the records that were verified, or can't be read.
+    /// - Returns: `nil` if the file can't be read, or if its records differ from the records that were verified
+    ///   earlier.
     func index(
         of entries: ClosedRange<LogIndex>, in file: OpenFile, files: AsyncFiles, memory: (Int) -> AlignedMemory,
         giveBack: (AlignedMemory) -> Void
@@ -42,7 +44,7 @@ struct SegmentOutline: Sendable {
         let start = header.tailOffset + UInt64(SegmentIndex.headBytes + positions.lowerBound * SegmentIndex.recordBytes)
         let memory = memory(count)
         defer { giveBack(memory) }
-        // The caller then verifies the whole file, which reports an error that lasts.
+        // Ignore a read error. The caller then verifies the whole file, and reports the error if it persists.
         guard (try? await files.read(file, at: start, count: count, into: memory)) == count else { return nil }
         let part = bare.part(
             from: positions.lowerBound, records: Array(UnsafeRawBufferPointer(rebasing: memory.bytes[..<count])))
@@ -52,10 +54,11 @@ struct SegmentOutline: Sendable {
         return isIntact ? part : nil
     }
 
-    /// The last block that begins at or before an entry; the first if there is none.
+    /// Returns the number of the last block that begins at or before `index`, or 0 if there is no such block.
     private func block(of index: LogIndex) -> Int {
         var (low, high) = (0, firstIndexes.count - 1)
-        // Most segments have no gaps. Their blocks need no search, which would wait for memory in each step.
+        // Most segments have no gaps, so compute the block directly. A binary search would cause a CPU cache miss in
+        // each step.
         if header.last - header.first == bare.count - 1 {
             return (min(max(index, header.first), header.last) - header.first) / Self.blockRecords
         }

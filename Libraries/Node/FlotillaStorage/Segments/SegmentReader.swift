@@ -4,12 +4,12 @@ import Synchronization
 
 /// Why an entry of a segment can't be read.
 package enum SegmentReadError: Error, Equatable {
-    /// The bytes are damaged. The identity of the entry may still be known.
+    /// The entry or its segment is corrupted. The entry's identity is included if the segment's index is readable.
     case damaged(Damage, EntryIdentity?)
-    /// The file system has failed. The identity of the entry may still be known.
+    /// A file operation failed. The entry's identity is included if the segment's index is readable.
     case failed(StorageError, EntryIdentity?)
-    /// The file does not exist. That is damage if the server's `SegmentSet` still contains the segment. Otherwise the
-    /// segment was deleted meanwhile.
+    /// The segment's file does not exist. This is corruption if the member's `SegmentSet` still contains the segment.
+    /// Otherwise the segment was deleted after the read was requested.
     case removed(Segment)
 }
 
@@ -17,13 +17,13 @@ package enum SegmentReadError: Error, Equatable {
 package enum SegmentEntry: Equatable {
     /// The encoded entry, verified.
     case entry(ByteBuffer)
-    /// The segment does not contain it.
+    /// The segment does not contain the entry.
     case missing
-    /// It can't be read.
+    /// The entry can't be read.
     case unreadable(SegmentReadError)
 }
 
-/// What a `SegmentReader` may keep from one read to the next.
+/// Limits on the open files and indexes that a `SegmentReader` caches between reads.
 package struct SegmentReadLimits: Sendable {
     /// The maximum number of open files.
     package var openFiles: Int
@@ -36,8 +36,8 @@ package struct SegmentReadLimits: Sendable {
     }
 }
 
-/// Reads entries from the segments of all servers. It verifies the header and body of each, and that it is the entry
-/// that was written there. Several jobs may use it at once.
+/// Reads entries from the segments of all members. Verifies each entry's header and body, and checks the entry against
+/// the segment's index. Several jobs may use the reader concurrently.
 package final class SegmentReader: Sendable {
     /// The maximum size and number of buffers that are kept for the next reads.
     private static let keptBytes = 1 << 20
@@ -50,7 +50,7 @@ package final class SegmentReader: Sendable {
     private let indexes: SegmentIndexCache
     private let memory = Mutex<[AlignedMemory]>([])
 
-    /// - Parameter servers: the directory that contains the servers' directories.
+    /// - Parameter servers: the directory that contains the members' directories.
     package init(servers: String, files: AsyncFiles, limits: SegmentReadLimits = SegmentReadLimits()) {
         self.servers = servers
         self.files = files
@@ -60,17 +60,17 @@ package final class SegmentReader: Sendable {
 
     /// The number of open files.
     package var openFiles: Int { open.count }
-    /// The memory that indexes take, in bytes.
+    /// The memory used by cached segment indexes, in bytes.
     package var indexBytes: Int { indexes.byteCount }
 
     /// Reads consecutive entries.
     ///
     /// - Parameters:
-    ///   - slices: what to read from dense segments, in the order of the log.
-    ///   - maxBytes: the maximum size of the result. The first entry is read whatever its size.
-    /// - Returns: entries from the first index on, in consecutive regions. At least one, unless `slices` is empty. The
-    ///   limit or an unreadable entry can end them early.
-    /// - Throws: why the first entry can't be read.
+    ///   - slices: the ranges to read, in log order. The ranges must not contain gaps.
+    ///   - maxBytes: the maximum size of the result. The first entry is read regardless of its size.
+    /// - Returns: consecutive regions of entries, starting at the first index. The result has at least one entry,
+    ///   unless `slices` is empty. It ends early at the size limit or before an unreadable entry.
+    /// - Throws: the reason why the first entry can't be read.
     package func entries(
         _ slices: [SegmentSlice], maxBytes: Int
     ) async throws(SegmentReadError) -> [MemoryTable.Region] {
@@ -104,7 +104,8 @@ package final class SegmentReader: Sendable {
         }
     }
 
-    /// Closes deleted segments of a server, or all of them. Running reads are not affected.
+    /// Closes the files and drops the cached indexes of a member's deleted segments, or of all its segments if
+    /// `numbers` is `nil`. Reads in progress are not affected.
     package func forget(_ uid: ServerUID, numbers: [UInt64]? = nil) async {
         indexes.forget(uid, numbers: numbers)
         await open.forget(uid, numbers: numbers)
@@ -112,12 +113,13 @@ package final class SegmentReader: Sendable {
 }
 
 extension SegmentReader {
-    /// Reads entries from the start of a slice; `nil` if its first entry exceeds the limit and is not the first of all.
+    /// Reads up to `limit` bytes of entries from the start of a slice. Returns `nil` if the slice's first entry exceeds
+    /// the limit, unless `isFirst` is true.
     private func read(
         _ slice: SegmentSlice, limit: Int, isFirst: Bool
     ) async throws(SegmentReadError) -> MemoryTable.Region? {
         precondition(slice.range.lowerBound >= slice.segment.denseFrom, "consecutive entries where a segment is sparse")
-        // No more entries than these can fit.
+        // Every entry is at least as long as its header, which bounds the number of entries that can fit into `limit`.
         let most = min(slice.range.upperBound - slice.range.lowerBound, max(0, limit) / EntryHeader.byteCount)
         let range = slice.range.lowerBound...slice.range.lowerBound + most
         return try await with(range, of: slice.segment) {
@@ -132,9 +134,10 @@ extension SegmentReader {
         }
     }
 
-    /// Reads entries by position with one operation, and verifies them up to the first damaged one.
+    /// Reads and verifies the entries at positions `first` through `last` with a single read. Returns only the entries
+    /// before the first corrupted entry.
     ///
-    /// - Throws: the damage of the first entry.
+    /// - Throws: `SegmentReadError` if the read fails or the entry at `first` is corrupted.
     private func read(
         _ first: Int, through last: Int, of segment: SegmentFile
     ) async throws(SegmentReadError) -> (bytes: ByteBuffer, count: Int) {
@@ -157,7 +160,8 @@ extension SegmentReader {
         return (ByteBuffer(bytes: bytes), last - first + 1)
     }
 
-    /// Calls `body` with the open file of a segment, and with as much of its index as some entries need.
+    /// Calls `body` with the open file of a segment, and with at least the part of the segment's index that covers
+    /// `entries`.
     private func with<Value: Sendable>(
         _ entries: ClosedRange<LogIndex>, of segment: Segment,
         _ body: (SegmentFile) async throws(SegmentReadError) -> Value
@@ -199,7 +203,8 @@ extension SegmentReader {
     /// Acquires the open file of a segment, or reopens the file if its header is unchanged.
     private func acquireFile(_ segment: Segment, _ outline: SegmentOutline) async -> OpenFile? {
         if let file = open.acquire(segment) { return file }
-        // After any error here, `verify` opens and reads the file again, and reports an error that lasts.
+        // Ignore errors here. The caller falls back to `verify`, which opens and reads the file again and reports the
+        // error if it persists.
         guard let file = try? await files.open(outline.path) else { return nil }
         let memory = acquireMemory(SegmentHeader.byteCount)
         defer { giveBack(memory) }

@@ -1,13 +1,15 @@
 import FlotillaWire
 import NIOCore
 
-/// The parameters for repairing a damaged segment.
+/// The parameters for repairing a corrupted segment.
 package struct RepairOrder: Sendable {
-    /// The segment and the range that it shows, all of which is committed.
+    /// The corrupted segment and the range of its valid entries. All entries in the range are committed.
     package var slice: SegmentSlice
-    /// The snapshot that says which entries are live; `nil` without one.
+    /// The snapshot that lists the live entries, which the state machine still needs; `nil` if the member has no
+    /// snapshot.
     package var snapshot: SnapshotFile?
-    /// Up to this index, only the live entries are needed. It is at or before the last entry of the snapshot.
+    /// Up to this index, the repaired segment needs to contain only the snapshot's live entries. The index is at most
+    /// the snapshot's last index.
     package var through: LogIndex
     /// The number of the new segment, and a random salt.
     package var number: UInt64
@@ -22,9 +24,10 @@ package struct RepairOrder: Sendable {
     }
 }
 
-/// Repairs a damaged segment with entries from other members, as a background job.
+/// A background job that repairs a corrupted segment with entries from other members.
 ///
-/// The new segment is a compacted one. So it replaces the damaged one atomically, whenever the node crashes.
+/// The repaired segment is written as a compacted segment, so it replaces the corrupted segment atomically even if the
+/// node crashes.
 struct SegmentRepair {
     let files: SegmentFiles
     let reader: SegmentReader
@@ -45,8 +48,8 @@ struct SegmentRepair {
         return needed
     }
 
-    /// Determines which entries are missing by reading all of them. Entries that the disk refuses to read count as
-    /// missing, because that is how most damage shows.
+    /// Reads every needed entry, and returns the indexes of the entries that are missing or corrupted. An entry is also
+    /// considered missing if the disk returns a read error, because most corruption appears that way.
     ///
     /// - Throws: other errors of the file system.
     func missing() async throws(StorageError) -> [LogIndex] {
@@ -58,7 +61,8 @@ struct SegmentRepair {
             case .missing: missing.append(index)
             case .unreadable(.failed(let error, let identity)):
                 guard error.cause?.isOfDamage == true else { throw error }
-                // Without the file's index, none of its entries can be located.
+                // An unknown identity means that the segment's index is unreadable, so none of the segment's entries
+                // can be located.
                 if identity == nil { return needed }
                 missing.append(index)
             case .unreadable(.removed), .unreadable(.damaged(_, nil)): return needed
@@ -68,12 +72,13 @@ struct SegmentRepair {
         return missing
     }
 
-    /// Writes the readable entries and those from other members to a new segment, which is durable when this returns.
+    /// Writes the readable entries and the entries from other members to a new segment, which is durable when this
+    /// method returns.
     ///
     /// - Parameter found: all missing entries, encoded and verified, in ascending order.
-    /// - Returns: the segment; `nil` if none of its entries is needed any more.
-    /// - Throws: `corrupt` if another entry has become unreadable, and errors of the file system. Nothing has changed
-    ///   then.
+    /// - Returns: the new segment; `nil` if none of the old segment's entries is still needed.
+    /// - Throws: `corrupt` if another entry has become unreadable, and errors of the file system. In that case the
+    ///   member's segments are unchanged.
     func write(_ found: ByteBuffer) async throws(StorageError) -> Segment? {
         let old = order.slice.segment
         var sequence = SegmentSequence(
@@ -109,6 +114,7 @@ struct SegmentRepair {
 }
 
 extension SegmentSet {
-    /// The range that a segment shows; `nil` if it shows nothing or does not exist.
+    /// Returns the segment with this number and the range of its visible entries; `nil` if the segment does not exist
+    /// or has no visible entries.
     package func slice(of number: UInt64) -> SegmentSlice? { shown.first { $0.segment.number == number } }
 }

@@ -1,18 +1,20 @@
 import FlotillaWire
 import NIOCore
 
-/// Writes entries to new segments of one server, as many as their size limits require.
+/// Writes entries to new segments of one member, and starts another segment whenever a size limit is reached.
 ///
-/// All files are written and synced under temporary names. Only `finish` gives them their final names. So after a
-/// failure or a crash before that, none of the segments exists.
+/// All files are written and synced under temporary names, and only `finish` gives them their final names. After a
+/// failure or a crash before `finish`, none of the segments exists.
 package struct SegmentSequence: Sendable {
     /// Why the segments are written.
     var kind: Segment.Kind
-    /// What a compacted segment or the first thinned one hides.
+    /// The entries of older segments that the new segment invalidates. Used only for a compacted segment and for the
+    /// first segment of kind `thinned`.
     var hiding = Segment.Hiding.nothing
-    /// Segments that the same job has finished before. They are deleted too if this sequence fails.
+    /// The numbers of the segments that the same job finished earlier. These segments are also deleted if this sequence
+    /// fails.
     var earlier: [UInt64] = []
-    /// Whether the segments need not stay in the page cache.
+    /// Whether the segments will seldom be read, so that writes may bypass the page cache.
     var isSeldomRead = false
     private let files: SegmentFiles
     private let limits: SegmentLimits
@@ -43,14 +45,14 @@ package struct SegmentSequence: Sendable {
     /// The number of entries added so far.
     package var count: Int { finished.reduce(current?.index.count ?? 0) { $0 + $1.count } }
 
-    /// The size of these entries in bytes.
+    /// The total size in bytes of the entries added so far.
     var bytes: Int { finished.reduce(current?.index.entryBytes ?? 0) { $0 + $1.entryBytes } }
 
-    /// Adds verified entries that are stored back to back. Their indexes must ascend and be higher than all before; for
-    /// flushed segments, they must be consecutive.
+    /// Adds verified entries that are stored back to back. Their indexes must ascend and be higher than all previously
+    /// added indexes. For flushed segments, the indexes must be consecutive.
     ///
-    /// - Throws: `corrupt` if they are not in that order, and errors of the file system. The sequence has ended then,
-    ///   and leaves no file.
+    /// - Throws: `corrupt` if the entries are out of order, and errors of the file system. After an error, the
+    ///   sequence's files are deleted and the sequence can't be used again.
     package mutating func append(_ entries: ByteBuffer) async throws(StorageError) {
         precondition(!isOver, "entries for a sequence that is over")
         do throws(StorageError) { try await add(entries) } catch {
@@ -61,9 +63,9 @@ package struct SegmentSequence: Sendable {
 
     /// Completes the last file, and renames all files durably to their final names.
     ///
-    /// - Returns: the segments; none if there was no entry.
-    /// - Throws: errors of the file system. Then it deletes all files, as far as possible. Their numbers must not be
-    ///   used again.
+    /// - Returns: the segments; empty if no entry was added.
+    /// - Throws: errors of the file system. In that case all files are deleted, as far as possible, and their segment
+    ///   numbers must not be used again.
     package mutating func finish() async throws(StorageError) -> [Segment] {
         precondition(!isOver, "the end of a sequence that is over")
         do throws(StorageError) {
@@ -77,7 +79,7 @@ package struct SegmentSequence: Sendable {
         return finished
     }
 
-    /// Ends the sequence and deletes its files, as far as possible.
+    /// Aborts the sequence and deletes its files, ignoring errors.
     package mutating func discard() async {
         isOver = true
         await current?.abandon()
@@ -102,7 +104,7 @@ extension SegmentSequence {
         }
     }
 
-    /// Adds to the current file's index the entries from an offset on that fit into the file.
+    /// Adds entries to the current file's index, starting at offset `start`, until the file is full.
     ///
     /// - Returns: the offset of the first entry that does not fit.
     private mutating func note(_ entries: ByteBuffer, from start: Int) throws(StorageError) -> Int {
@@ -119,7 +121,8 @@ extension SegmentSequence {
         }
     }
 
-    /// The entries from an offset on that fit into the current file. An empty file accepts any first entry.
+    /// Returns the count, end offset and last index of the entries from `start` on that fit into the current file. An
+    /// empty file accepts its first entry regardless of size.
     private func fitting(
         _ bytes: UnsafeRawBufferPointer, from start: Int
     ) throws(StorageError) -> (count: Int, end: Int, last: LogIndex) {
@@ -140,7 +143,8 @@ extension SegmentSequence {
         return (count, offset, last)
     }
 
-    /// Checks that the entry at an offset may follow `last`.
+    /// Checks that the entry at `offset` is complete and that its index may follow `last`. Returns the entry's index
+    /// and length.
     @inline(__always)
     private func follow(
         _ bytes: UnsafeRawBufferPointer, at offset: Int, behind last: LogIndex
@@ -183,27 +187,29 @@ extension SegmentSequence {
         } catch { throw StorageError(error) }
     }
 
-    /// What the current file hides.
+    /// The entries of older segments that the current file invalidates.
     private var hidingOfNext: Segment.Hiding {
         switch kind {
         case .thinned where finished.isEmpty: hiding
         case .flushed, .thinned: Segment.Hiding(from: current?.index.first ?? Segment.Hiding.never)
         case .compacted: hiding
-        // The first one hides older entries for all of them. If the others did, they would hide the first.
+        // Only the first segment received with a snapshot hides the older entries. If the later segments did too, they
+        // would hide the first segment.
         case .installed(let index, _): finished.isEmpty ? Segment.Hiding(through: index) : .nothing
         }
     }
 
-    /// Renames all files. A crash in between leaves only some of the segments. That does no harm: either their entries
-    /// are still in the write-ahead log, or their snapshot does not exist.
+    /// Renames all files to their final names. A crash during the renames leaves only some of the segments. That is
+    /// harmless, because either their entries are still in the write-ahead log, or the snapshot that they belong to
+    /// does not exist yet.
     private func name() async throws(StorageError) {
         guard !finished.isEmpty else { return }
         do throws(FileSystemError) {
             for segment in finished {
                 try await files.files.perform(
                     .rename(from: files.temporaryPath(segment.number), to: files.path(segment.number)))
-                // One by one: if a later segment exists, recovery assumes that the entries before it were flushed as
-                // well.
+                // Make each rename durable before the next, because recovery assumes that all entries before an
+                // existing segment were flushed too.
                 try await files.files.perform(.syncDirectory(path: files.directory))
             }
         } catch { throw StorageError(error) }

@@ -1,31 +1,32 @@
 import FlotillaWire
 
-/// Segments to rewrite as one.
+/// A group of segments that a compaction merges into one segment.
 package struct SegmentGroup: Sendable, Equatable {
-    /// A segment, and the range that it shows.
+    /// A segment of the group, and the range of its visible entries (the entries that are not truncated or hidden by a
+    /// newer segment).
     struct Member: Sendable, Equatable {
         var segment: Segment
         var range: ClosedRange<LogIndex>?
 
-        /// The live indexes that it shows.
+        /// Returns the indexes in `live` that are within the segment's visible range.
         func indexes(in live: LiveIndexes) -> ArraySlice<LogIndex> {
             range.map { live.within($0.lowerBound, through: $0.upperBound) } ?? []
         }
     }
 
-    /// Adjacent segments, oldest first. Their ranges ascend.
+    /// The adjacent segments of the group, oldest first. Their index ranges are in ascending order.
     let members: [Member]
 
     /// The segments, oldest first.
     package var segments: [Segment] { members.map(\.segment) }
 }
 
-/// How many entries of a segment are live, and how long they are together.
+/// The number and total size of a segment's live entries, which are the entries that the state machine still needs.
 struct LiveShare: Sendable, Equatable {
     var count = 0
     var bytes = 0
 
-    /// What they take in a file, with their records in its index.
+    /// The number of bytes that the live entries occupy in a segment file, including their index records.
     var storedBytes: Int { bytes + count * SegmentIndex.recordBytes }
 }
 
@@ -35,18 +36,19 @@ extension LiveShare {
 
 /// Decides which segments can be deleted or should be rewritten, because a snapshot covers their entries.
 extension SegmentSet {
-    /// The number of small segments from which on merging them is worthwhile.
+    /// The minimum number of small segments that is worth merging.
     static let manySegments = 8
 
-    /// Minor compaction: finds segments without live entries, all of whose visible entries a snapshot covers.
+    /// Plans a minor compaction: finds the segments whose visible entries are all covered by a snapshot and no longer
+    /// needed.
     ///
-    /// A segment stays if its removal would make an older entry visible again that is live or behind the snapshot. So
-    /// there may be more once the first ones are removed.
+    /// A segment is kept if its removal would expose an entry of an older segment that is live or follows the snapshot.
+    /// More segments may therefore become disposable after the returned segments have been removed.
     ///
     /// - Parameters:
     ///   - snapshot: the last entry that a durable snapshot covers.
-    ///   - live: the entries up to there that the state machine still needs.
-    /// - Returns: their numbers. Remove them from the set, then delete their files.
+    ///   - live: the entries up to `snapshot` that the state machine still needs.
+    /// - Returns: the numbers of the segments. Remove the segments from the set, and then delete their files.
     package func disposable(through snapshot: LogIndex, live: LiveIndexes) -> [UInt64] {
         let candidates = Set(members.indices.filter { isDisposable(members[$0], snapshot, live) })
         guard !candidates.isEmpty else { return [] }
@@ -68,15 +70,16 @@ extension SegmentSet {
     }
 
     private func isDisposable(_ member: Member, _ snapshot: LogIndex, _ live: LiveIndexes) -> Bool {
-        // A segment with truncated entries must stay in the set until its file is gone, because that is how the set
-        // knows that the truncation must be remembered.
+        // Keep a segment that contains truncated entries after the snapshot. The set knows that the truncation must be
+        // remembered only as long as it contains the segment, so the segment must stay in the set while its file
+        // exists.
         guard member.lastTruncated <= snapshot else { return false }
         guard let range = member.range else { return true }
         return range.upperBound <= snapshot && live.within(range.lowerBound, through: range.upperBound).isEmpty
     }
 
-    /// The ranges that a segment does not show now, and would show if newer segments hid no more than `hidden`.
-    /// Truncations don't count here, because no file contains them.
+    /// Returns the index ranges of a segment that are hidden now, but would become visible if newer segments hid only
+    /// `hidden`. Truncations are ignored here, because no segment file records them.
     private func rangesShownAgain(of member: Member, hidden: Segment.Hiding) -> [ClosedRange<LogIndex>] {
         let segment = member.segment
         let lower = max(segment.first, hidden.through.next)
@@ -89,20 +92,21 @@ extension SegmentSet {
         return ranges
     }
 
-    /// The segments that a major compaction may rewrite: those that can be read, and all of whose visible entries a
-    /// snapshot covers.
+    /// Returns the segments that a major compaction may rewrite: the readable segments whose visible entries are all
+    /// covered by the snapshot.
     func rewritable(through snapshot: LogIndex) -> [SegmentGroup.Member] {
         members.filter { $0.segment.isReadable && $0.range.map { $0.upperBound <= snapshot } ?? true }
             .map { SegmentGroup.Member(segment: $0.segment, range: $0.range) }
     }
 
-    /// Major compaction: finds runs of adjacent segments of which less than half is live, or which are many and small.
+    /// Plans a major compaction: finds runs of adjacent segments that are less than half live, and runs of many small
+    /// segments.
     ///
-    /// The live entries of a group fit into one segment. Remove the disposable segments first.
+    /// The live entries of each group fit into one segment. Remove the disposable segments before calling this method.
     ///
     /// - Parameters:
-    ///   - live: what is live in the segments that may be rewritten, by their numbers.
-    ///   - isThorough: whether segments count of which less than three quarters are live.
+    ///   - live: the live entries' count and size for each segment that may be rewritten, by segment number.
+    ///   - isThorough: whether to raise the threshold from half live to three quarters live.
     func compactionGroups(live: [UInt64: LiveShare], limits: SegmentLimits, isThorough: Bool = false) -> [SegmentGroup]
     {
         let weighed = weighed(live: live, limits: limits, isThorough: isThorough)
@@ -119,7 +123,8 @@ extension SegmentSet {
         return groups.filter { $0.members.contains { live[$0.segment.number]?.count ?? 0 > 0 } }
     }
 
-    /// All members with the size of their live entries; `nil` for those that must not be rewritten.
+    /// Returns each segment of the set with the size of its live entries. The element is `nil` for a segment that must
+    /// not be rewritten.
     private func weighed(live: [UInt64: LiveShare], limits: SegmentLimits, isThorough: Bool) -> [WeighedSegment?] {
         var places: [UInt64: Int] = [:]
         for (place, slice) in shown.enumerated() { places[slice.segment.number] = place }
@@ -131,8 +136,8 @@ extension SegmentSet {
         }
     }
 
-    /// The longest runs of wanted members whose live entries fit into one segment, without other visible entries in
-    /// between.
+    /// Returns the longest runs of segments that satisfy `isWanted` and whose live entries fit into one segment. No
+    /// other segment's visible entries lie between the segments of a run.
     private func runs(
         _ weighed: [WeighedSegment?], limits: SegmentLimits, where isWanted: (WeighedSegment) -> Bool
     ) -> [Range<Int>] {
@@ -167,10 +172,10 @@ extension SegmentSet {
     }
 }
 
-/// A segment, and what is live in it.
+/// A candidate for compaction: a segment, together with the count and size of its live entries.
 private struct WeighedSegment {
     let member: SegmentGroup.Member
-    /// The position of its range among all visible ones.
+    /// The segment's position in `SegmentSet.shown`; `nil` if the segment has no visible entries.
     let place: Int?
     let live: LiveShare
     let isThin: Bool
@@ -188,7 +193,8 @@ private struct WeighedSegment {
 }
 
 extension [WeighedSegment] {
-    /// Whether rewriting frees more bytes than it copies, or merges many segments.
+    /// Whether rewriting these segments would free more bytes than it copies, or would merge at least `manySegments`
+    /// segments.
     fileprivate var isWorthwhile: Bool {
         let all = reduce(0) { $0 + LiveShare(allOf: $1.member.segment).storedBytes }
         return count >= SegmentSet.manySegments || reduce(0) { $0 + $1.live.storedBytes } < all / 2
@@ -198,7 +204,7 @@ extension [WeighedSegment] {
 }
 
 extension Segment.Hiding {
-    /// Whether it hides any entry in a range of an older segment.
+    /// Returns whether this value hides any entry of an older segment within `range`.
     fileprivate func concerns(_ range: ClosedRange<LogIndex>) -> Bool {
         range.lowerBound <= through || range.upperBound >= from
     }

@@ -1,26 +1,28 @@
 import FlotillaWire
 
-/// The segments in a server's directory.
+/// The segments in a member's directory.
 package struct LoadedSegments: Sendable {
-    /// All damage, including harmless. If a damage names no entries, none of the server's segments can be trusted,
-    /// because it is unknown which older entries the file would have hidden.
+    /// All corruption that was found, including harmless corruption. If a report that is not harmless names no entries,
+    /// none of the member's segments can be trusted, because it is unknown which older entries the corrupted file would
+    /// have hidden.
     package private(set) var damages: [Damage] = []
-    /// The snapshots that segments were installed with. The caller must drop these segments if it does not have the
-    /// snapshot.
+    /// The index and term of each snapshot together with which segments were received. The caller must drop those
+    /// segments if the snapshot does not exist.
     package private(set) var installed: [(index: LogIndex, term: Term)] = []
 
     private let uid: ServerUID
     private var segments: [Segment] = []
     private var highestNumber: UInt64 = 0
-    /// The orders of `segments`.
+    /// The `Segment.order` (rank by age) of each element of `segments`.
     private var orders = RangeSet<UInt64>()
-    /// The orders that the readable ones of `segments` replace, and the first and last that each of them does.
+    /// `replacedOrders` holds every `Segment.order` that a readable compacted segment replaces. `replacedBounds` holds
+    /// only the lowest and the highest order that each such segment replaces.
     private var replacedOrders = RangeSet<UInt64>()
     private var replacedBounds: Set<UInt64> = []
 
     init(uid: ServerUID) { self.uid = uid }
 
-    /// Builds the set of segments.
+    /// The `SegmentSet` of the segments that have been added.
     package var set: SegmentSet {
         var set = SegmentSet(uid: uid, segments: segments)
         set.reserve(through: highestNumber)
@@ -31,13 +33,14 @@ package struct LoadedSegments: Sendable {
     ///
     /// - Parameters:
     ///   - segment: what the file contains; `nil` if its header can't be read.
-    ///   - found: the damage in the file.
-    /// - Returns: whether a newer segment replaces this segment. A replaced segment is not added and replaces no
-    ///   other segments, and its damage is ignored.
+    ///   - found: the corruption in the file.
+    /// - Returns: whether a newer segment replaces this segment. A replaced segment is not added and replaces no other
+    ///   segments, and its corruption is ignored.
     mutating func addFile(_ number: UInt64, _ segment: Segment?, _ found: [Damage]) -> Bool {
         highestNumber = max(highestNumber, number)
-        // Without its header, the order of a file is known only if it is the first or the last that was replaced:
-        // these have their numbers for their orders.
+        // Skip a file that a compacted segment has replaced. If the header is unreadable, the file's order is unknown,
+        // so skip the file only if its number is the first or last order of a replaced range. The segments at those
+        // bounds have an order that equals their number.
         guard !(segment.map { replacedOrders.contains($0.order) } ?? replacedBounds.contains(number)) else {
             return true
         }
@@ -54,13 +57,14 @@ package struct LoadedSegments: Sendable {
         return false
     }
 
-    /// What a compacted segment replaces if it was never in the server's set: its job had failed, and could not delete
-    /// the file. A newer segment shows that, because it has replaced some of the same segments.
+    /// Detects a compacted segment that was never added to the member's `SegmentSet`, because its compaction failed and
+    /// could not delete the file. Such a leftover is recognized by a newer segment that replaces some of the same
+    /// segments.
     ///
-    /// The others are still there and may be all that shows their entries, since the newer segment hides those of this
-    /// one.
+    /// The leftover must not replace the remaining original segments. They may be the only visible source of their
+    /// entries, because the newer segment hides the leftover's copies.
     ///
-    /// - Returns: `nil` for all other segments.
+    /// - Returns: the reduced range of orders that a leftover replaces; `nil` for any other segment.
     private func replacedByLeftFile(_ segment: Segment) -> ClosedRange<UInt64>? {
         guard case .compacted(let replaced) = segment.kind,
             !orders.isDisjoint(RangeSet(Self.halfOpen(replaced).dropFirst()))
@@ -68,17 +72,18 @@ package struct LoadedSegments: Sendable {
         return replaced.lowerBound...replaced.lowerBound
     }
 
-    /// No segment has the highest number, so a range in a file may lose that.
+    /// Converts a closed range of orders to a half-open range. Excludes `UInt64.max` to avoid an overflow, which is
+    /// safe because no segment has that number.
     private static func halfOpen(_ orders: ClosedRange<UInt64>) -> Range<UInt64> {
         orders.lowerBound..<min(orders.upperBound, .max - 1) + 1
     }
 }
 
 extension SegmentSet {
-    /// Loads a server's segments when the node starts. Deletes unfinished files and segments that a compacted one
-    /// replaces, and reads the header and index of the others, but not their entries.
+    /// Loads a member's segments when the node starts. Deletes unfinished files and segments that a compacted segment
+    /// replaces. Reads the header and index of the other segments, but not their entries.
     ///
-    /// - Throws: `version` for an unknown format, and errors of the file system. Damage is returned, not thrown.
+    /// - Throws: `version` for an unknown format, and errors of the file system. Corruption is returned, not thrown.
     package static func load(
         directory: String, uid: ServerUID, files: AsyncFiles
     ) async throws(StorageError) -> LoadedSegments {
@@ -92,7 +97,8 @@ extension SegmentSet {
                     try await segmentFiles.open(number)
                 }
             } catch {
-                // An unreadable file counts as damaged, and affects only this server.
+                // Treat an unreadable file as corrupted, so that the read error affects only this member and not the
+                // whole node.
                 guard error.isOfDamage else { throw error }
                 let damage = Damage(
                     file: segmentFiles.path(number), offset: 0, kind: .fileHeader, server: uid, isRefusal: true)
@@ -107,7 +113,8 @@ extension SegmentSet {
         return loaded
     }
 
-    /// The numbers of all segments, in ascending order. Makes their names durable.
+    /// Returns the numbers of all segment files in ascending order. Also deletes temporary files and syncs the
+    /// directory.
     private static func numbers(_ segmentFiles: SegmentFiles) async throws(StorageError) -> [UInt64] {
         let files = segmentFiles.files
         let directory = segmentFiles.directory
@@ -120,7 +127,8 @@ extension SegmentSet {
                     numbers.append(number)
                 }
             }
-            // The process that wrote them may have been killed before it synced the directory.
+            // Sync the directory, because the process that wrote the segments may have been killed before their names
+            // were durable.
             try await files.perform(.syncDirectory(path: directory))
             return numbers.sorted()
         } catch {

@@ -1,44 +1,48 @@
 import FlotillaWire
 
-/// The segments of one server. They contain the log entries that are no longer in memory.
+/// The segments of one member, which contain the log entries that are no longer in memory.
 ///
-/// A flush writes entries from the server's `MemoryTable` to segments, after which the write-ahead log can release its
-/// files. When a snapshot covers them, a compaction deletes segments without live entries and merges the rest. Entries
-/// are live if the state machine still needs them.
+/// A flush writes entries from the member's `MemoryTable` to segments, after which the write-ahead log can release its
+/// files. An entry that a snapshot covers is *live* if the state machine still needs it. A compaction deletes covered
+/// segments that have no live entries, and merges the rest.
 ///
-/// Segments are never changed, so a newer one can hide entries of older ones. Each segment shows one range of its
-/// entries: those that no newer segment hides and no truncation has removed. These ranges never overlap. What a segment
-/// hides depends on its kind:
-/// - A flushed one hides older entries from its first index on, because the log was truncated there when it was
-///   written.
-/// - An installed one, received with a snapshot, hides older entries up to the snapshot's end.
-/// - A compacted one hides what the segments hid that it replaces.
+/// Segments are never modified. Instead, a newer segment can invalidate (*hide*) entries of older segments. Each
+/// segment has one *visible* range: the entries that no newer segment hides and that no truncation has removed. Visible
+/// ranges never overlap. What a segment hides depends on its kind:
+/// - A flushed segment hides older entries from its first index on, because any such entries were truncated before the
+///   segment was written.
+/// - An installed segment, which is received with a snapshot, hides older entries up to the snapshot's last index.
+/// - A compacted segment hides the same entries as the segments that it replaces.
 ///
-/// The set is a value. Its owner updates it after each background job on the files.
+/// The set is a value type. Its owner updates the set after each background job on the files.
 package struct SegmentSet: Sendable, Equatable {
     struct Member: Sendable, Equatable {
         var segment: Segment
-        /// The index from which on its entries were truncated.
+        /// The index from which the segment's entries were truncated; `never` if they were not truncated.
         var cut = Segment.Hiding.never
-        /// The range that it shows, or would show if it were readable; `nil` if none.
+        /// The range of the segment's entries that are neither truncated nor hidden by a newer segment; `nil` if there
+        /// are none. The range is also set for an unreadable segment.
         var range: ClosedRange<LogIndex>?
-        /// The last of its entries that only the truncation hides; zero for none.
+        /// The last index in this segment that is truncated but not yet hidden by a newer segment; zero if there is
+        /// none.
         var lastTruncated = LogIndex.zero
     }
 
     package let uid: ServerUID
     /// All segments, oldest first.
     private(set) var members: [Member] = []
-    /// The visible ranges, in ascending order.
+    /// The visible range of each readable segment, in ascending order. An entry is visible unless it is truncated or
+    /// hidden by a newer segment.
     private(set) var shown: [SegmentSlice] = []
-    /// The last entry that only a truncation hides; zero for none.
+    /// The last index in any segment that is truncated but not yet hidden by a newer segment; zero if there is none.
     package private(set) var lastTruncated = LogIndex.zero
-    /// The number for the next segment. It is higher than that of every segment that was ever in the set.
+    /// The number for the next segment, which is higher than the number of any segment that was ever in the set.
     package private(set) var nextNumber: UInt64 = 1
 
     package init(uid: ServerUID) { self.uid = uid }
 
-    /// A set of segments with different numbers, in any order. None replaces another.
+    /// Creates a set from segments in any order. The segments must have distinct numbers, and no segment may replace
+    /// another.
     init(uid: ServerUID, segments: [Segment]) {
         self.uid = uid
         members = segments.sorted { $1.isNewer(than: $0) }.map { Member(segment: $0) }
@@ -52,11 +56,11 @@ package struct SegmentSet: Sendable, Equatable {
     /// The size of all files in bytes.
     package var fileBytes: UInt64 { members.reduce(0) { $0 + $1.segment.fileBytes } }
 
-    /// Adds a segment that was written.
+    /// Adds a newly written segment.
     ///
-    /// - Parameter cut: the lowest index at which the log was truncated since the job got the entries.
-    /// - Returns: the numbers of the segments that it replaces. They are no longer in the set, and their files must be
-    ///   deleted.
+    /// - Parameter cut: the lowest index at which the Raft log was truncated while the segment was being written.
+    /// - Returns: the numbers of the segments that the new segment replaces. These segments are no longer in the set,
+    ///   and the caller must delete their files.
     package mutating func add(_ segment: Segment, truncatedFrom cut: LogIndex? = nil) -> [UInt64] {
         let replaced = members.filter { segment.replaces($0.segment) }.map(\.segment.number)
         members.removeAll { segment.replaces($0.segment) }
@@ -64,7 +68,7 @@ package struct SegmentSet: Sendable, Equatable {
         return replaced
     }
 
-    /// Adds a segment without removing those that it replaces.
+    /// Adds a segment without removing the segments that it replaces.
     mutating func insert(_ segment: Segment, cut: LogIndex? = nil) {
         precondition(segment.uid == uid, "a segment of another server")
         precondition(!members.contains { $0.segment.number == segment.number }, "a segment that is here already")
@@ -74,15 +78,18 @@ package struct SegmentSet: Sendable, Equatable {
         refresh()
     }
 
-    /// Skips all numbers up to this one. A failed writer may have left files that could not be deleted.
+    /// Ensures that future segments get numbers above `number`. Used after a failed write, which may have left files
+    /// that could not be deleted.
     package mutating func reserve(through number: UInt64) { nextNumber = max(nextNumber, number + 1) }
 
-    /// Hides all entries from an index on, because the log was truncated there. This does not affect segments that are
-    /// added later. It also does not affect compacted, thinned and installed segments: their entries are committed, so
-    /// a truncation below their end is older than they are, and recovery only repeats it.
+    /// Hides all entries from `index` on, because the Raft log was truncated there.
     ///
-    /// No file contains the truncation. It must be remembered elsewhere until a segment is durable that begins at or
-    /// before this index. `lastTruncated` says whether it still hides any entries.
+    /// This affects only the flushed segments that are currently in the set. Compacted, thinned and installed segments
+    /// contain committed entries, so a truncation within their range predates them and is only being replayed by
+    /// recovery.
+    ///
+    /// No segment file records the truncation. It must be stored elsewhere until a segment that begins at or before
+    /// `index` is durable. `lastTruncated` tells whether the truncation still hides any entries.
     package mutating func truncate(from index: LogIndex) {
         for place in members.indices where members[place].segment.kind == .flushed {
             members[place].cut = min(members[place].cut, index)
@@ -90,20 +97,20 @@ package struct SegmentSet: Sendable, Equatable {
         refresh()
     }
 
-    /// Removes segments from the set. Their files are deleted next.
+    /// Removes segments from the set. The caller then deletes their files.
     package mutating func remove(numbers: [UInt64]) {
         let removed = Set(numbers)
         members.removeAll { removed.contains($0.segment.number) }
         refresh()
     }
 
-    /// Removes the segments that were installed for a snapshot which does not exist.
+    /// Removes the segments that were received together with a snapshot that does not exist.
     ///
     /// - Parameters:
-    ///   - index: the last entry that the newest snapshot covers; zero without one.
+    ///   - index: the last entry that the newest snapshot covers; zero without a snapshot.
     ///   - term: the term of that entry.
-    ///   - damaged: snapshots that exist and can't be read. Their segments stay, since they may be all that is left of
-    ///     them.
+    ///   - damaged: snapshots that exist but can't be read. Their segments are kept, because the segments may be the
+    ///     only remaining data of those snapshots.
     /// - Returns: the numbers of the removed segments, whose files must be deleted.
     package mutating func dropInstalled(
         exceptFor index: LogIndex, term: Term, damaged: [SnapshotFile] = []
@@ -140,14 +147,15 @@ package struct SegmentSet: Sendable, Equatable {
 }
 
 extension Segment {
-    /// Whether this segment contains all live entries of another one.
+    /// Returns whether this is a compacted segment that replaces `other`, and therefore contains all entries of `other`
+    /// that are still needed.
     func replaces(_ other: Segment) -> Bool {
         guard case .compacted(let orders) = kind else { return false }
         return orders.contains(other.order) && other.number < number
     }
 
-    /// Whether this segment is newer than another one. The number only matters if damage has left both a segment and
-    /// its replacement.
+    /// Returns whether this segment is newer than `other`. The segment numbers break a tie, which occurs only if
+    /// corruption has left both a segment and its replacement in the set.
     func isNewer(than other: Segment) -> Bool {
         order != other.order ? order > other.order : number > other.number
     }
@@ -156,26 +164,28 @@ extension Segment {
 // MARK: - Looking up
 
 extension SegmentSet {
-    /// The segment whose range contains an index; `nil` if there is none. A sparse segment may not have the entry. Then
-    /// no segment has it.
+    /// Returns the segment whose visible range contains `index`, or `nil` if there is none. A sparse segment may omit
+    /// the entry, in which case no other segment has the entry either.
     package func lookUp(_ index: LogIndex) -> Segment? {
         let place = place(of: index)
         guard place < shown.count, shown[place].range.contains(index) else { return nil }
         return shown[place].segment
     }
 
-    /// The last index up to which all entries behind `floor` are in segments; `floor` if there are none.
+    /// Returns the last index of the consecutive entries in segments that directly follow `floor`, or `floor` if there
+    /// are no such entries.
     package func lastIndex(behind floor: LogIndex) -> LogIndex {
         slices(from: floor.next, through: Segment.Hiding.never.previous).last?.range.upperBound ?? floor
     }
 
-    /// The last visible index up to an index; zero if there is none.
+    /// Returns the highest index up to `index` that is in a segment's visible range, or zero if there is none.
     package func lastShown(through index: LogIndex) -> LogIndex {
         shown.last { $0.range.lowerBound <= index }.map { min($0.range.upperBound, index) } ?? .zero
     }
 
-    /// The first index of those last segments up to `last` that have at most `limit` bytes together. The index behind
-    /// `last` if even the very last one is larger.
+    /// Finds the longest run of segments that ends at index `last` and whose entries fit into `limit` bytes, and
+    /// returns the run's first index. Returns the index after `last` if even the last segment exceeds the limit, and 1
+    /// if all segments fit.
     package func start(ofBytes limit: Int, through last: LogIndex) -> LogIndex {
         var rest = limit
         var start = last.next
@@ -187,13 +197,14 @@ extension SegmentSet {
         return LogIndex(1)
     }
 
-    /// The size of the files whose last visible entry is in a range.
+    /// Returns the total file size of the segments whose last visible entry is after `start` and at or before `last`.
     package func fileBytes(endingAfter start: LogIndex, through last: LogIndex) -> Int {
         shown[place(of: start.next)...].prefix { $0.range.upperBound <= last }
             .reduce(0) { $0 + Int(clamping: $1.segment.fileBytes) }
     }
 
-    /// Consecutive entries from an index on, up to `through` or the first gap.
+    /// Returns the segment slices that hold the consecutive entries starting at `from`, up to `through` or the first
+    /// gap.
     package func slices(from: LogIndex, through: LogIndex) -> [SegmentSlice] {
         var slices: [SegmentSlice] = []
         var next = from
@@ -209,7 +220,7 @@ extension SegmentSet {
         return slices
     }
 
-    /// The gaps behind `floor` that are followed by visible entries.
+    /// Returns the index ranges after `floor` that no segment covers, excluding the range after the last segment.
     package func gaps(behind floor: LogIndex) -> [ClosedRange<LogIndex>] {
         var gaps: [ClosedRange<LogIndex>] = []
         var next = floor.next
@@ -220,7 +231,7 @@ extension SegmentSet {
         return gaps
     }
 
-    /// The terms of the consecutive entries behind `floor`.
+    /// Returns the terms of the consecutive entries that directly follow `floor`.
     package func terms(behind floor: LogIndex) -> [Segment.TermRun] {
         var runs: [Segment.TermRun] = []
         for slice in slices(from: floor.next, through: Segment.Hiding.never.previous) {
@@ -235,14 +246,14 @@ extension SegmentSet {
         return runs
     }
 
-    /// The cluster configurations among the consecutive entries behind `floor`.
+    /// Returns the cluster configurations among the consecutive entries that directly follow `floor`.
     package func configurations(behind floor: LogIndex) -> [Segment.StoredConfiguration] {
         slices(from: floor.next, through: Segment.Hiding.never.previous).flatMap { slice in
             slice.segment.configurations.filter { slice.range.contains($0.index) }
         }
     }
 
-    /// The position in `shown` of the first range that ends at or behind an index.
+    /// Returns the position in `shown` of the first range that ends at or after `index`.
     private func place(of index: LogIndex) -> Int {
         var low = 0
         var high = shown.count

@@ -1,36 +1,36 @@
 import FlotillaWire
 import NIOCore
 
-/// Writes segments of one server, as a background job.
+/// Writes segments of one member, as a background job.
 package struct SegmentWriter: Sendable {
     private let files: SegmentFiles
     private let limits: SegmentLimits
-    /// Whether dense segments need not stay in the page cache.
+    /// Whether flushed segments will seldom be read, so that writes may bypass the page cache.
     var isSeldomRead = false
 
-    /// A writer with limits that were validated.
+    /// Creates a writer. `limits` must already have been validated.
     package init(_ files: SegmentFiles, limits: SegmentLimits = SegmentLimits()) {
         self.files = files
         self.limits = limits
     }
 
-    /// Writes consecutive entries from memory to dense segments.
+    /// Writes consecutive entries from memory to segments without gaps.
     ///
-    /// The segments are durable when this returns. A crash before that may leave some of them, so the write-ahead log
-    /// must keep the entries until then.
+    /// The segments are durable when this returns. A crash before that may leave only some of the segments, so the
+    /// write-ahead log must keep the entries until then.
     ///
     /// - Parameters:
     ///   - regions: verified entries in consecutive regions.
-    ///   - number: the number of the first segment. The others follow.
+    ///   - number: the number of the first segment. Further segments get consecutive numbers.
     ///   - salt: a random number.
     ///   - earlier: the numbers of segments that the same job has written before.
-    /// - Throws: errors of the file system. Then the new segments and the earlier ones are deleted, as far as possible.
-    ///   Their numbers must not be used again.
+    /// - Throws: errors of the file system. In that case the new segments and the segments in `earlier` are deleted, as
+    ///   far as possible. Their numbers must not be used again.
     package func write(
         _ regions: [MemoryTable.Region], from number: UInt64, salt: UInt64, behind earlier: [UInt64] = []
     ) async throws(StorageError) -> [Segment] {
-        // Most servers are small, so allocate no more memory than needed. Writes that bypass the page cache cost about the
-        // same whatever their length, so they are longer.
+        // Size the write buffer to fit the entries, because most members flush little data. Allow a larger buffer for
+        // writes that bypass the page cache, because such a write costs about the same regardless of its length.
         let need = regions.reduce(0) { $0 + $1.bytes.readableBytes + $1.count * SegmentIndex.recordBytes }
         var sequence = SegmentSequence(
             files, kind: .flushed, limits: limits, from: number, salt: salt,
@@ -42,11 +42,11 @@ package struct SegmentWriter: Sendable {
         return try await sequence.finish()
     }
 
-    /// Writes only those of consecutive entries from memory that a snapshot needs, and the last one. The snapshot
-    /// covers all of them. The last entry shows how far the log was flushed, and that older segments are invalid from
-    /// the first entry on.
+    /// Flushes consecutive entries that a snapshot covers, but writes only the entries that the snapshot needs, plus
+    /// the last entry. The last entry records how far the Raft log was flushed, and ensures that a segment exists to
+    /// hide older segments' entries from the first index on.
     ///
-    /// Otherwise this works like `write(_:from:salt:behind:)`.
+    /// In other respects, this method works like `write(_:from:salt:behind:)`.
     ///
     /// - Parameter live: the entries that the snapshot needs.
     package func write(
@@ -63,12 +63,13 @@ package struct SegmentWriter: Sendable {
         return try await sequence.finish()
     }
 
-    /// Begins sparse segments for the entries that are received with a snapshot.
+    /// Returns a sequence that writes the entries that are received together with a snapshot. Their indexes need not be
+    /// consecutive.
     ///
     /// - Parameters:
-    ///   - index: the last entry that the snapshot covers. All entries are at or before it.
+    ///   - index: the last entry that the snapshot covers. No entry may have a higher index.
     ///   - term: the term of that entry.
-    ///   - number: the number of the first segment. The others follow.
+    ///   - number: the number of the first segment. Further segments get consecutive numbers.
     ///   - salt: a random number.
     package func begin(
         installing index: LogIndex, term: Term, from number: UInt64, salt: UInt64

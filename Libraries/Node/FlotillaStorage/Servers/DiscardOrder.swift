@@ -1,17 +1,18 @@
 import FlotillaWire
 import NIOCore
 
-/// The data of a deleted server that is in none of its files. The node keeps it with these files for some days.
+/// The in-memory state of a deleted member, which is not in any of the member's files. The node keeps this state
+/// together with the files for a few days, so that the cluster can still be restored.
 package struct DiscardOrder: Sendable {
-    /// The creation of the server.
+    /// The parameters with which the member was created.
     package var creation: ServerCreation
-    /// The last entry of its log; `nil` if unknown, because the server was damaged.
+    /// The last entry of the member's Raft log; `nil` if unknown because the member's data was corrupted.
     package var last: (index: LogIndex, term: Term)?
-    /// The index from which on `entries` counts, and not what segments contain.
+    /// The first index in `entries`. From this index on, `entries` takes precedence over the member's segments.
     package var firstInMemory: LogIndex
     /// The entries from `firstInMemory` on.
     package var entries: [MemoryTable.Region]
-    /// When it was deleted, in nanoseconds since 1970.
+    /// When the member was deleted, in nanoseconds since 1970.
     package var time: UInt64
 
     package init(
@@ -26,7 +27,7 @@ package struct DiscardOrder: Sendable {
     }
 }
 
-/// The file `server` of a discarded server.
+/// The contents of the file `server`, which describes a deleted member whose data the node has kept.
 ///
 /// | offset | bytes | field |
 /// | --- | --- | --- |
@@ -34,12 +35,12 @@ package struct DiscardOrder: Sendable {
 /// | 8 | 2 | major version |
 /// | 10 | 2 | minor version |
 /// | 12 | 4 | CRC32C of all that follows |
-/// | 16 | 8 | when the server was deleted, in nanoseconds since 1970 |
-/// | 24 | 8 | the first index in the file `entries`, from which on segments don't count |
+/// | 16 | 8 | when the member was deleted, in nanoseconds since 1970 |
+/// | 24 | 8 | the first index in the file `entries`, which overrides the segments from that index on |
 /// | 32 | 8 | the last index of the log; 0 if unknown |
 /// | 40 | 8 | its term |
 /// | 48 | 16 | ServerUID |
-/// | 64 | | the payload of the record that created the server |
+/// | 64 | | the payload of the record that created the member |
 struct DiscardHead {
     static let name = "server"
     private static let magic: UInt64 = 0x454e_4f47_544f_4c46
@@ -75,7 +76,7 @@ struct DiscardHead {
         return buffer
     }
 
-    /// Reads the file in a directory.
+    /// Reads and decodes the file `server` in `directory`.
     init(in directory: String, files: AsyncFiles) async throws(StorageError) {
         let path = "\(directory)/\(Self.name)"
         let bytes = try await asStorageError { () async throws(FileSystemError) in

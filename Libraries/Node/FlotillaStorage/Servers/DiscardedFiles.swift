@@ -1,45 +1,46 @@
 import FlotillaWire
 import NIOCore
 
-/// The data of deleted servers, which a node keeps for some days. Each has a directory below that of the day:
-/// `discarded/2026-12-23/SERVER`.
+/// Manages the data of deleted members, which a node keeps for a few days. Each member's directory is inside a
+/// directory for the day of the deletion: `discarded/2026-12-23/SERVER`.
 ///
-/// The node keeps the data only while the disk has enough free space. It is not synced, so a power failure soon after a
-/// deletion may destroy it.
+/// The node keeps the data only while the disk has enough free space. The data is not synced, so a power failure soon
+/// after a deletion may destroy it.
 package struct DiscardedFiles: Sendable {
     static let directoryName = "discarded"
 
-    /// The directory that contains those of the days.
+    /// The path of the `discarded` directory, which has one subdirectory per day.
     package let path: String
     private let files: AsyncFiles
 
-    /// The discarded servers in a node's data directory.
+    /// Creates an accessor for the deleted members' data in a node's data directory.
     package init(of dataDirectory: String, files: AsyncFiles) {
         path = "\(dataDirectory)/\(Self.directoryName)"
         self.files = files
     }
 
-    /// What happened to the data of a deleted server.
+    /// What happened to the data of a deleted member.
     package enum Fate: Sendable, Equatable {
         case kept(at: String)
         case gone(reason: String)
     }
 
-    /// A deleted server whose data is still there.
+    /// A deleted member whose data the node still keeps.
     package struct Item: Sendable {
-        /// The server's directory.
+        /// The member's directory.
         package var path: String
-        /// The creation of the server.
+        /// The parameters with which the member was created.
         package var creation: ServerCreation
-        /// The last entry of its log, if known.
+        /// The last entry of the member's Raft log, if known.
         package var last: (index: LogIndex, term: Term)?
-        /// When the server was deleted, in nanoseconds since 1970.
+        /// When the member was deleted, in nanoseconds since 1970.
         package var time: UInt64
     }
 
-    /// Keeps the data of a server: moves its files out of its directory, and writes those for the rest.
+    /// Preserves a deleted member's data: moves the member's files out of `directory`, and writes the in-memory state
+    /// from `order` to new files.
     ///
-    /// It keeps everything or nothing. Files may stay behind in the server's directory.
+    /// Either all of the data is kept or none of it. Some files may remain in the member's original directory.
     func keep(_ order: DiscardOrder, from directory: String) async -> Fate {
         do throws(FileSystemError) {
             guard try await hasCapacity() else { return .gone(reason: "less than a fifth of the disk is free") }
@@ -54,10 +55,10 @@ package struct DiscardedFiles: Sendable {
         do throws(FileSystemError) {
             try await files.write(order.entries.map(\.bytes), to: "\(place)/\(DiscardedServer.entriesName)")
             try await moveFiles(from: directory, to: place)
-            // Written last: it shows that the directory is complete.
+            // Write this file last, because its presence marks the directory as complete.
             try await files.write([DiscardHead(order).encoded], to: "\(place)/\(DiscardHead.name)")
         } catch {
-            // Report the first error.
+            // Ignore errors during the cleanup, so that the original error is thrown.
             _ = try? await remove(place)
             throw error
         }
@@ -67,32 +68,34 @@ package struct DiscardedFiles: Sendable {
     private func moveFiles(from directory: String, to place: String) async throws(FileSystemError) {
         let names: [String]
         do throws(FileSystemError) { names = try await files.list(directory) } catch {
-            // The server never had files.
+            // A missing directory means that the member never wrote any files, so there is nothing to move.
             guard error.isNotFound else { throw error }
             return
         }
-        // The job that writes an unfinished file still expects it here.
+        // Don't move temporary files, because a running job may still expect them at their original path.
         for name in names where !name.hasSuffix(".tmp") {
             try await files.perform(.rename(from: "\(directory)/\(name)", to: "\(place)/\(name)"))
         }
     }
 
-    /// All discarded servers, the oldest day first.
+    /// Returns all deleted members whose data is kept, ordered by the day of deletion.
     ///
-    /// - Parameter report: called with each directory that can't be read.
+    /// - Parameter report: called with the error for each directory that can't be read.
     package func all(_ report: (StorageError) -> Void) async throws(StorageError) -> [Item] {
         var found: [Item] = []
         for day in try await names(in: path) {
             let servers: [String]
             do throws(StorageError) { servers = try await names(in: "\(path)/\(day)") } catch {
-                // It may be a file that somebody has put there.
+                // Report the error and continue, because this item may be a regular file that a user has put into the
+                // directory.
                 report(error)
                 continue
             }
             for server in servers {
                 let place = "\(path)/\(day)/\(server)"
                 do throws(StorageError) {
-                    // Without this file, the directory is not complete yet.
+                    // Skip a directory without the file `server`, which is written last. Such a directory is
+                    // incomplete.
                     guard try await names(in: place).contains(DiscardHead.name) else { continue }
                     let head = try await DiscardHead(in: place, files: files)
                     found.append(Item(path: place, creation: head.creation, last: head.last, time: head.time))
@@ -109,12 +112,12 @@ package struct DiscardedFiles: Sendable {
         }
     }
 
-    /// Deletes servers that were kept for long enough, and the oldest days while less than a fifth of the disk is free.
-    /// A server that is being restored stays.
+    /// Deletes the data of members whose retention period has expired. While less than a fifth of the disk is free,
+    /// also deletes newer data, oldest day first. Data that is being restored is kept.
     ///
     /// - Parameters:
     ///   - now: the time in nanoseconds since 1970.
-    ///   - days: how long servers are kept; 0 deletes all.
+    ///   - days: the retention period in days; 0 deletes all data.
     func tidy(now: UInt64, days: Int) async throws(FileSystemError) {
         let all: [String]
         do throws(FileSystemError) { all = try await files.list(path) } catch {
@@ -124,16 +127,17 @@ package struct DiscardedFiles: Sendable {
         let (age, isLonger) = UInt64(clamping: days).multipliedReportingOverflow(by: Self.dayNanoseconds)
         let first = Self.day(of: isLonger ? 0 : now - min(now, age))
         var failure: FileSystemError?
-        // Leave files alone that are not from the node.
+        // Skip names that don't look like a date, because the node did not create them.
         for day in all where day.count == 10 && day.allSatisfy({ $0.isNumber || $0 == "-" }) {
             if days > 0, day >= first, try await hasCapacity() { break }
-            // What can't be deleted does not keep the rest.
+            // If one day's data can't be deleted, continue with the other days, and throw the first error afterwards.
             do throws(FileSystemError) { try await clear("\(path)/\(day)") } catch { failure = failure ?? error }
         }
         if let failure { throw failure }
     }
 
-    /// Deletes the servers of a day that nobody restores, and the day's directory if nothing is left in it.
+    /// Deletes the members' data in one day's directory, except data that is being restored. Then deletes the day's
+    /// directory if it is empty.
     private func clear(_ day: String) async throws(FileSystemError) {
         var failure: FileSystemError?
         var isEmpty = true
@@ -157,7 +161,7 @@ package struct DiscardedFiles: Sendable {
             }
             return false
         } catch {
-            // Without this file, the directory is not complete, so nobody can use it.
+            // A directory without the file `server` is incomplete, so no restore can be using it.
             if error.isNotFound { return false }
             guard error.isLocked else { throw error }
             return true
@@ -188,7 +192,8 @@ package struct DiscardedFiles: Sendable {
 
     /// The date of a time, in UTC, such as 2026-12-23.
     static func day(of time: UInt64) -> String {
-        // Counted from 1 March of year 0, so that the leap day comes last in a year (Hinnant, "days to civil").
+        // Use Howard Hinnant's `civil_from_days` algorithm, which counts from 1 March of year 0 so that a leap day is
+        // the last day of a year.
         let days = Int(time / dayNanoseconds) + 719_468
         let era = days / 146_097
         let dayOfEra = days % 146_097

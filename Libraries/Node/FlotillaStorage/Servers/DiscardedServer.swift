@@ -1,35 +1,36 @@
 import FlotillaWire
 import NIOCore
 
-/// A deleted server whose data its node has kept. A cluster can be restored from it.
+/// Reads the data that a node has kept of a deleted member. A cluster can be restored from this data.
 package struct DiscardedServer: Sendable {
     static let entriesName = "entries"
     /// The maximum length of the file `entries`.
     private static let entriesBytesMax = Int(UInt32.max)
 
-    /// Its directory.
+    /// The path of the directory that holds the deleted member's data.
     package let path: String
-    /// The creation of the server.
+    /// The parameters with which the member was created.
     package let creation: ServerCreation
-    /// When the server was deleted, in nanoseconds since 1970.
+    /// When the member was deleted, in nanoseconds since 1970.
     package let time: UInt64
-    /// The server's newest snapshot; `nil` if it has none.
+    /// The member's newest snapshot; `nil` if it has none.
     package let snapshot: SnapshotFile?
-    /// The last entry of the log that is there. The last ones may never have been committed. In that case no client was
-    /// told that they are applied.
+    /// The index of the last available log entry. The last few entries may never have been committed, in which case no
+    /// client was told that they were applied.
     package let lastIndex: LogIndex
-    /// What is missing or damaged in the server's data; `nil` if it is complete.
+    /// A description of what is missing or corrupted in the member's data; `nil` if the data is complete.
     package let lack: String?
     private let segments: SegmentSet
-    /// The entries of the file `entries`, and the index of the first. Segments hold those before it.
+    /// The entries from the file `entries`, and the index of the first of these entries. Earlier entries are in
+    /// segments.
     private let tail: (first: LogIndex, entries: [ByteBuffer])
     private let files: AsyncFiles
     private let reader: SegmentReader
 
-    /// Opens the directory of a discarded server.
+    /// Opens the directory that holds a deleted member's data.
     ///
-    /// - Throws: `corrupt` if the file `server` can't be read, `version` for another format, and errors of the file
-    ///   system.
+    /// - Throws: `corrupt` if the file `server` can't be read, `version` for an unsupported format version, and errors
+    ///   of the file system.
     package init(in directory: String, files: AsyncFiles) async throws(StorageError) {
         let head = try await DiscardHead(in: directory, files: files)
         let uid = head.creation.uid
@@ -42,14 +43,14 @@ package struct DiscardedServer: Sendable {
         }
         reader = SegmentReader(servers: String(directory.dropLast("/\(uid)".count)), files: files)
         let place = SnapshotDirectory(path: directory, server: uid, cluster: creation.clusterID)
-        // The lock keeps the node from deleting the directory while this process runs.
+        // Lock the file `server`, so that the node does not delete the directory while this process runs.
         try await asStorageError { () async throws(FileSystemError) in
             _ = try await files.perform(.lock(try await files.open("\(directory)/\(DiscardHead.name)")))
         }
         let snapshots = try await SnapshotSet.load(directory: place, files: files).set
         snapshot = snapshots.newestSnapshot
         var segments = try await SegmentSet.load(directory: directory, uid: uid, files: files).set
-        // The node would drop these at its next start.
+        // Ignore segments that were received with a snapshot that does not exist, as recovery would.
         _ = segments.dropInstalled(
             exceptFor: snapshot?.index ?? .zero, term: snapshot?.term ?? .zero, damaged: snapshots.damaged)
         segments.truncate(from: head.firstInMemory)
@@ -68,13 +69,14 @@ package struct DiscardedServer: Sendable {
         }
     }
 
-    /// The entries of the file, up to the first that is damaged or does not follow the one before.
+    /// Reads the file `entries`, and stops before the first entry that is corrupted or out of sequence.
     private static func entries(
         in directory: String, from first: LogIndex, _ files: AsyncFiles
     ) async throws(StorageError) -> [ByteBuffer] {
         let path = "\(directory)/\(entriesName)"
         let bytes = try await asStorageError { () async throws(FileSystemError) in
-            // The file may have been lost in a power failure soon after the deletion.
+            // Treat a missing file as empty. The file is not synced, so a power failure soon after the deletion may
+            // have destroyed it.
             try await files.size(path) == nil ? ByteBuffer() : files.contents(of: path, atMost: entriesBytesMax)
         }
         var entries: [ByteBuffer] = []
@@ -87,7 +89,7 @@ package struct DiscardedServer: Sendable {
         return entries
     }
 
-    /// The position of an index in `tail`; `nil` if it is not there.
+    /// Returns the position in `tail.entries` of the entry at `index`, or `nil` if `tail` does not contain the entry.
     private func place(of index: LogIndex) -> Int? {
         guard index >= tail.first, index - tail.first < tail.entries.count else { return nil }
         return index - tail.first
@@ -95,7 +97,7 @@ package struct DiscardedServer: Sendable {
 
     /// Reads consecutive entries from an index on.
     ///
-    /// - Returns: at least one entry; none behind the last.
+    /// - Returns: at least one entry, or an empty buffer if `index` is greater than `lastIndex`.
     package func entries(from index: LogIndex) async throws(StorageError) -> ByteBuffer {
         guard index <= lastIndex else { return ByteBuffer() }
         var entries = ByteBuffer()
@@ -119,7 +121,7 @@ package struct DiscardedServer: Sendable {
 
     /// Reads one entry that the snapshot needs.
     ///
-    /// - Throws: `corrupt` if the entry is missing, among others.
+    /// - Throws: `corrupt` if the entry is missing or corrupted, and other read errors.
     package func entry(at index: LogIndex) async throws(StorageError) -> ByteBuffer {
         if let place = place(of: index) { return tail.entries[place] }
         if let segment = segments.lookUp(index) {
@@ -140,7 +142,7 @@ package struct DiscardedServer: Sendable {
         }
     }
 
-    /// The leader's time in the last entry that the snapshot includes, in nanoseconds since 1970.
+    /// Returns the leader's timestamp in the last entry that the snapshot covers, in nanoseconds since 1970.
     package func time(of snapshot: SnapshotFile) async throws(StorageError) -> UInt64 {
         try await SnapshotReader.with(snapshot, files: files) { $0.metadata.time }
     }

@@ -1,14 +1,14 @@
 import FlotillaWire
 import Synchronization
 
-/// Has jobs on the same files of a server run one after the other, in the order in which they come.
+/// Runs the jobs of each member one at a time, in the order of their arrival. Used for jobs that access the same files.
 final class JobTurns: Sendable {
     private typealias Continuation = CheckedContinuation<Void, Never>
 
-    /// The jobs that wait, by server. A server has a list, even an empty one, while it is the turn of one of its jobs.
+    /// The waiting jobs of each member. A member has a list, possibly empty, exactly while one of its jobs is running.
     private let waiting = Mutex<[ServerUID: [Continuation]]>([:])
 
-    /// Runs a job when all earlier ones of the server have ended.
+    /// Runs `job` after all earlier jobs of the same member have finished.
     func run<Value: Sendable>(
         of uid: ServerUID, _ job: () async throws(StorageError) -> Value
     ) async throws(StorageError) -> Value {

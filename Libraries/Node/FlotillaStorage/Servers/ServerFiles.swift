@@ -1,12 +1,12 @@
 import FlotillaWire
 
-/// The files of one server: its segments and its snapshots.
+/// The files of one member: its segments and its snapshots.
 package struct ServerFiles: Sendable {
     /// The segments, which hold the entries that are no longer in memory.
     package var segments: SegmentSet
     /// The snapshots and checkpoints.
     package var snapshots: SnapshotSet
-    /// The metadata of the newest snapshot; `nil` without one.
+    /// The metadata of the newest snapshot; `nil` if the member has no snapshot.
     package var metadata: SnapshotMetadata?
     /// The first entry after the segments that the snapshot needs or does not cover; `nil` before `findDeadEntries`.
     var firstUnflushedLiveIndex: LogIndex?
@@ -17,7 +17,8 @@ package struct ServerFiles: Sendable {
     }
 }
 
-/// The directory `servers` of a node. It has a directory for each server, named by its UID.
+/// The directory `servers` in a node's data directory. It contains one subdirectory per member, named after the
+/// member's UID.
 package struct ServersDirectory: Sendable {
     package let path: String
     private let files: AsyncFiles
@@ -28,18 +29,18 @@ package struct ServersDirectory: Sendable {
         self.files = files
     }
 
-    /// The files of all servers.
+    /// The files of all members.
     package struct Contents: Sendable {
-        /// The files by server.
+        /// The files by member.
         package var servers: [ServerUID: ServerFiles] = [:]
-        /// All damage, including harmless.
+        /// All corruption that was found, including harmless corruption.
         package var damages: [Damage] = []
     }
 
-    /// Loads the segments and snapshots of all servers, and deletes unfinished files. It can be interrupted anywhere
-    /// and repeated.
+    /// Loads the segments and snapshots of all members, and deletes unfinished files. Loading can be interrupted at any
+    /// point and repeated.
     ///
-    /// - Parameter progress: called before each server with the number of those that are done.
+    /// - Parameter progress: called before each member is loaded, with the number of members loaded so far.
     package func load(_ progress: (RecoveryProgress) -> Void = { _ in }) async throws(StorageError) -> Contents {
         var contents = Contents()
         let all = try await servers()
@@ -53,8 +54,8 @@ package struct ServersDirectory: Sendable {
                 contents.servers[uid] = server
                 contents.damages += damages
             } catch {
-                // An unreadable directory affects only its server, as an unreadable file does. Nothing in it is
-                // changed.
+                // Report an unreadable directory as corruption of this member only, as for an unreadable file. The
+                // directory's contents are left unchanged.
                 guard error.isOfDamage else { throw error }
                 contents.damages.append(
                     Damage(file: directory, offset: 0, kind: .directory, server: uid, isRefusal: true))
@@ -67,7 +68,7 @@ package struct ServersDirectory: Sendable {
         _ uid: ServerUID, in directory: String
     ) async throws(StorageError) -> (server: ServerFiles, damages: [Damage]) {
         let loaded = try await SegmentSet.load(directory: directory, uid: uid, files: files)
-        // The cluster is known only when the write-ahead log has been read.
+        // Pass no cluster ID, because the ID is known only after the write-ahead log has been read.
         var server = ServerFiles(uid: uid, directory: SnapshotDirectory(path: directory, server: uid, cluster: .none))
         server.segments = loaded.set
         let (snapshots, found) = try await SnapshotSet.load(directory: server.snapshots.directory, files: files)
@@ -89,8 +90,9 @@ package struct ServersDirectory: Sendable {
         return (server, damages)
     }
 
-    /// Uses the newest snapshot although it is damaged, if its metadata can be read. The server then knows its members and
-    /// where its log begins, so it can vote until it is replaced. Its machine will fail to restore the snapshot.
+    /// Uses the newest snapshot even though it is corrupted, if its metadata can be read. The member then knows the
+    /// cluster configuration and where its Raft log begins, so it can vote until it is replaced. Its state machine will
+    /// fail to restore the snapshot.
     private func keepSnapshotWithMetadata(of server: inout ServerFiles) async throws(StorageError) {
         guard let file = server.snapshots.damaged.last(where: { $0.kind == .snapshot }),
             file.index > server.snapshots.newestSnapshot?.index ?? .zero
@@ -103,21 +105,23 @@ package struct ServersDirectory: Sendable {
             guard error.code == .corrupt || error.isOfDamage else { throw error }
             return
         }
-        // The count of live entries is not known. Any of them may be live, so none is dropped.
+        // The number of entries that the snapshot needs is unknown. Assume that it needs all entries, so that no entry
+        // is dropped.
         server.snapshots.insert(
             SnapshotFile(
                 directory: file.directory, kind: file.kind, index: file.index, term: file.term, bytes: file.bytes,
                 liveCount: Int(clamping: file.index.rawValue)))
     }
 
-    /// The damage that matters: a damaged checkpoint, or a snapshot that a newer one has replaced, is not needed.
+    /// Returns only the corruption of snapshots that the member needs. Checkpoints, and snapshots that a newer snapshot
+    /// has replaced, are not needed.
     private static func serious(_ damages: [Damage], in snapshots: SnapshotSet) -> [Damage] {
         let newest = snapshots.newestSnapshot?.index ?? .zero
         let needed = snapshots.damaged.filter { $0.kind == .snapshot && $0.index > newest }.map(\.path)
         return damages.filter { needed.contains($0.file) }
     }
 
-    /// Deletes segments that were installed for a snapshot which was never completed.
+    /// Deletes the segments that were received together with a snapshot whose transfer was never completed.
     private func dropOrphans(of server: inout ServerFiles, in directory: String) async throws(StorageError) {
         let newest = server.snapshots.newestSnapshot
         let dropped = server.segments.dropInstalled(
@@ -136,7 +140,7 @@ package struct ServersDirectory: Sendable {
 }
 
 extension ServerFiles {
-    /// What recovery must know about the server before it reads the write-ahead log.
+    /// The state in the member's snapshot and segments, on top of which recovery replays the write-ahead log.
     var base: RecoveredBase {
         var base = RecoveredBase()
         if let metadata {
@@ -155,16 +159,19 @@ extension ServerFiles {
         return base
     }
 
-    /// Whether the segments that were installed together with the newest snapshot show the entries that it needs.
+    /// Whether segments were received together with the newest snapshot, and no newer segment hides the entries that
+    /// the snapshot needs.
     private var isInstalled: Bool {
         guard let metadata else { return false }
         let kind = Segment.Kind.installed(index: metadata.index, term: metadata.term)
         guard let installed = segments.segments.last(where: { $0.kind == kind }) else { return false }
-        // An interrupted flush may hide some. The write-ahead log still has these.
+        // A newer segment from an interrupted flush may hide some of the received entries. In that case the write-ahead
+        // log still contains those entries.
         return !segments.segments.contains { $0.isNewer(than: installed) && $0.hiding.from <= metadata.index }
     }
 
-    /// Hides the entries in segments that are no longer in the log, now that the write-ahead log has been read.
+    /// Hides the entries in segments that are no longer part of the member's Raft log, and assigns the cluster ID to
+    /// the snapshots. Called after the write-ahead log has been replayed.
     mutating func reconcile(with server: RecoveredServer) {
         segments.truncate(from: server.firstUnflushedIndex)
         snapshots = snapshots.belonging(to: server.creation.clusterID)
@@ -172,9 +179,10 @@ extension ServerFiles {
 }
 
 extension RecoveredServer {
-    /// The data that must exist according to the write-ahead log, and is missing in the server's files.
+    /// Returns a report for each item of data that must exist according to the write-ahead log but is missing from the
+    /// member's files.
     ///
-    /// - Parameter directory: the directory to name in the damage.
+    /// - Parameter directory: the path to name in the reports.
     func missingData(in directory: String) -> [Damage] {
         var damages: [Damage] = []
         let uid = creation.uid
@@ -182,8 +190,8 @@ extension RecoveredServer {
             damages.append(Damage(file: directory, offset: 0, kind: .snapshotMissing, server: uid))
         }
         for gap in files?.segments.gaps(behind: snapshot.index) ?? [] {
-            // The write-ahead log may have the entries again, because they were truncated once. That hides flushed
-            // segments, but no repaired ones behind them.
+            // Exclude the part of the gap that the write-ahead log contains. Such a gap results from a replayed
+            // truncation, which hides flushed segments but not the repaired segments that follow them.
             let isInLog = gap.upperBound <= entries.lastIndex
             let end = isInLog ? min(gap.upperBound, entries.firstIndex.previous) : gap.upperBound
             guard gap.lowerBound <= end else { continue }
@@ -191,7 +199,8 @@ extension RecoveredServer {
                 Damage(file: directory, offset: 0, kind: .gap, server: uid, entries: gap.lowerBound...end))
         }
         let last = max(entries.lastIndex, snapshot.index)
-        // A log that a snapshot has replaced may have been longer.
+        // Don't report a missing end if a snapshot has replaced the Raft log, because the replaced log may have been
+        // longer.
         if knownEnd > last, !wasSuperseded {
             damages.append(
                 Damage(file: directory, offset: 0, kind: .endMissing, server: uid, entries: last.next...knownEnd))

@@ -1,15 +1,15 @@
 import FlotillaWire
 import NIOCore
 
-/// A background job on the files of a server. A `StorageWorker` runs it while the node continues.
+/// A background job on a member's files. A `StorageWorker` runs the job without blocking the node.
 package struct StorageJob: Sendable {
     /// Identifies the job.
     package var number: UInt64
-    /// The server whose files the job uses.
+    /// The member whose files the job uses.
     package var server: ServerUID
-    /// What to do.
+    /// The operation that the job performs.
     package var work: Work
-    /// The maximum size of the server's segments; `nil` for the worker's default.
+    /// The maximum size of the member's segments; `nil` for the worker's default.
     package var limits: SegmentLimits?
 
     package init(number: UInt64, server: ServerUID, work: Work, limits: SegmentLimits? = nil) {
@@ -25,7 +25,7 @@ package struct StorageJob: Sendable {
         case flush(FlushOrder)
         /// Reads consecutive entries.
         case read([SegmentSlice], maxBytes: Int)
-        /// Reads single entries. The segment is `nil` for an entry that no segment shows.
+        /// Reads individual entries. The segment is `nil` for an index that is not in any segment's visible range.
         case lookUp([(index: LogIndex, segment: Segment?)], maxBytes: Int, atLeast: Int)
         /// Writes a snapshot, and the list of entries that the state machine still needs.
         case snapshot(SnapshotOrder)
@@ -33,46 +33,48 @@ package struct StorageJob: Sendable {
         case sumUp(FrozenState)
         /// Promotes a checkpoint to a snapshot.
         case promote(SnapshotFile)
-        /// Restores a state machine: calls `handlePiece` with each piece of a snapshot, and then with `nil`.
+        /// Restores a state machine: calls `handlePiece` with each block of the snapshot's contents, and finally with
+        /// `nil`.
         case restore(SnapshotFile, handlePiece: @Sendable (SnapshotPiece?) throws -> Void)
-        /// Finds the segments that are not needed any more because of a snapshot, and rewrites those with few live
-        /// entries.
+        /// Finds the segments that a snapshot has made unnecessary, and rewrites segments in which the state machine
+        /// needs only few entries.
         case compact(CompactionOrder)
-        /// Determines which entries of a damaged segment are missing.
+        /// Determines which entries of a corrupted segment are missing.
         case examine(RepairOrder)
-        /// Repairs a damaged segment with entries from other members.
+        /// Repairs a corrupted segment with entries from other members.
         case repair(RepairOrder, with: ByteBuffer)
         /// Determines which entries a snapshot needs that no segment contains.
         case findGaps(GapsOrder)
-        /// Writes such entries, which other members have sent, to new segments.
+        /// Writes the entries that `findGaps` reported as missing, and that other members have sent, to new segments.
         case fillGaps(GapsOrder, with: ByteBuffer)
-        /// Deletes segments, in this order. No set may show them any more.
+        /// Deletes segment files in the given order. The segments must no longer be in the member's `SegmentSet`.
         case removeSegments([UInt64])
         /// Deletes snapshots.
         case removeSnapshots([SnapshotFile])
         /// Verifies every byte of a snapshot.
         case verify(SnapshotFile)
-        /// Reads a part of a snapshot to send it to another node.
+        /// Reads a chunk of a snapshot, to send the chunk to another node.
         case readChunk(SnapshotFile, SegmentSet, SnapshotPosition)
-        /// Writes a part of a snapshot that another node has sent.
+        /// Writes a chunk of a snapshot that another node has sent.
         case writeChunk(ChunkOrder)
-        /// Gives a received snapshot and its segments their final names, when all parts are there.
+        /// Gives a received snapshot and its segments their final names, after all chunks have been written.
         case commit(SnapshotName)
         /// Deletes a partly received snapshot.
         case abandon
-        /// Deletes the files of the server, or moves them to the discarded servers if there is an order for that.
+        /// Deletes the member's files. If `keeping` is not `nil`, moves the files to the `discarded` directory instead,
+        /// where they are kept for a few days.
         case removeServer(keeping: DiscardOrder?)
-        /// Deletes discarded servers that were kept for this many days.
+        /// Deletes the data of deleted members that has been kept for more than `days` days.
         case tidyDiscards(now: UInt64, days: Int)
         /// Saves which versions of state machines are approved.
         case noteApprovals([Approval])
-        /// Saves the roster.
+        /// Saves the roster, the table of the fleet's nodes.
         case noteRoster(Roster)
-        /// Marks the data directory with a format level.
+        /// Records a format level in the data directory's identity file.
         case markDirectory(FormatLevel)
     }
 
-    /// Whether a request waits for the job. Then it should not queue behind long ones.
+    /// Whether a request is waiting for the job's result. An urgent job should not be queued after long-running jobs.
     package var isUrgent: Bool {
         switch work {
         case .read, .lookUp, .readChunk, .noteRoster, .markDirectory: true
@@ -81,18 +83,19 @@ package struct StorageJob: Sendable {
     }
 }
 
-/// Entries from memory to write to segments.
+/// The parameters for flushing entries from the memory table to segments.
 package struct FlushOrder: Sendable {
-    /// The first entries, of which only those are written that the snapshot needs.
+    /// The oldest entries to flush, which `snapshot` covers. Only the entries that the snapshot needs, and the last
+    /// entry, are written.
     package var thinned: [MemoryTable.Region] = []
     /// The snapshot, which covers all entries of `thinned`.
     package var snapshot: SnapshotFile?
-    /// The entries behind these, which are all written.
+    /// The entries that follow `thinned`. All of these entries are written.
     package var regions: [MemoryTable.Region]
     /// The number of the first segment, and a random salt.
     package var number: UInt64
     package var salt: UInt64
-    /// Whether the segments of `regions` need not stay in the page cache.
+    /// Whether the segments for `regions` will seldom be read, so that writes may bypass the page cache.
     package var isSeldomRead = false
 
     package init(_ regions: [MemoryTable.Region], number: UInt64, salt: UInt64) {
@@ -109,9 +112,9 @@ package struct SnapshotOrder: Sendable {
     package var salt: UInt64
     /// Returns the encoded client sessions.
     package var sessions: @Sendable () -> [ByteBuffer]
-    /// Returns the next piece of the state machine's frozen state; `nil` behind the last.
+    /// Returns the next block of the serialized state machine, or `nil` after the last block.
     package var pieces: @Sendable () throws -> ByteBuffer?
-    /// Returns the log entries that the frozen state still needs.
+    /// Returns the indexes of the log entries that the snapshot's state still needs.
     package var live: @Sendable () -> LiveIndexes
 
     package init(
@@ -127,11 +130,11 @@ package struct SnapshotOrder: Sendable {
     }
 }
 
-/// The state of a server at one index, which does not change while further commands are applied.
+/// A copy of a member's state at one log index, which does not change while further commands are applied.
 package struct FrozenState: Sendable {
     /// Returns the encoded client sessions.
     package var sessions: @Sendable () -> [ByteBuffer]
-    /// Returns the next piece of the state machine's frozen state; `nil` behind the last.
+    /// Returns the next block of the serialized state machine, or `nil` after the last block.
     package var pieces: @Sendable () throws -> ByteBuffer?
 
     package init(
@@ -142,23 +145,25 @@ package struct FrozenState: Sendable {
     }
 }
 
-/// The parameters for a compaction of a server's segments.
+/// The parameters for a compaction of a member's segments.
 package struct CompactionOrder: Sendable {
-    /// The snapshot that says which entries are live.
+    /// The snapshot that lists the live entries, which are the entries that the state machine still needs.
     package var snapshot: SnapshotFile
-    /// Older snapshots that are being read. Their live entries stay too.
+    /// Older snapshots that are being read. The compaction also keeps the entries that these snapshots need.
     package var pinned: [SnapshotFile] = []
-    /// The segment that the last compaction could not read. It is verified first, so that nothing is written in vain.
+    /// The number of the segment that the previous compaction could not read. This segment is verified first, so that
+    /// the compaction does not write a file that it must then discard.
     package var suspect: UInt64?
     package var segments: SegmentSet
-    /// The last entry to compact, which is at or before the last one in the snapshot.
+    /// The last index to compact, which is at most the snapshot's last index.
     package var through: LogIndex
-    /// Whether to rewrite segments with few live entries, besides deleting those without any.
+    /// Whether to also rewrite segments with few live entries, in addition to deleting segments with no live entries.
     package var isMajor: Bool
-    /// How many bytes of entries to rewrite at most, as far as whole segments allow. All flushes of the node wait
-    /// meanwhile.
+    /// The maximum number of entry bytes to rewrite, which the last new segment may exceed. The limit matters because
+    /// all of the node's flushes wait for the compaction.
     package var maxBytes = 256 << 20
-    /// Whether the disk is short of room. Segments are then rewritten for less gain, into files of at most `maxBytes`.
+    /// Whether the disk is low on space. If so, segments are rewritten even for a smaller saving, into files of at most
+    /// `maxBytes`.
     package var isThorough = false
     package var salt: UInt64
 
@@ -173,27 +178,27 @@ package struct CompactionOrder: Sendable {
 
 /// The result of a compaction.
 package struct CompactionOutcome: Sendable {
-    /// The segments to delete, in this order. Their files still exist. Delete them when the server's `SegmentSet` no
-    /// longer contains them.
+    /// The numbers of the segments to delete, in the order of deletion. The files still exist, and must be deleted only
+    /// after the segments have been removed from the member's `SegmentSet`.
     package var needless: [UInt64] = []
     /// The new segments.
     package var written: [Segment] = []
-    /// Whether there are more segments to rewrite than one compaction may.
+    /// Whether the compaction stopped at its size limit while more segments remained to be rewritten.
     package var isUnfinished = false
     /// Why some segments were not rewritten.
     package var failure: StorageError?
 
-    /// An empty result, or one that an error has ended.
+    /// Creates an empty result. Pass `failure` if an error aborted the compaction.
     package init(failure: StorageError? = nil) { self.failure = failure }
 }
 
-/// A part of a snapshot that another node has sent.
+/// The parameters for writing a snapshot chunk that another node has sent.
 package struct ChunkOrder: Sendable {
     package var cluster: ClusterID
     package var snapshot: SnapshotName
     package var position: SnapshotPosition
     package var content: SnapshotPart.Content
-    /// The number of the first segment for live entries, and a random salt.
+    /// The number for the first segment that will hold the log entries received with the snapshot, and a random salt.
     package var number: UInt64
     package var salt: UInt64
 
@@ -214,7 +219,7 @@ package struct ChunkOrder: Sendable {
 package struct StorageOutcome: Sendable {
     /// The job's number.
     package var number: UInt64
-    /// The job's server.
+    /// The member whose files the job used.
     package var server: ServerUID
     /// What the job returned, or why it failed.
     package var result: Result<Value, StorageError>
@@ -227,28 +232,28 @@ package struct StorageOutcome: Sendable {
 
     /// The return value of a successful job.
     package enum Value: Sendable {
-        /// The new segments. `unread` says why the snapshot could not be read that should tell which entries are
-        /// needed; all of them were written then.
+        /// The new segments of a flush. `unread` is set if the snapshot that lists the needed entries could not be
+        /// read, in which case all entries were written.
         case flushed([Segment], unread: StorageError? = nil)
         case read([MemoryTable.Region])
-        /// The entries, one for each index; `nil` for one that does not exist.
+        /// The entries in the order of the requested indexes. An element is `nil` if the entry does not exist.
         case lookedUp([ByteBuffer?])
         case snapshot(SnapshotFile)
-        /// The checksum of a state, and its length.
+        /// The checksum of a member's state, and the size of the serialized state machine.
         case summedUp(UInt32, bytes: Int)
         /// The version of the state machine in the snapshot.
         case restored(MachineVersion)
         case compacted(CompactionOutcome)
         case examined([LogIndex])
-        /// The segment that replaces the damaged one; `nil` if none of its entries is needed.
+        /// The segment that replaces the corrupted segment; `nil` if none of the corrupted segment's entries is needed.
         case repaired(Segment?)
         /// The segments with the entries that were missing.
         case filled([Segment])
         case part(SnapshotPart.Content)
-        /// Where the next part must begin; `nil` when the snapshot is complete.
+        /// The position at which the next snapshot chunk must begin; `nil` when the snapshot is complete.
         case progress(SnapshotPosition?)
         case committed(SnapshotFile, SnapshotMetadata, [Segment])
-        /// What happened to the data of the deleted server.
+        /// What happened to the data of the deleted member.
         case removed(ServerID, DiscardedFiles.Fate)
         case done
     }

@@ -4,8 +4,8 @@ import NIOCore
 
 /// Checksums for comparing the states of a cluster's members.
 extension StorageWorker {
-    /// The checksum of a state as it would be in a snapshot. It does not depend on how the state is divided into
-    /// pieces.
+    /// Returns the checksum of a member's state as it would be stored in a snapshot, and the size of the serialized
+    /// state machine. The checksum does not depend on how the state is divided into blocks.
     func checksum(of state: FrozenState, _ uid: ServerUID) async throws(StorageError) -> (UInt32, bytes: Int) {
         var began = flotilla_monotonic_nanoseconds()
         var checksum: UInt32 = 0

@@ -1,6 +1,6 @@
 import FlotillaWire
 
-/// Finds the segments that no snapshot needs, and rewrites those of which little is needed.
+/// Compaction: finds the segments that no snapshot needs, and rewrites the segments that contain few needed entries.
 extension StorageWorker {
     func compact(
         _ order: CompactionOrder, of uid: ServerUID, _ limits: SegmentLimits
@@ -8,7 +8,8 @@ extension StorageWorker {
         let live = try await neededEntries(order)
         var set = order.segments
         var outcome = CompactionOutcome()
-        // Removing segments can make others removable that were kept because of them.
+        // Repeat until nothing changes, because removing a segment can make other segments removable that were kept
+        // only to hide its entries.
         while case let dead = set.disposable(through: order.through, live: live), !dead.isEmpty {
             set.remove(numbers: dead)
             outcome.needless += dead
@@ -39,7 +40,7 @@ extension StorageWorker {
             } catch {
                 guard outcome.goesOn(after: error) else { break }
                 set.reserve(through: number)
-                // The damage may never be repaired, so the other segments of its group are rewritten without it.
+                // Plan the groups again without the corrupted segment, because that segment may never be repaired.
                 guard let damaged = error.damagedSegment, measured.removeValue(forKey: damaged) != nil else { continue }
                 groups = set.compactionGroups(live: measured, limits: limits, isThorough: order.isThorough)[...]
             }
@@ -47,11 +48,13 @@ extension StorageWorker {
         return outcome
     }
 
-    /// The entries that the newest snapshot needs, and those that older ones need while they are being read.
+    /// Returns the entries that the newest snapshot needs, plus the entries needed by older snapshots that are still
+    /// being read.
     private func neededEntries(_ order: CompactionOrder) async throws(StorageError) -> LiveIndexes {
         var live = try await liveIndexes(in: order.snapshot)
         for file in order.pinned {
-            // A snapshot that can't be read can't be sent either. Its reader begins again with the newest.
+            // Skip an unreadable snapshot. It can't be sent to another node either, so its transfer restarts with the
+            // newest snapshot.
             guard let pinned = try? await liveIndexes(in: file) else { continue }
             live = LiveIndexes(live.ascending + pinned.ascending)
         }
@@ -60,10 +63,12 @@ extension StorageWorker {
 }
 
 extension CompactionOutcome {
-    /// Records an error, and says whether the compaction goes on. Damage in one segment does not affect the others.
+    /// Records an error, and returns whether the compaction should continue. It continues after corruption, because
+    /// corruption in one segment does not affect the other segments.
     ///
-    /// After another error the segments found so far can still be deleted, and that may free the space that the
-    /// rewriting needs. The node must know of such an error, whatever was damaged before.
+    /// Any other error stops the compaction. The unneeded segments found so far can still be deleted, which may free
+    /// the disk space that the rewrite needs. Such an error replaces an earlier corruption error in `failure`, because
+    /// the node must learn about it.
     fileprivate mutating func goesOn(after error: StorageError) -> Bool {
         let isDamage = error.code == .corrupt || error.isOfDamage
         failure = isDamage ? failure ?? error : error
@@ -72,7 +77,7 @@ extension CompactionOutcome {
 }
 
 extension StorageError {
-    /// The number of the segment that is damaged or can't be read; `nil` if the error names none.
+    /// The number of the segment that is corrupted or can't be read; `nil` if the error does not refer to a segment.
     package var damagedSegment: UInt64? {
         (damages.first?.file ?? cause?.path)?.split(separator: "/").last
             .flatMap { SegmentFormat.number(ofFile: String($0)) }

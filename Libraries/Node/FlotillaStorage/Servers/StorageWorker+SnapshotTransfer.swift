@@ -7,14 +7,16 @@ struct IncomingSnapshot: Sendable {
     let name: SnapshotName
     var receiver: SnapshotReceiver
     var metadata: SnapshotMetadata?
-    /// Writes the live entries; `nil` until the snapshot's file is complete, which says which they are.
+    /// Writes the log entries that the snapshot needs; `nil` until the snapshot file, which lists these entries, is
+    /// complete.
     var entries: SegmentSequence?
     var live = LiveIndexes()
-    /// The number of live entries received so far.
+    /// The number of entries in `live` that have been received so far.
     var received = 0
 }
 
-/// Sends and receives snapshots part by part: first the file, then the log entries that the state machine still needs.
+/// Sends and receives snapshots in chunks: first the snapshot file, then the log entries that the state machine still
+/// needs.
 extension StorageWorker {
     // MARK: Sending
 
@@ -128,7 +130,7 @@ extension StorageWorker {
         return .entries(after: now.live.ascending[now.received - 1])
     }
 
-    /// Verifies encoded entries, which must be those of the next live indexes.
+    /// Verifies the checksums of received entries, and that their indexes are a prefix of `expected`.
     ///
     /// - Returns: the number of entries.
     private func verify(
@@ -160,12 +162,14 @@ extension StorageWorker {
             throw StorageError(.gone, "snapshot \(name) of member \(uid) is not there whole")
         }
         do throws(StorageError) {
-            // The entries first: an existing snapshot must have all entries that it needs.
+            // Finish the segments before the snapshot, so that a snapshot never exists on disk without the entries that
+            // it needs.
             let segments = try await now.entries?.finish() ?? []
             let file = try await now.receiver.commit()
             return .committed(file, metadata, segments)
         } catch {
-            // If the snapshot may exist after a restart, it needs these entries.
+            // If the snapshot may still exist after a restart, keep its segments by excluding them from the cleanup
+            // below.
             if now.receiver.mayExist { now.entries = nil }
             current = now
             await discard(&current)

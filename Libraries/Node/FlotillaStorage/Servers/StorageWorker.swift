@@ -2,16 +2,16 @@ import FlotillaWire
 import NIOCore
 import Synchronization
 
-/// Runs background jobs on the files of a node's servers: flushes entries from memory to segments, compacts and repairs
-/// segments, writes, restores, sends and receives snapshots, and deletes servers.
+/// Runs background jobs on the files of a node's members: flushes entries from memory to segments, compacts and repairs
+/// segments, writes, restores, sends and receives snapshots, and deletes members.
 ///
-/// The kernel decides what to do and when. It passes a `StorageJob` and gets a `StorageOutcome`, with which it updates
-/// the server's `SegmentSet` and `SnapshotSet`. Only the write-ahead log has its own jobs (`WALFilePreparer`,
-/// `WALFileRemover`).
+/// The node's `Kernel` decides which jobs to run and when. It passes a `StorageJob` and receives a `StorageOutcome`,
+/// with which it updates the member's `SegmentSet` and `SnapshotSet`. The write-ahead log's jobs don't use the worker
+/// (`WALFilePreparer`, `WALFileRemover`).
 ///
-/// A server must not have two jobs of the same kind at a time. Otherwise jobs may run concurrently. Only those that
-/// receive snapshots may be started at any time: they take turns. A job runs on the executor of the calling task, which
-/// must allow blocking.
+/// A member must not have two jobs of the same kind at a time. Otherwise jobs may run concurrently. Jobs that receive
+/// snapshots are an exception: they may be started at any time, because the worker runs them one at a time. A job runs
+/// on the executor of the calling task, which must allow blocking.
 package final class StorageWorker: Sendable {
     let servers: String
     let files: AsyncFiles
@@ -19,21 +19,22 @@ package final class StorageWorker: Sendable {
     let reader: SegmentReader
     private let discards: DiscardedFiles
     private let dataDirectory: String
-    /// The maximum size of a part of a snapshot in bytes.
+    /// The maximum size in bytes of a snapshot chunk that is sent to another node.
     let partBytes: Int
-    /// The snapshots that are being received, by server.
+    /// The snapshots that are being received, by member.
     let incoming = Mutex<[ServerUID: IncomingSnapshot]>([:])
-    /// The turns of the jobs that use `incoming`. A snapshot that is received again has files with the same names, which
-    /// a job of the transfer before must not remove.
+    /// Runs each member's jobs that use `incoming` one at a time. A repeated transfer of a snapshot uses the same file
+    /// names, and a job of the previous transfer must not delete the new files.
     private let receiving = JobTurns()
-    /// The live indexes of the snapshots that were sent last, so that they need not be read again for each part.
+    /// Caches the indexes of the entries that the most recently sent snapshots need, so that the indexes are not read
+    /// again for each chunk.
     let outgoing = Mutex<[(file: SnapshotFile, live: LiveIndexes)]>([])
-    /// The servers whose directories exist durably.
+    /// The members whose directories exist durably.
     private let made = Mutex<Set<ServerUID>>([])
 
-    /// A worker for a node's data directory.
+    /// Creates a worker for a node's data directory.
     ///
-    /// - Parameter partBytes: the maximum size of the parts in which snapshots are sent.
+    /// - Parameter partBytes: the maximum size of the chunks in which snapshots are sent.
     package init(
         dataDirectory: String, limits: SegmentLimits = SegmentLimits(), partBytes: Int = 256 << 10,
         reading: SegmentReadLimits = SegmentReadLimits(), files: AsyncFiles
@@ -130,13 +131,14 @@ package final class StorageWorker: Sendable {
         return .done
     }
 
-    /// The segment files of a server. Creates its directory durably if necessary.
+    /// The segment files of a member. Creates its directory durably if necessary.
     func directory(of uid: ServerUID) async throws(StorageError) -> SegmentFiles {
         let path = SegmentFormat.directory(of: uid, in: servers)
         let (isMade, isFirst) = made.withLock { ($0.contains(uid), $0.isEmpty) }
         if !isMade {
             try await asStorageError { () async throws(FileSystemError) in
-                // Finding out whether the directory of all servers exists takes long if there are many.
+                // After the first member, skip the check whether the parent directory exists. The check lists that
+                // directory, which is slow if there are many members.
                 try await isFirst ? files.durablyMakeDirectory(path) : files.durablyMakeLastDirectory(of: path)
             }
             made.withLock { _ = $0.insert(uid) }
@@ -162,8 +164,8 @@ package final class StorageWorker: Sendable {
         }
         let thinned = try await writer.write(order.thinned, neededBy: live, from: order.number, salt: order.salt)
         let next = (thinned.last?.number ?? order.number) + 1
-        // If the job fails, the segments of both kinds are deleted from the last to the first. One that can't be
-        // deleted keeps those before it.
+        // Pass the segments that were just written, so that a failure deletes them too, from the newest to the oldest.
+        // If a segment can't be deleted, the earlier segments are kept.
         let rest = try await writer.write(
             order.regions, from: next, salt: order.salt, behind: thinned.map(\.number))
         return .flushed(thinned + rest)
@@ -181,7 +183,8 @@ package final class StorageWorker: Sendable {
         }
     }
 
-    /// Reads single entries, until they have `maxBytes` together, but at least the first `least`.
+    /// Reads individual entries until their total size reaches `maxBytes`, but always reads at least the first `least`
+    /// entries.
     private func lookUp(
         _ wanted: [(index: LogIndex, segment: Segment?)], maxBytes: Int, atLeast least: Int
     ) async throws(StorageError) -> [ByteBuffer?] {
@@ -255,7 +258,7 @@ package final class StorageWorker: Sendable {
         await reader.forget(uid, numbers: numbers)
     }
 
-    // MARK: The end of a server
+    // MARK: Deleting a member
 
     private func remove(
         _ uid: ServerUID, keeping order: DiscardOrder?
@@ -264,7 +267,8 @@ package final class StorageWorker: Sendable {
         await reader.forget(uid)
         made.withLock { _ = $0.remove(uid) }
         let path = SegmentFormat.directory(of: uid, in: servers)
-        // If the data can't be kept, it is deleted, as requested.
+        // Try to keep the data. If that fails, the files are deleted below, because the member's deletion was
+        // requested.
         var fate: DiscardedFiles.Fate?
         if let order { fate = await discards.keep(order, from: path) }
         do throws(FileSystemError) {

@@ -1,9 +1,9 @@
 import Synchronization
 
-/// Limits the memory for the states that background jobs restore from snapshots. The size of a state is not known in
-/// advance, so a job reports the size after each chunk, and fails if the state exceeds the budget.
+/// Limits the total memory of the state machines that background jobs are restoring from snapshots. The size of a state
+/// is not known in advance, so a job reports the size after each chunk, and fails if the state exceeds the budget.
 package final class RestoreBudget: Sendable {
-    /// What one job has taken.
+    /// The share of the memory budget that one restore job holds.
     package final class Claim: Sendable {
         private let budget: RestoreBudget
         private let fileBytes: Int
@@ -20,17 +20,20 @@ package final class RestoreBudget: Sendable {
             budget.claimed.subtract(state.withLock { exchange(&$0.bytes, with: 0) }, ordering: .relaxed)
         }
 
-        /// About how much the whole state needs, if it did not fit.
+        /// The estimated memory that the whole state needs, if the state exceeded the budget; otherwise `nil`.
         package var lackingBytes: Int? { state.withLock { $0.lacking } }
 
-        /// - Returns: whether the state still fits. A small one always does.
+        /// Increases the claim to `bytes`, after the job has read `count` more bytes of the snapshot.
+        ///
+        /// - Returns: whether the state still fits into the budget. A state of at most `smallBytes` always fits.
         package func grow(to bytes: Int, afterReading count: Int) -> Bool {
             state.withLock { state in
                 let claimed = budget.claimed.add(bytes - state.bytes, ordering: .relaxed).newValue
                 state.bytes = bytes
                 state.read += count
                 if bytes <= budget.smallBytes || claimed <= budget.free.load(ordering: .relaxed) { return true }
-                // The rest takes at least as much memory as it has bytes in the file.
+                // Estimate the total size by assuming that the unread part of the file needs at least its own size in
+                // memory.
                 state.lacking = bytes + max(0, fileBytes - state.read)
                 budget.claimed.subtract(exchange(&state.bytes, with: 0), ordering: .relaxed)
                 return false
@@ -46,6 +49,6 @@ package final class RestoreBudget: Sendable {
 
     package var claimedBytes: Int { claimed.load(ordering: .relaxed) }
 
-    /// Sets what all claims together may take.
+    /// Sets the number of bytes that all restore jobs together may use.
     package func setFree(_ bytes: Int) { free.store(bytes, ordering: .relaxed) }
 }

@@ -3,11 +3,11 @@ import NIOCore
 
 /// The kind of a block in a snapshot file. The blocks of a file are in the order of these numbers.
 enum SnapshotBlockKind: UInt8, Sendable, CaseIterable {
-    /// Live indexes, as `LiveIndexes.encodedPieces()` makes them.
+    /// Indexes of log entries that the state machine still needs, as encoded by `LiveIndexes.encodedPieces()`.
     case live = 1
     /// Encoded client sessions.
     case session = 2
-    /// A piece of the state machine's state.
+    /// A part of the serialized state machine.
     case state = 3
     /// The end of the file.
     case end = 255
@@ -23,12 +23,12 @@ enum SnapshotBlockKind: UInt8, Sendable, CaseIterable {
 /// | 8 | 4 | CRC32C of the payload |
 /// | 12 | 4 | checksum of bytes 0 to 11 |
 ///
-/// The last checksum continues the file's seed over the offset of the block in the file (8 bytes) and bytes 0 to 11. It
-/// covers the payload's checksum, so it binds the whole block to its place.
+/// The last checksum is a CRC32C of the block's file offset (8 bytes) and bytes 0 to 11, with the file's seed as the
+/// initial value. It covers the payload's checksum, so the whole block is valid only at this offset of this file.
 struct SnapshotBlock: Equatable {
     static let byteCount = 16
 
-    /// The number of the `SnapshotBlockKind`, which may be unknown to this program.
+    /// The raw value of the `SnapshotBlockKind`, which may be unknown to this release.
     var kind: UInt8
     var length: UInt32
     var payloadChecksum: UInt32
@@ -68,7 +68,7 @@ struct SnapshotBlock: Equatable {
         payloadChecksum = bytes.little(UInt32.self, at: 8)
     }
 
-    /// Whether the payload has the right length and checksum.
+    /// Returns whether the payload has the length and checksum that this header specifies.
     func matches(_ payload: ByteBuffer) -> Bool {
         payload.readableBytes == Int(length)
             && payload.withUnsafeReadableBytes { Checksum.crc32c($0) } == payloadChecksum

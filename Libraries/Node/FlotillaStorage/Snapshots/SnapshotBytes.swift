@@ -27,7 +27,7 @@ struct SnapshotBytes: Sendable {
             }
             return SnapshotBytes(size: size, directory: directory, name: name, file: file, files: files)
         } catch {
-            // Report the first error.
+            // Ignore an error from closing the file, so that the original error is thrown.
             _ = try? await files.perform(.close(file))
             throw error
         }
@@ -47,7 +47,7 @@ struct SnapshotBytes: Sendable {
 
     /// Returns exactly `count` bytes from an offset on. The range must be within the file.
     ///
-    /// - Parameter ahead: the size of one read in bytes.
+    /// - Parameter ahead: the number of bytes to read from the disk at a time.
     mutating func read(
         at offset: UInt64, count: Int, ahead: Int = SnapshotFormat.transferBytes
     ) async throws(StorageError) -> ByteBuffer {
@@ -65,10 +65,10 @@ struct SnapshotBytes: Sendable {
     }
 
     private mutating func fill(from offset: UInt64, count ahead: Int) async throws(StorageError) {
-        // Many snapshots are small, and need no large buffer.
+        // Limit the buffer to the file's size, because many snapshots are small.
         let count = min(ahead, Int(clamping: size))
         if memory.capacity < count { memory = AlignedMemory(capacity: count) }
-        // A failed read may have changed the memory.
+        // Invalidate the window first, because a failed read may partly overwrite the buffer.
         window = 0..<0
         let target = memory
         let got = try await asStorageError { () async throws(FileSystemError) in

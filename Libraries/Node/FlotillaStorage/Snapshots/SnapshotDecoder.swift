@@ -8,17 +8,18 @@ package struct SnapshotDecoder: Sendable {
     package enum Step: Sendable {
         /// More bytes are needed.
         case needsBytes
-        /// A piece of the snapshot's contents.
+        /// The verified contents of one block of the snapshot.
         case piece(SnapshotPiece)
-        /// The end. The snapshot was complete and valid.
+        /// The decoder has reached the end, and the snapshot was complete and valid.
         case end
     }
 
     /// The metadata; `nil` until it was decoded.
     package private(set) var metadata: SnapshotMetadata?
-    /// The live indexes decoded so far.
+    /// A summary of the live indexes decoded so far. Live indexes identify the log entries that the state machine still
+    /// needs.
     package private(set) var live = IndexSequence()
-    /// The offset of the first block, behind the header and the metadata.
+    /// The file offset of the first block, which follows the header and the metadata.
     package private(set) var blocksStart: UInt64 = 0
 
     private enum Stage {
@@ -37,7 +38,7 @@ package struct SnapshotDecoder: Sendable {
     private var kind = SnapshotBlockKind.live
     private var tally = SnapshotTally()
 
-    /// - Parameter length: the length of the whole file, as announced.
+    /// - Parameter length: the length of the whole snapshot file, as declared by the sender.
     package init(length: UInt64) { self.length = length }
 
     /// Adds the next bytes.
@@ -46,10 +47,10 @@ package struct SnapshotDecoder: Sendable {
         unread.writeImmutableBuffer(bytes)
     }
 
-    /// Decodes the next piece, if all its bytes have arrived.
+    /// Decodes the next block, if all of its bytes have arrived.
     ///
-    /// - Throws: `corrupt` with the offset and the reason, `version` for another format. The decoder can't be used
-    ///   after that.
+    /// - Throws: `corrupt` with the offset and the reason, or `version` for an unsupported format. The decoder can't be
+    ///   used after an error.
     package mutating func next() throws(StorageError) -> Step {
         switch stage {
         case .header: return try decodeHeader()
@@ -170,7 +171,8 @@ package struct SnapshotDecoder: Sendable {
     }
 }
 
-/// A sequence of ascending indexes. It keeps only the last one, and a hash that tells whether two sequences are equal.
+/// A summary of a sequence of ascending log indexes. Stores only the count, the last index, and a hash with which two
+/// sequences can be compared.
 package struct IndexSequence: Sendable, Equatable {
     /// The number of indexes.
     package private(set) var count: UInt64 = 0
@@ -180,7 +182,7 @@ package struct IndexSequence: Sendable, Equatable {
 
     package init() {}
 
-    /// Adds an index, which must be higher than the last one.
+    /// Adds an index, which must be higher than `last`.
     package mutating func append(_ index: LogIndex) {
         count += 1
         last = index

@@ -22,9 +22,9 @@ package struct SnapshotEncoder: Sendable {
         offset = UInt64(bytes.readableBytes)
     }
 
-    /// Encodes a piece as a block. Pass the pieces in the order in which a reader returns them.
+    /// Encodes a `SnapshotPiece` as a block. Pass the live indexes first, then the sessions, and then the state.
     ///
-    /// - Throws: `corrupt` for an invalid piece of live indexes.
+    /// - Throws: `corrupt` if the encoded live indexes are invalid.
     package mutating func block(_ piece: SnapshotPiece) throws(StorageError) -> ByteBuffer {
         switch piece {
         case .session(let payload): return block(.session, payload)
@@ -45,7 +45,7 @@ package struct SnapshotEncoder: Sendable {
         return bytes
     }
 
-    /// The last bytes of the file.
+    /// Returns the encoded end block, which forms the last bytes of the file.
     package func end() -> ByteBuffer {
         let length = offset + UInt64(SnapshotEnd.byteCount)
         return SnapshotEnd(tally: tally, length: length).encoded(seed: seed, offset: offset)

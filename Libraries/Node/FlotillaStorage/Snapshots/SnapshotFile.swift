@@ -1,10 +1,10 @@
 import FlotillaWire
 
-/// The directory of one server's snapshots, and the owner of the snapshots.
+/// The directory of one member's snapshots, and the member and cluster that the snapshots belong to.
 package struct SnapshotDirectory: Sendable, Hashable {
-    /// The path. The directory must exist durably before a snapshot is written.
+    /// The directory's path. The directory must exist durably before a snapshot is written.
     package let path: String
-    /// The server, for reports of damage.
+    /// The member that owns the snapshots, which corruption reports name.
     package let server: ServerUID
     /// The cluster that all snapshots in the directory must belong to; `none` if it is not known yet.
     package let cluster: ClusterID
@@ -17,7 +17,7 @@ package struct SnapshotDirectory: Sendable, Hashable {
 
     func path(of name: String) -> String { "\(path)/\(name)" }
 
-    /// The error for damage in one of the directory's files.
+    /// The error for corruption in one of the directory's files.
     func damaged(
         _ name: String, at offset: UInt64, length: UInt64 = 0, kind: Damage.Kind, _ reason: String
     ) -> StorageError {
@@ -30,28 +30,29 @@ package struct SnapshotDirectory: Sendable, Hashable {
 
 /// The purpose of a snapshot file.
 package enum SnapshotKind: String, Sendable, CaseIterable, CustomStringConvertible {
-    /// A snapshot. The log up to its last entry may be deleted.
+    /// A snapshot, which allows the Raft log to be deleted up to the snapshot's last entry.
     case snapshot
-    /// A checkpoint of the state machine. It releases nothing of the log, and can be promoted to a snapshot.
+    /// A checkpoint of the state machine. A checkpoint has the same contents as a snapshot, but allows no log entries
+    /// to be deleted until it is promoted to a snapshot.
     case checkpoint
 
-    /// The first word in the names of such files.
+    /// The prefix of the file name: `snapshot` or `checkpoint`.
     package var description: String { rawValue }
 }
 
 /// A complete snapshot or checkpoint under its final name.
 package struct SnapshotFile: Sendable, Hashable {
-    /// The server's directory.
+    /// The member's directory.
     package let directory: SnapshotDirectory
     /// The purpose of the file.
     package let kind: SnapshotKind
     /// The last entry that the state includes.
     package let index: LogIndex
-    /// The term of that entry.
+    /// The term of the entry at `index`.
     package let term: Term
     /// The length of the file in bytes.
     package let bytes: UInt64
-    /// The number of live indexes in the file.
+    /// The number of log entries up to `index` that the state machine still needs.
     package let liveCount: Int
 
     package init(
@@ -83,7 +84,8 @@ package struct SnapshotFile: Sendable, Hashable {
             directory: directory, kind: .snapshot, index: index, term: term, bytes: bytes, liveCount: liveCount)
         try await asStorageError { () async throws(FileSystemError) in
             do throws(FileSystemError) { try await files.perform(.rename(from: path, to: promoted.path)) } catch {
-                // An earlier attempt may have renamed it and then failed for lack of disk space.
+                // Accept a missing checkpoint if the snapshot exists. An earlier attempt may have renamed the file and
+                // then failed for lack of disk space.
                 guard error.isNotFound, try await files.size(promoted.path) != nil else { throw error }
             }
             try await files.perform(.syncDirectory(path: directory.path))
@@ -95,7 +97,8 @@ package struct SnapshotFile: Sendable, Hashable {
         "\(kind)-\(SnapshotFormat.digits(index.rawValue))-\(SnapshotFormat.digits(term.rawValue)).snap"
     }
 
-    /// The kind, index and term in a file's name; `nil` if it is not the name of a snapshot.
+    /// Returns the kind, index and term in a file name, or `nil` if the name is not the name of a snapshot or
+    /// checkpoint.
     static func parts(of name: String) -> (kind: SnapshotKind, index: LogIndex, term: Term)? {
         let fields = name.split(separator: "-", omittingEmptySubsequences: false)
         guard fields.count == 3, let kind = SnapshotKind(rawValue: String(fields[0])), fields[2].hasSuffix(".snap"),

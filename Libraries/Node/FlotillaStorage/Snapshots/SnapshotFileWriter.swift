@@ -6,16 +6,17 @@ import NIOCore
 struct SnapshotFileWriter {
     private let file: OpenFile
     private let files: AsyncFiles
-    /// It begins small, since a node may take snapshots of thousands of small states.
+    /// The write buffer. It is small at first and grows on demand, because a node may take snapshots of thousands of
+    /// small state machines.
     private var memory = AlignedMemory(capacity: 8 << 10)
     private let seed: UInt32
     private var written: UInt64 = 0
     private var filled = 0
     private var tally = SnapshotTally()
-    /// When the work since the last pause began.
+    /// The time at which the writer last resumed after being throttled, in monotonic nanoseconds.
     private var began = flotilla_monotonic_nanoseconds()
 
-    /// Begins an open and empty file with its header and metadata.
+    /// Starts a snapshot in `file`, which must be open and empty, by appending the header and the metadata.
     init(
         _ metadata: SnapshotMetadata, salt: UInt64, into file: OpenFile, _ files: AsyncFiles
     ) async throws(StorageError) {
@@ -32,7 +33,8 @@ struct SnapshotFileWriter {
     /// The length of the file so far.
     private var offset: UInt64 { written + UInt64(filled) }
 
-    /// Adds a block. The kinds must be in their order, and the payload at most `SnapshotFormat.pieceBytesMax` long.
+    /// Adds a block. Blocks must be added in the order of `SnapshotBlockKind`, and the payload must be at most
+    /// `SnapshotFormat.pieceBytesMax` long.
     ///
     /// - Parameter liveIndexes: the number of live indexes in the payload.
     mutating func appendBlock(
@@ -93,7 +95,7 @@ struct SnapshotFileWriter {
 }
 
 extension AlignedMemory {
-    /// Copies all readable bytes of a buffer to an offset. There must be enough memory.
+    /// Copies all readable bytes of a buffer into this memory at `offset`. The bytes must fit.
     func store(_ bytes: ByteBuffer, at offset: Int = 0) {
         precondition(offset >= 0 && bytes.readableBytes <= capacity - offset, "more bytes than there is memory for")
         bytes.withUnsafeReadableBytes { source in

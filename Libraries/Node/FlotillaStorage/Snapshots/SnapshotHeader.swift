@@ -27,8 +27,9 @@ struct SnapshotHeader: Equatable {
         self.salt = salt
     }
 
-    /// The encoded header, and the start value for the checksums of all blocks. That is the header's own checksum,
-    /// which covers the salt and the checksum of the metadata. So no block of another snapshot is valid in this one.
+    /// Returns the encoded header, and the seed (initial value) for the checksums of all blocks. The seed is the
+    /// header's own checksum, which covers the salt and the metadata's checksum. A block of another snapshot is
+    /// therefore never valid in this file.
     func encoded() -> (bytes: ByteBuffer, seed: UInt32) {
         var buffer = ByteBuffer()
         buffer.writeLittle(Self.magic)

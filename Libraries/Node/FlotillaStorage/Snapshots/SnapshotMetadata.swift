@@ -1,11 +1,12 @@
 import FlotillaWire
 import NIOCore
 
-/// The metadata of a snapshot: its cluster, its last entry, and what a server that starts from it must know besides the
-/// state of the state machine.
+/// The metadata of a snapshot: its cluster, its last entry, and the other information that a member needs to start from
+/// the snapshot, apart from the state machine's state.
 ///
-/// A decoder ignores all bytes behind the fields that it knows, so that a newer minor version can add some. Inside of
-/// another message, the metadata must therefore be a block of its own (`ByteBuffer.writeBlock`, `WireReader.block`).
+/// A decoder ignores all bytes after the fields that it knows, so that a newer minor version can add fields. Inside
+/// another message, the metadata must therefore be a separate length-prefixed block (`ByteBuffer.writeBlock`,
+/// `WireReader.block`).
 ///
 /// | bytes | field |
 /// | --- | --- |
@@ -13,30 +14,30 @@ import NIOCore
 /// | 8 | index of the last entry that the state includes |
 /// | 8 | its term |
 /// | 8 | its leader's time, nanoseconds since 1970 |
-/// | 4 | version of the state machine that is in effect there |
+/// | 4 | version of the state machine that is in effect at that entry |
 /// | 2 + n | name of the state machine: its length and its UTF-8 |
 /// | 8 | index of the configuration, 0 for the initial one |
 /// | n | the configuration |
 /// | 4 + n | digest of the state: its length, 64 at most, and its bytes; reserved, length 0 |
 /// | 0 or 34 | format level and move of the configuration, from level 1 on |
 package struct SnapshotMetadata: Sendable, Equatable {
-    /// The cluster.
+    /// The ID of the cluster that the snapshot belongs to.
     package var cluster: ClusterID
     /// The last entry that the state includes; never 0.
     package var index: LogIndex
-    /// The term of that entry.
+    /// The term of the entry at `index`.
     package var term: Term
-    /// The leader's time of that entry, in nanoseconds since 1970.
+    /// The leader's timestamp in the entry at `index`, in nanoseconds since 1970.
     package var time: UInt64
-    /// The version of the state machine that is in effect behind that entry.
+    /// The state machine version that is in effect after the entry at `index`.
     package var machineVersion: MachineVersion
     /// The name of the state machine.
     package var machine: String
-    /// The members of the cluster as of that entry.
+    /// The cluster's membership as of the entry at `index`.
     package var configuration: ClusterConfiguration
-    /// The index of the configuration in the log, at most `index`; 0 for the initial one.
+    /// The log index of `configuration`, which is at most `index`; 0 for the initial configuration.
     package var configurationIndex: LogIndex
-    /// A digest of the state, 1 to 64 bytes. Reserved: no release writes one yet.
+    /// A digest of the state, 1 to 64 bytes long. The field is reserved, and no release writes a digest yet.
     package var stateDigest: ByteBuffer?
 
     private static let digestBytesMax = 64

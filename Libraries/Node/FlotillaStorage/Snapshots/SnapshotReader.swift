@@ -1,26 +1,28 @@
 import FlotillaWire
 import NIOCore
 
-/// A piece of a snapshot's contents.
+/// The verified contents of one block of a snapshot file.
 package enum SnapshotPiece: Sendable, Equatable {
-    /// Encoded live indexes, for `LiveIndexes.append(encoded:)`. They were verified, so it won't throw.
+    /// The encoded indexes of log entries that the state machine still needs. The bytes have been verified, so passing
+    /// them to `LiveIndexes.append(encoded:)` won't throw.
     case live(ByteBuffer)
     /// Client sessions.
     case session(ByteBuffer)
-    /// A piece of the state machine's state, exactly as the writer got it.
+    /// A part of the serialized state machine, exactly as it was passed to the writer.
     case state(ByteBuffer)
 }
 
 /// Reads one snapshot file, and returns only data with a valid checksum.
 ///
-/// Whoever opens a reader must close it. Only one user at a time: copies of a reader share the open file and its
-/// buffer. After an error, the reader is unchanged and the call can be repeated. Damage is reported again.
+/// The code that opens a reader must close it. Copies of a reader share the open file and its buffer, so they must not
+/// be used concurrently. After an error, the reader is unchanged and the call can be repeated. A repeated call reports
+/// the same corruption again.
 package struct SnapshotReader: Sendable {
     /// The metadata of the snapshot.
     package let metadata: SnapshotMetadata
     /// The length of the file in bytes.
     package let byteCount: UInt64
-    /// The number of live indexes in the file.
+    /// The number of log entries that the snapshot covers but the state machine still needs.
     package let liveCount: Int
 
     private let directory: SnapshotDirectory
@@ -31,7 +33,7 @@ package struct SnapshotReader: Sendable {
     private var bytes: SnapshotBytes
     private var progress: Progress
 
-    /// The position in the blocks, and what was counted up to there.
+    /// The offset of the next block, and the totals of the blocks that have been read so far.
     private struct Progress {
         var offset: UInt64
         var tally = SnapshotTally()
@@ -41,8 +43,8 @@ package struct SnapshotReader: Sendable {
 
     /// Opens a snapshot and verifies its header, metadata and end block.
     ///
-    /// - Throws: `corrupt` with the damage if one of them is wrong or if the name says another snapshot, `version` for
-    ///   another format.
+    /// - Throws: `corrupt` if one of these parts is corrupted or if the metadata does not match the file name, and
+    ///   `version` for an unsupported format.
     package static func open(_ file: SnapshotFile, files: AsyncFiles) async throws(StorageError) -> SnapshotReader {
         try await open(file.name, in: file.directory, index: file.index, term: file.term, files: files)
     }
@@ -56,7 +58,7 @@ package struct SnapshotReader: Sendable {
             try opening.check(cluster: directory.cluster, index: index, term: term)
             return SnapshotReader(name, in: directory, opening, bytes)
         } catch {
-            // Report the first error.
+            // Ignore an error from closing the file, so that the original error is thrown.
             _ = try? await bytes.close()
             throw error
         }
@@ -77,7 +79,7 @@ package struct SnapshotReader: Sendable {
         progress = Progress(offset: opening.blocksStart)
     }
 
-    /// Opens a snapshot, calls `body`, and closes the file in any case.
+    /// Opens a snapshot, calls `body`, and closes the file even if `body` throws.
     package static func with<Value>(
         _ file: SnapshotFile, files: AsyncFiles, _ body: (inout SnapshotReader) async throws(StorageError) -> Value
     ) async throws(StorageError) -> Value {
@@ -85,7 +87,7 @@ package struct SnapshotReader: Sendable {
         return try await reader.use(body)
     }
 
-    /// Calls `body` with the reader, and closes the file in any case.
+    /// Calls `body` with the reader, and closes the file even if `body` throws.
     mutating func use<Value>(
         _ body: (inout SnapshotReader) async throws(StorageError) -> Value
     ) async throws(StorageError) -> Value {
@@ -93,7 +95,7 @@ package struct SnapshotReader: Sendable {
         do throws(StorageError) {
             value = try await body(&self)
         } catch {
-            // Report the first error.
+            // Ignore an error from closing the file, so that the original error is thrown.
             _ = try? await close()
             throw error
         }
@@ -101,7 +103,7 @@ package struct SnapshotReader: Sendable {
         return value
     }
 
-    /// The offset of the next block. After an error, that is the damaged one.
+    /// The file offset of the next block. After an error, this is the offset of the corrupted block.
     var offset: UInt64 { progress.offset }
 
     /// Closes the file. The reader must not be used after that.
@@ -111,9 +113,10 @@ package struct SnapshotReader: Sendable {
 // MARK: - Blocks
 
 extension SnapshotReader {
-    /// Returns the next piece: first all live indexes, then the sessions, then the state; `nil` behind the last.
+    /// Returns the contents of the next block, or `nil` after the last block. The live indexes come first, then the
+    /// sessions, and then the state.
     ///
-    /// The snapshot is known to be complete only when this has returned `nil`.
+    /// The snapshot is known to be complete only after this method has returned `nil`.
     package mutating func nextPiece() async throws(StorageError) -> SnapshotPiece? {
         let offset = progress.offset
         guard offset < byteCount - UInt64(SnapshotEnd.byteCount) else {
@@ -174,7 +177,8 @@ extension SnapshotReader {
         }
     }
 
-    /// Counts the live indexes of a piece. They must ascend over all pieces and be covered by the snapshot.
+    /// Validates and counts the live indexes in one block. The indexes must ascend across all blocks, and must not
+    /// exceed the snapshot's last index.
     private func count(
         _ payload: ByteBuffer, at offset: UInt64, _ next: inout Progress
     ) throws(StorageError) {
@@ -196,14 +200,15 @@ extension SnapshotReader {
 // MARK: - Whole files
 
 extension SnapshotReader {
-    /// Verifies every byte from the first block to the end of the file. The next piece is the first one again.
+    /// Verifies every byte from the first block to the end of the file, and then rewinds the reader to the first block.
     package mutating func verify() async throws(StorageError) {
         rewind()
         while try await nextPiece() != nil {}
         rewind()
     }
 
-    /// Returns all live indexes without reading the state. The next piece is the first one again.
+    /// Returns the indexes of all log entries that the state machine still needs, without reading the state. Then
+    /// rewinds the reader to the first block.
     package mutating func liveIndexes() async throws(StorageError) -> LiveIndexes {
         rewind()
         var live = LiveIndexes()
@@ -219,8 +224,8 @@ extension SnapshotReader {
 
     private mutating func rewind() { progress = Progress(offset: blocksStart) }
 
-    /// Returns up to `count` raw bytes of the file, to send them to another node. At most 1 MiB, fewer at the end of
-    /// the file, and none behind it. They are not verified: the receiver does that.
+    /// Returns up to `count` raw bytes of the file, to send to another node. Returns at most 1 MiB, and an empty buffer
+    /// if `offset` is at or past the end of the file. The bytes are not verified, because the receiver verifies them.
     package mutating func read(at offset: UInt64, count: Int) async throws(StorageError) -> ByteBuffer {
         guard offset < byteCount, count > 0 else { return ByteBuffer() }
         let rest = Int(clamping: byteCount - offset)

@@ -3,26 +3,27 @@ import NIOCore
 
 /// Receives a snapshot from another node, as the bytes of its file in order.
 ///
-/// Call `begin`, then `append` until all bytes are there, `finish` to verify them, and `commit` to give the file its
-/// final name. Until the rename in `commit`, the server's snapshots are unchanged. The unfinished file is deleted by
-/// `abandon` or at the next start. Every receiver must end with `commit` or `abandon`, and has only one user at a time.
+/// Call `begin`, then `append` until all bytes have arrived, `finish` to verify them, and `commit` to give the file its
+/// final name. Until the rename in `commit`, the member's snapshots are unchanged. The unfinished file is deleted by
+/// `abandon` or at the next startup. The last call on every receiver must be `commit` or `abandon`, and a receiver must
+/// not be used concurrently.
 package struct SnapshotReceiver: Sendable {
     /// The directory for the snapshot.
     package let directory: SnapshotDirectory
-    /// The last entry of the snapshot, as announced.
+    /// The snapshot's last index, as declared by the sender.
     package let index: LogIndex
-    /// The term of that entry, as announced.
+    /// The term of the snapshot's last entry, as declared by the sender.
     package let term: Term
-    /// The length of the file, as announced.
+    /// The length of the file, as declared by the sender.
     package let length: UInt64
-    /// The number of bytes received so far. The next ones must begin at this offset.
+    /// The number of bytes received so far, which is the offset at which the next chunk must begin.
     package private(set) var received: UInt64 = 0
     /// Whether `commit` has failed, but the snapshot may still exist under its final name after a restart.
     private(set) var mayExist = false
 
     private enum Stage {
         case receiving(OpenFile, AlignedMemory)
-        /// The file is closed, and can't be trusted.
+        /// A write-out, the sync or the verification has failed. The file is closed, and its contents can't be trusted.
         case failed(StorageError)
         case verified(SnapshotFile, SnapshotMetadata)
         case ended
@@ -31,13 +32,13 @@ package struct SnapshotReceiver: Sendable {
     private let files: AsyncFiles
     private var stage: Stage
 
-    /// Creates an empty file. Replaces an unfinished one for the same snapshot.
+    /// Creates an empty temporary file for the snapshot, replacing any unfinished file for the same snapshot.
     ///
     /// - Parameters:
-    ///   - length: the length of the file, as the sender has announced it.
+    ///   - length: the length of the file, as declared by the sender.
     ///   - limit: the maximum length to accept.
-    /// - Throws: `tooLarge` if the length exceeds the limit, `corrupt` if it is impossible for a snapshot or if the
-    ///   index is 0.
+    /// - Throws: `tooLarge` if the length exceeds the limit, `corrupt` if the length is impossible for a snapshot or if
+    ///   the index is 0.
     package static func begin(
         directory: SnapshotDirectory, index: LogIndex, term: Term, length: UInt64,
         limit: UInt64 = SnapshotReceiver.longest, files: AsyncFiles
@@ -59,7 +60,7 @@ package struct SnapshotReceiver: Sendable {
             directory: directory, index: index, term: term, length: length, files: files, file: file)
     }
 
-    /// The default for the maximum length to accept.
+    /// The default limit on the length of a received snapshot file.
     package static let longest = SnapshotFormat.fileBytesMax
 
     private init(
@@ -78,12 +79,13 @@ package struct SnapshotReceiver: Sendable {
 
     /// Appends bytes to the file.
     ///
-    /// Bytes for any other offset than `received` are ignored. The return value tells the sender where to continue.
-    /// After an error nothing was added, and the same bytes can be sent again. The exception is a disk that has lost
-    /// written data: then every call throws the same error, and only `abandon` is left.
+    /// The bytes are ignored unless `offset` equals `received`. The return value tells the sender where to continue.
+    /// After an error, `received` is unchanged, and the same bytes can be sent again. The exception is an error that
+    /// indicates that the disk has lost written data: every later call then throws the same error, and the caller must
+    /// call `abandon`.
     ///
     /// - Returns: the number of bytes received so far.
-    /// - Throws: `tooLarge` for more bytes than were announced.
+    /// - Throws: `tooLarge` if the bytes exceed the declared length of the file.
     @discardableResult
     package mutating func append(at offset: UInt64, _ bytes: ByteBuffer) async throws(StorageError) -> UInt64 {
         if case .failed(let error) = stage { throw error }
@@ -110,7 +112,7 @@ package struct SnapshotReceiver: Sendable {
         do throws(FileSystemError) {
             try await files.writeOut(file, at: offset, count: count)
         } catch {
-            // Report the first error.
+            // Ignore an error from closing the file, so that the original error is thrown.
             _ = try? await files.perform(.close(file))
             stage = .failed(StorageError(error))
             throw StorageError(error)
@@ -119,8 +121,8 @@ package struct SnapshotReceiver: Sendable {
 
     /// Makes the whole file durable and verifies every byte. The file keeps its temporary name.
     ///
-    /// - Throws: `corrupt` with the damage if bytes are missing or wrong, or if the snapshot has another cluster, index
-    ///   or term than was announced. Missing bytes can still be appended. After any other error only `abandon` is left,
+    /// - Throws: `corrupt` if bytes are missing or wrong, or if the snapshot's cluster, index or term differs from the
+    ///   declared value. Missing bytes can still be appended. After any other error, the caller must call `abandon`,
     ///   because a file can't be made durable after a failed sync.
     package mutating func finish() async throws(StorageError) -> SnapshotMetadata {
         switch stage {
@@ -156,24 +158,25 @@ package struct SnapshotReceiver: Sendable {
         do throws(FileSystemError) {
             try await files.perform(.syncAll(file))
         } catch {
-            // Report the first error.
+            // Ignore an error from closing the file, so that the sync error is thrown.
             _ = try? await files.perform(.close(file))
             throw StorageError(error)
         }
         try await asStorageError { () async throws(FileSystemError) in try await files.perform(.close(file)) }
     }
 
-    /// The live indexes in the file. Only after `finish` has succeeded.
+    /// Returns the indexes of the log entries that the received snapshot needs. Call this method only after `finish`
+    /// has succeeded.
     package func liveIndexes() async throws(StorageError) -> LiveIndexes {
         guard case .verified = stage else { preconditionFailure("a snapshot that was not verified") }
         var reader = try await SnapshotReader.open(name, in: directory, index: index, term: term, files: files)
         return try await reader.use { (reader) async throws(StorageError) in try await reader.liveIndexes() }
     }
 
-    /// Durably renames the file to its final name. Only after `finish` has succeeded.
+    /// Durably renames the file to its final name. Call this method only after `finish` has succeeded.
     ///
-    /// If only the sync of the directory fails, this deletes the file again. `mayExist` says whether that could have
-    /// failed too.
+    /// If the rename or the directory sync fails, this method tries to delete the file under its final name. If that
+    /// deletion fails too, `mayExist` becomes `true`.
     package mutating func commit() async throws(StorageError) -> SnapshotFile {
         guard case .verified(let file, _) = stage else { preconditionFailure("a snapshot that was not verified") }
         let path = path
@@ -190,7 +193,7 @@ package struct SnapshotReceiver: Sendable {
         return file
     }
 
-    /// Deletes the unfinished file. If that fails, the next start deletes it.
+    /// Deletes the unfinished file. If the deletion fails, the node deletes the file at its next startup.
     package mutating func abandon() async {
         switch stage {
         case .ended: return

@@ -2,11 +2,14 @@ import FlotillaWire
 
 /// The background jobs for a set of snapshots.
 extension SnapshotSet {
-    /// Loads all snapshots of a server. Deletes unfinished files, and verifies the header, the metadata and the end
-    /// block of the others. It can be interrupted anywhere and repeated. A missing directory counts as empty.
+    /// Loads all snapshots of a member. Deletes unfinished files, and verifies the header, the metadata and the end
+    /// block of the other files. Loading can be interrupted at any point and repeated. A missing directory is treated
+    /// as empty.
     ///
-    /// - Returns: the set and the damage. A damaged file stays until a newer snapshot replaces it.
-    /// - Throws: `version` for a file of another format, because it may be newer than all readable ones.
+    /// - Returns: the set, and the corruption that was found. A corrupted file is kept until a newer snapshot replaces
+    ///   it.
+    /// - Throws: `version` for a file with an unsupported format, because that file may be newer than all readable
+    ///   snapshots.
     package static func load(
         directory: SnapshotDirectory, files: AsyncFiles
     ) async throws(StorageError) -> (set: SnapshotSet, damages: [Damage]) {
@@ -28,8 +31,8 @@ extension SnapshotSet {
         in directory: SnapshotDirectory, _ files: AsyncFiles
     ) async throws(StorageError) -> [String] {
         do throws(FileSystemError) {
-            // The process that renamed a file may have been killed before the name was durable. Nothing may depend on
-            // the file before that.
+            // Sync the directory before relying on any file in it. The process that renamed a file may have been killed
+            // before the new name was durable.
             try await files.perform(.syncDirectory(path: directory.path))
             return try await files.list(directory.path)
         } catch {
@@ -57,14 +60,14 @@ extension SnapshotSet {
             try await reader.close()
             insert(file(bytes: reader.byteCount, liveCount: reader.liveCount))
         } catch {
-            // An unreadable file counts as damaged.
+            // Treat a file that the disk can't read as corrupted. Throw any other error.
             guard error.code == .corrupt || error.isOfDamage else { throw error }
             let path = directory.path(of: name)
             damages +=
                 error.isOfDamage
                 ? [Damage(file: path, offset: 0, kind: .snapshotBlock, server: directory.server, isRefusal: true)]
                 : error.damages
-            // This may fail as well. The size is not important.
+            // The size lookup may fail too. Use 0 in that case, because the size of a corrupted file is not important.
             let size = try? await files.size(path)
             insertDamaged(file(bytes: size ?? 0, liveCount: 0))
         }

@@ -1,41 +1,44 @@
 import FlotillaWire
 
-/// The snapshots and checkpoints of one server.
+/// The snapshots and checkpoints of one member.
 ///
-/// A snapshot is the state of the server's state machine at one index, with the client sessions. It replaces the log up
-/// to there, apart from the entries that the state machine still needs: their indexes are the snapshot's live indexes,
-/// and a compaction keeps these entries in the `SegmentSet`. A checkpoint is the same, but releases nothing of the log
-/// until it is promoted to a snapshot. It is not the checkpoint at the start of a write-ahead log file.
+/// A snapshot is the state of the member's state machine at one index, together with the client sessions. The snapshot
+/// replaces the Raft log up to that index, except for the entries that the state machine still needs. The indexes of
+/// those entries are the snapshot's *live indexes*, and compaction keeps those entries in the `SegmentSet`. A
+/// checkpoint has the same contents, but allows no log entries to be deleted until it is promoted to a snapshot. It is
+/// unrelated to the checkpoint at the start of a write-ahead log file.
 ///
 /// `SnapshotWriter` writes the files, `SnapshotReader` reads them, and `SnapshotReceiver` receives them from other
 /// nodes.
 ///
-/// The set is a value. Its owner updates it after each background job on the files.
+/// The set is a value type. Its owner updates the set after each background job on the files.
 package struct SnapshotSet: Sendable, Equatable {
-    /// The maximum number of checkpoints above the newest snapshot.
+    /// The maximum number of checkpoints to keep that are newer than the newest snapshot.
     package static let maxCheckpoints = 10
 
     /// The directory of the files.
     package let directory: SnapshotDirectory
-    /// All undamaged snapshots, as far as they were verified, in ascending order of index and term.
+    /// All snapshots that are not known to be corrupted, in ascending order of index and term.
     package private(set) var snapshots: [SnapshotFile] = [] {
         didSet {
             newestIndex = snapshots.last?.index ?? .zero
             newestBytes = snapshots.last?.bytes ?? 0
         }
     }
-    /// The last entry of the newest snapshot and the length of its file; zero without one. Stored, because every
-    /// command needs them.
+    /// The last index and the file size of the newest snapshot; zero without a snapshot. The values are cached, because
+    /// they are read for every command.
     package private(set) var newestIndex = LogIndex.zero
     package private(set) var newestBytes: UInt64 = 0
-    /// All undamaged checkpoints, in the same order.
+    /// All checkpoints that are not known to be corrupted, in ascending order of index and term.
     package private(set) var checkpoints: [SnapshotFile] = []
-    /// Damaged files of both kinds, in the same order. Their live indexes are unknown.
+    /// The corrupted snapshots and checkpoints, in ascending order of index and term. It is unknown which log entries
+    /// these files need.
     package private(set) var damaged: [SnapshotFile] = []
 
     package init(directory: SnapshotDirectory) { self.directory = directory }
 
-    /// The same files with their cluster, now that it is known.
+    /// Returns a copy of the set in which the directory and all files have the cluster ID `cluster`. Used once recovery
+    /// has found the ID.
     package func belonging(to cluster: ClusterID) -> SnapshotSet {
         let owner = SnapshotDirectory(path: directory.path, server: directory.server, cluster: cluster)
         var set = SnapshotSet(directory: owner)
@@ -45,15 +48,16 @@ package struct SnapshotSet: Sendable, Equatable {
         return set
     }
 
-    /// The snapshot that the server starts from.
+    /// The newest snapshot, from which the member restores its state at startup.
     package var newestSnapshot: SnapshotFile? { snapshots.last }
 
-    /// The checkpoint that can be promoted when no entry up to `index` is needed any more.
+    /// Returns the newest checkpoint at or below `index`. That checkpoint can be promoted to a snapshot once no entry
+    /// up to `index` is needed.
     package func newestCheckpoint(atOrBelow index: LogIndex) -> SnapshotFile? {
         checkpoints.last { $0.index <= index }
     }
 
-    /// Adds a file that was written, received or promoted. Replaces one of the same name.
+    /// Adds a file that was written, received or promoted, replacing any file with the same name.
     package mutating func insert(_ file: SnapshotFile) {
         remove([file])
         switch file.kind {
@@ -62,13 +66,13 @@ package struct SnapshotSet: Sendable, Equatable {
         }
     }
 
-    /// Adds a damaged file.
+    /// Adds a corrupted file.
     mutating func insertDamaged(_ file: SnapshotFile) {
         remove([file])
         Self.insert(file, into: &damaged)
     }
 
-    /// Removes files that were deleted, or promoted under another name.
+    /// Removes files from the set after they were deleted, or were renamed by a promotion.
     package mutating func remove(_ files: [SnapshotFile]) {
         for file in files {
             snapshots.removeAll { $0.name == file.name }
@@ -83,13 +87,13 @@ package struct SnapshotSet: Sendable, Equatable {
     }
 }
 
-// MARK: - What is not needed
+// MARK: - Obsolete files
 
 extension SnapshotSet {
-    /// The files that can be deleted: snapshots older than the newest, checkpoints and damaged files up to it, and of
-    /// the other checkpoints those beyond `maxCheckpoints`.
+    /// Returns the files that can be deleted: all snapshots except the newest, the checkpoints and corrupted files that
+    /// the newest snapshot covers, and any newer checkpoints in excess of `maxCheckpoints`.
     ///
-    /// - Parameter inUse: files that are being read. The result never contains them.
+    /// - Parameter inUse: files that are being read. The result never contains these files.
     package func obsolete(keeping inUse: [SnapshotFile] = []) -> [SnapshotFile] {
         guard let newest = newestSnapshot else { return surplus(of: checkpoints, above: .zero, keeping: inUse) }
         let superseded =
@@ -99,7 +103,8 @@ extension SnapshotSet {
         return superseded.filter { !inUse.contains($0) } + surplus(of: above, above: newest.index, keeping: inUse)
     }
 
-    /// The checkpoints to delete if there are too many, chosen one by one.
+    /// Returns the checkpoints to delete so that at most `maxCheckpoints` remain. Checkpoints in `inUse` are never
+    /// chosen.
     private func surplus(
         of checkpoints: [SnapshotFile], above floor: LogIndex, keeping inUse: [SnapshotFile]
     ) -> [SnapshotFile] {
@@ -111,9 +116,9 @@ extension SnapshotSet {
         return surplus
     }
 
-    /// The checkpoint to delete next: the one whose removal leaves the smallest gap in relation to its distance from
-    /// the newest. So the newest checkpoints stay close together, and older ones become sparser. The newest itself
-    /// always stays.
+    /// Returns the position of the next checkpoint to delete: the checkpoint whose removal leaves the smallest gap
+    /// relative to its distance from the newest checkpoint. Recent checkpoints therefore stay close together, and older
+    /// checkpoints become sparser. The newest checkpoint is never chosen.
     private func leastMissed(
         in checkpoints: [SnapshotFile], above floor: LogIndex, keeping inUse: [SnapshotFile]
     ) -> Int? {
@@ -123,7 +128,8 @@ extension SnapshotSet {
             let before = place == 0 ? floor : checkpoints[place - 1].index
             let gap = UInt128(checkpoints[place + 1].index.rawValue - before.rawValue)
             let age = UInt128(newest.index.rawValue - checkpoints[place].index.rawValue)
-            // Compares gap / age with that of the best; no product of two indexes has more than 128 bits.
+            // Compare `gap / age` with the best ratio so far by cross-multiplying. The product of two 64-bit indexes
+            // can't overflow 128 bits.
             if let best, gap * best.age >= best.gap * age { continue }
             best = (place, gap, age)
         }

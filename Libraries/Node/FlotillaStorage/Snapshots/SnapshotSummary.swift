@@ -14,10 +14,11 @@ struct SnapshotSummary {
     private let directory: SnapshotDirectory
     private let name: String
 
-    /// The number of live indexes. It was checked to be at most the snapshot's index.
+    /// The number of log entries that the state machine still needs. The conversion is safe, because `init` checks that
+    /// the number is at most the snapshot's last index.
     var liveCount: Int { Int(end.tally.liveIndexes) }
 
-    /// Reads and verifies these parts.
+    /// Reads and verifies the header, the metadata and the end block of a snapshot file.
     init(
         _ name: String, in directory: SnapshotDirectory, _ bytes: inout SnapshotBytes
     ) async throws(StorageError) {
@@ -32,7 +33,7 @@ struct SnapshotSummary {
         }
     }
 
-    /// Reads only the metadata of a file, whose other parts may be damaged.
+    /// Reads only the metadata of a file, whose other parts may be corrupted.
     static func metadata(of file: SnapshotFile, files: AsyncFiles) async throws(StorageError) -> SnapshotMetadata {
         var bytes = try await SnapshotBytes.open(file.name, in: file.directory, files: files)
         do throws(StorageError) {
@@ -40,13 +41,13 @@ struct SnapshotSummary {
             try await bytes.close()
             return metadata
         } catch {
-            // Report the first error.
+            // Ignore an error from closing the file, so that the original error is thrown.
             _ = try? await bytes.close()
             throw error
         }
     }
 
-    /// Reads and verifies what stands before the first block.
+    /// Reads and verifies the header and the metadata, which precede the first block.
     private static func head(
         _ name: String, in directory: SnapshotDirectory, _ bytes: inout SnapshotBytes
     ) async throws(StorageError) -> (metadata: SnapshotMetadata, seed: UInt32, blocksStart: UInt64) {
@@ -60,7 +61,8 @@ struct SnapshotSummary {
         )
     }
 
-    /// Throws if the snapshot is not the one that its name and directory say.
+    /// Throws if the metadata does not match the expected cluster, index and term, which come from the file's directory
+    /// and name.
     func check(cluster: ClusterID, index: LogIndex, term: Term) throws(StorageError) {
         guard metadata.cluster == cluster || cluster == .none, metadata.index == index, metadata.term == term else {
             throw directory.damaged(

@@ -1,13 +1,13 @@
 import FlotillaWire
 import NIOCore
 
-/// The number of blocks in a snapshot file and their checksum. The writer stores it in the end block, and the reader
-/// compares it.
+/// The number of blocks of each kind in a snapshot file, and a checksum over all blocks. The writer stores these totals
+/// in the end block, and the reader compares them with the blocks that it has read.
 struct SnapshotTally: Equatable, Sendable {
     var livePieces: UInt64 = 0
     var sessionPieces: UInt64 = 0
     var statePieces: UInt64 = 0
-    /// The number of live indexes in all pieces.
+    /// The total number of log indexes in all blocks of kind `live`.
     var liveIndexes: UInt64 = 0
     /// The CRC32C of the checksums of all blocks, in order.
     var digest: UInt32 = 0
@@ -24,14 +24,14 @@ struct SnapshotTally: Equatable, Sendable {
     }
 }
 
-/// The end block: the last 64 bytes of the file. Behind the header of the block come:
+/// The end block: the last 64 bytes of the file. These fields follow the block's header:
 ///
 /// | offset | bytes | field |
 /// | --- | --- | --- |
-/// | 16 | 8 | number of pieces with live indexes |
-/// | 24 | 8 | number of pieces with sessions |
-/// | 32 | 8 | number of pieces of state |
-/// | 40 | 8 | number of live indexes in all pieces |
+/// | 16 | 8 | number of blocks with live indexes |
+/// | 24 | 8 | number of blocks with sessions |
+/// | 32 | 8 | number of blocks with state |
+/// | 40 | 8 | number of live indexes in all blocks |
 /// | 48 | 8 | length of the file, with this block |
 /// | 56 | 4 | CRC32C of the checksums of all blocks before, in order |
 /// | 60 | 4 | reserved, 0 |
@@ -42,7 +42,7 @@ struct SnapshotEnd: Equatable, Sendable {
     var tally: SnapshotTally
     var length: UInt64
 
-    /// The encoded block, for `offset` of the file.
+    /// Returns the encoded end block, with a checksum that is valid only at `offset` of the file.
     func encoded(seed: UInt32, offset: UInt64) -> ByteBuffer {
         var payload = ByteBuffer()
         payload.writeLittle(tally.livePieces)
@@ -57,7 +57,8 @@ struct SnapshotEnd: Equatable, Sendable {
         return block
     }
 
-    /// Reads the block from `offset` of the file; `nil` if it is no end block or a checksum is wrong.
+    /// Decodes the end block that was read from `offset` of the file. Returns `nil` if the bytes are not an end block
+    /// or a checksum is wrong.
     static func load(from bytes: ByteBuffer, seed: UInt32, offset: UInt64) -> SnapshotEnd? {
         guard let block = SnapshotBlock.load(from: bytes, seed: seed, offset: offset)?.block,
             block.kind == SnapshotBlockKind.end.rawValue,

@@ -1,24 +1,24 @@
 import FlotillaWire
 import NIOCore
 
-/// Why a snapshot was not written, other than because of an error of the file system.
+/// A reason, other than a file system error, why a snapshot was not written.
 package enum SnapshotRefusal: Error, Equatable {
-    /// The caller has cancelled it.
+    /// The caller cancelled the snapshot.
     case cancelled
-    /// A piece of the state has this many bytes, more than a block may contain.
+    /// A part of the serialized state has this many bytes, which is more than a block can hold.
     case pieceTooLong(Int)
-    /// The state machine needs an entry that the snapshot does not include.
+    /// The state machine reports that it needs an entry at an index that the snapshot does not cover.
     case liveIndexOutside(LogIndex)
-    /// The metadata is too long, or invalid for readers.
+    /// The metadata is too long, or could not be decoded again.
     case metadata
 }
 
-/// Writes snapshots and checkpoints of one server, as a background job, one at a time.
+/// A background job that writes a member's snapshots and checkpoints, one file at a time.
 package struct SnapshotWriter: Sendable {
     private let directory: SnapshotDirectory
     private let files: AsyncFiles
 
-    /// A writer for a directory, which must exist durably.
+    /// Creates a writer for a directory, which must exist durably.
     package init(directory: SnapshotDirectory, files: AsyncFiles) {
         self.directory = directory
         self.files = files
@@ -26,17 +26,17 @@ package struct SnapshotWriter: Sendable {
 
     /// Writes a file under a temporary name, syncs it, and durably renames it to its final name.
     ///
-    /// It keeps at most one piece and one buffer in memory. After an error it deletes the temporary file. An existing
-    /// file of the same name is replaced; it contains the same state. If only the sync of the directory fails, the file
-    /// may exist under its final name. That does no harm, because it is complete.
+    /// This method keeps at most one block and one buffer in memory, and deletes the temporary file after an error. An
+    /// existing file with the same name contains the same state, and is replaced. If only the sync of the directory
+    /// fails, the file may exist under its final name. That is harmless, because the file is complete.
     ///
     /// - Parameters:
     ///   - metadata: must have the directory's cluster.
-    ///   - live: the entries that the state machine still needs. The snapshot must include them all.
-    ///   - sessions: the encoded client sessions, in pieces of at most 16 MiB and 64 KiB.
+    ///   - live: the entries that the state machine still needs. The snapshot must cover all of these entries.
+    ///   - sessions: the encoded client sessions, in blocks of at most 16 MiB + 64 KiB.
     ///   - salt: a random number, so that no block of another file is valid in this one.
-    ///   - isCancelled: called before each piece and before the end, on any thread.
-    ///   - pieces: returns the next piece of the state, of at most 16 MiB and 64 KiB; `nil` behind the last.
+    ///   - isCancelled: called before each block and before the end, on any thread.
+    ///   - pieces: returns the next block of the state, of at most 16 MiB + 64 KiB; `nil` after the last block.
     /// - Throws: errors of `pieces`, `SnapshotRefusal`, or `StorageError`.
     package func write(
         _ metadata: SnapshotMetadata, kind: SnapshotKind, live: LiveIndexes, sessions: [ByteBuffer] = [],
@@ -58,13 +58,15 @@ package struct SnapshotWriter: Sendable {
                 directory: directory, kind: kind, index: metadata.index, term: metadata.term, bytes: length,
                 liveCount: live.count)
         } catch {
-            // Frees the space. If that fails, the next start deletes the file. Report the first error.
+            // Delete the temporary file to free its disk space. Ignore a failure, so that the original error is thrown;
+            // the next startup deletes the file.
             _ = try? await files.removeIfThere(temporary)
             throw error
         }
     }
 
-    /// Throws if the snapshot could be written but not read again. By then, the log that it replaces would be gone.
+    /// Throws if a reader would reject a snapshot with this metadata and these live indexes. The check must precede the
+    /// write, because the log that the snapshot replaces may be deleted before the snapshot is first read.
     private static func check(_ metadata: SnapshotMetadata, _ live: LiveIndexes) throws(SnapshotRefusal) {
         for index in [live.ascending.first, live.last] {
             if let index, index == .zero || index > metadata.index { throw .liveIndexOutside(index) }
@@ -92,7 +94,7 @@ package struct SnapshotWriter: Sendable {
             try await appendState(pieces, to: &sink, isCancelled)
             length = try await sink.finish()
         } catch {
-            // Report the first error.
+            // Ignore an error from closing the file, so that the original error is thrown.
             _ = try? await files.perform(.close(file))
             throw error
         }

@@ -2,28 +2,31 @@ import FlotillaWire
 
 /// Reports what became durable in the write-ahead log.
 public enum DurableNotice: Sendable, Equatable {
-    /// Entries are durable up to and including an index, whose term is given. The epoch is the one that the entries
-    /// were appended with. A server that has truncated its log since then must ignore the notice.
+    /// A member's entries are durable up to and including the given index and term. `epoch` is the member's truncation
+    /// count when the entries were appended. A member that has truncated its Raft log since then must ignore the
+    /// notice.
     case entries(ServerUID, epoch: LogEpoch, through: LogIndex, term: Term)
     /// A term and vote are durable.
     case hardState(ServerUID, HardState)
-    /// A server's creation is durable.
+    /// The record of a member's creation is durable.
     case serverCreated(ServerUID)
-    /// A server's deletion is durable.
+    /// The record of a member's deletion is durable.
     case serverDeleted(ServerUID)
-    /// The record of another node is durable.
+    /// The `WALRecord.peer` record for another node is durable.
     case peer(NodeID)
-    /// The record is durable that a snapshot covers everything up to an index.
+    /// A `WALRecord.snapshotFloor` record is durable, which states that a snapshot covers the member's entries up to
+    /// this index.
     case snapshotFloor(ServerUID, LogIndex)
-    /// A file is full, and everything in it is durable.
+    /// A write-ahead log file is full, and all records in the file are durable.
     case fileClosed(WALFileContents)
 }
 
-/// Collects the notices of one batch. If several cover one another, it keeps only the last, at the place of the first.
+/// Collects the durability notices for one batch. If a notice supersedes an earlier notice, the new notice replaces the
+/// earlier notice in its position.
 ///
-/// All records of a batch become durable together, and the records of one server are in order. So the last entries of a
-/// server cover the earlier ones, even across epochs: entries of a newer epoch begin at or before the index where the
-/// log was truncated.
+/// All records of a batch become durable together, and each member's records are in order. The notice for a member's
+/// last entries therefore supersedes the notices for its earlier entries. This also holds across a truncation, because
+/// the entries of the newer epoch begin at or before the index at which the Raft log was truncated.
 struct NoticeCollector {
     private enum Topic: Hashable {
         case hardState(ServerUID)
@@ -35,7 +38,8 @@ struct NoticeCollector {
 
     private(set) var notices: [DurableNotice] = []
     private var places: [Topic: Int] = [:]
-    /// The same for entries, which most notices are about. This key is much cheaper to hash.
+    /// The position in `notices` of each member's notice about entries. Most notices are about entries, and this map's
+    /// key is much cheaper to hash than `Topic`.
     private var placesOfEntries = ServerMap<Int>()
 
     mutating func add(_ record: WALRecord) {

@@ -1,20 +1,22 @@
 import FlotillaMemory
 import FlotillaWire
 
-/// A dictionary with servers as keys, for look-ups that each command needs. Its hash is much cheaper than that of
-/// `Dictionary`, and it can fetch an element into the processor's cache ahead of time.
+/// A hash table keyed by member UID, for lookups that happen for every command. Its hash function is much cheaper than
+/// that of `Dictionary`, and it can prefetch an element into the CPU cache.
 ///
-/// It uses open addressing with linear probing, and is at most half full. Its order differs from process to process.
+/// The table uses open addressing with linear probing, and is at most half full. The order of its elements differs from
+/// process to process.
 struct ServerMap<Value> {
-    /// Their number is a power of two. A value is at the position of its key.
+    /// The keys of the table. The array's length is a power of two, and each value is at the same position in `slots`
+    /// as its key.
     private var keys: [ServerUID?]
     private var slots: [Value?]
-    /// The number of servers.
+    /// The number of members.
     private(set) var count = 0
-    /// Keeps others from choosing identities that collide.
+    /// A per-process random hash seed, which prevents an attacker from choosing UIDs that collide.
     private let seed = UInt64(truncatingIfNeeded: Hasher().finalize())
 
-    /// An empty map with room for a number of servers.
+    /// Creates an empty map that can hold `capacity` members without growing.
     init(capacity: Int = 0) {
         var length = 2
         while length < 2 * capacity { length *= 2 }
@@ -37,9 +39,9 @@ struct ServerMap<Value> {
         }
     }
 
-    /// Adds a server with a value, unless the map has that server.
+    /// Adds a value for a member, unless the map already contains the member.
     ///
-    /// - Returns: the value that it had; `nil` if it is new.
+    /// - Returns: the existing value, or `nil` if the member was added.
     @inline(__always)
     mutating func add(_ value: Value, ifNew uid: ServerUID) -> Value? {
         let place = position(of: uid)
@@ -49,26 +51,26 @@ struct ServerMap<Value> {
         return nil
     }
 
-    /// Removes all servers, and keeps room for about as many.
+    /// Removes all members, and keeps enough capacity for about the same number of members.
     mutating func removeAll() {
         guard keys.count <= 16 * count else { return self = ServerMap(capacity: count) }
         for place in keys.indices { (keys[place], slots[place]) = (nil, nil) }
         count = 0
     }
 
-    /// Changes the value of a server in place.
+    /// Changes the value of a member in place.
     ///
-    /// - Returns: `false` if the map does not have the server.
+    /// - Returns: `false` if the map does not contain the member.
     @discardableResult
     mutating func update(_ uid: ServerUID, _ change: (inout Value) -> Void) -> Bool {
         let place = position(of: uid)
         guard keys[place] != nil else { return false }
-        // A key has a value.
+        // The force unwrap is safe, because every occupied key has a value.
         change(&slots[place]!)
         return true
     }
 
-    /// Fetches the place of a server into the processor's cache, without waiting for it.
+    /// Prefetches a member's key and value slots into the CPU cache, without waiting for the load.
     @inline(__always)
     func prefetch(_ uid: ServerUID) {
         let place = home(of: uid)
@@ -78,7 +80,7 @@ struct ServerMap<Value> {
         }
     }
 
-    /// Where the search for a server begins.
+    /// Returns the slot at which linear probing for `uid` begins.
     @inline(__always)
     private func home(of uid: ServerUID) -> Int {
         var hash = (uid.high ^ seed) &* 0x9e37_79b9_7f4a_7c15
@@ -86,7 +88,7 @@ struct ServerMap<Value> {
         return Int(truncatingIfNeeded: hash >> 32) & (keys.count &- 1)
     }
 
-    /// The position of a server, or the free one at which it belongs.
+    /// Returns the slot that holds `uid`, or the free slot in which `uid` would be inserted.
     @inline(__always)
     private func position(of uid: ServerUID) -> Int {
         var place = home(of: uid)
@@ -109,7 +111,7 @@ struct ServerMap<Value> {
         (keys, slots) = (larger.keys, larger.slots)
     }
 
-    /// Frees a position, and moves up the elements after it whose search would end at the gap.
+    /// Empties a slot, and shifts back the following elements whose lookups would otherwise stop at the empty slot.
     private mutating func remove(at place: Int) {
         guard keys[place] != nil else { return }
         count -= 1

@@ -1,9 +1,9 @@
 import FlotillaWire
 import NIOCore
 
-/// Assembles batches, one after the other, in the same aligned memory.
+/// Assembles write-ahead log batches one at a time, reusing the same aligned buffer.
 ///
-/// It copies entries once and does not read their bodies: a run costs one copy and a walk over its headers.
+/// Adding entries costs one copy and one scan of the entry headers. The bodies are not parsed or checksummed again.
 struct WALBatchBuilder {
     private(set) var memory: AlignedMemory
     private(set) var length = 0
@@ -18,7 +18,7 @@ struct WALBatchBuilder {
     /// Whether the batch has no record yet.
     var isEmpty: Bool { recordCount == 0 }
 
-    /// Begins a batch for this offset of the file with this seed.
+    /// Begins a new batch that will be written at `offset` of a file. `seed` is that file's initial checksum value.
     mutating func begin(seed: UInt32, offset: UInt64) {
         self.seed = seed
         self.offset = offset
@@ -48,7 +48,9 @@ struct WALBatchBuilder {
             at: place)
     }
 
-    /// The same for entries.
+    /// Adds a record of entries, unless that would make the batch longer than `limit`.
+    ///
+    /// - Returns: the checksum of the record's envelope; `nil` if the record did not fit.
     mutating func append(_ record: EntriesRecord, limit: Int) -> UInt32? {
         let count = WALEntriesHead.byteCount + record.bytes.readableBytes
         guard let place = reserve(payload: count, limit: limit) else { return nil }
@@ -76,7 +78,8 @@ struct WALBatchBuilder {
         return (padded, header.store(to: memory.base, seed: seed, offset: offset))
     }
 
-    /// Reserves memory for a record, and zeroes its last bytes, which may be padding.
+    /// Reserves space for a record in the batch, and zeroes the record's last bytes, which may be padding. Returns
+    /// `nil` if the batch would exceed `limit`.
     private mutating func reserve(payload: Int, limit: Int) -> UnsafeMutableRawPointer? {
         let span = WALRecordEnvelope.span(payload: payload)
         guard length + span <= limit else { return nil }

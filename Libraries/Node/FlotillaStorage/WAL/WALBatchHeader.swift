@@ -1,18 +1,19 @@
 import FlotillaWire
 
-/// The header of a batch: 32 bytes at a multiple of 4096.
+/// The header of a batch: 32 bytes at a file offset that is a multiple of 4096.
 ///
 /// | offset | bytes | field |
 /// | --- | --- | --- |
 /// | 0 | 4 | `FBAT` |
-/// | 4 | 4 | number of records; 0 in a seal |
+/// | 4 | 4 | number of records; 0 in a seal (an empty batch) |
 /// | 8 | 8 | batch number |
 /// | 16 | 4 | length in bytes, with this header and without padding |
 /// | 20 | 4 | checksum of the previous batch (0 for the first of a node) |
 /// | 24 | 4 | CRC32C of the envelope checksums of all records, in order |
 /// | 28 | 4 | checksum of bytes 0 to 27 |
 ///
-/// The last checksum continues the file's seed over the offset of the batch in the file (8 bytes) and bytes 0 to 27.
+/// The last checksum is a CRC32C of the batch's file offset (8 bytes) and bytes 0 to 27, with the file's seed as the
+/// initial value.
 struct WALBatchHeader: Equatable, Sendable {
     static let byteCount = 32
     private static let magic: UInt32 = 0x5441_4246
@@ -39,7 +40,7 @@ struct WALBatchHeader: Equatable, Sendable {
         return checksum
     }
 
-    /// Reads the header of the batch at `offset` of the file; `nil` if there is no valid one.
+    /// Reads the header of the batch at `offset` of the file. Returns `nil` if there is no valid header at that offset.
     static func load(
         from file: UnsafeRawBufferPointer, at offset: Int, seed: UInt32
     ) -> (header: WALBatchHeader, checksum: UInt32)? {
@@ -54,7 +55,8 @@ struct WALBatchHeader: Equatable, Sendable {
         return (header, checksum)
     }
 
-    /// The number of the batch at `offset`. Unlike `load`, it does not need the rest of the batch to be in memory.
+    /// Returns the number of the batch at `offset`, or `nil` if there is no valid header. Unlike `load`, this method
+    /// does not need the rest of the batch to be in memory.
     static func number(in file: UnsafeRawBufferPointer, at offset: Int, seed: UInt32) -> UInt64? {
         checksum(in: file, at: offset, seed: seed).map { _ in file.little(UInt64.self, at: offset + 8) }
     }
@@ -68,8 +70,8 @@ struct WALBatchHeader: Equatable, Sendable {
     }
 }
 
-/// A checksum that is bound to a place: it continues the file's seed over the offset, and then over the bytes. So the
-/// same bytes are invalid at any other offset, in any other file, and after the file is reused.
+/// Returns a CRC32C of the file offset and the bytes, with the file's seed as the initial value. The same bytes
+/// therefore fail verification at any other offset, in any other file, and after the file is reused.
 func boundChecksum(_ base: UnsafeRawPointer, count: Int, seed: UInt32, offset: UInt64) -> UInt32 {
     let bound = withUnsafeBytes(of: offset.littleEndian) { Checksum.crc32c($0, continuing: seed) }
     return Checksum.crc32c(base, count: count, continuing: bound)

@@ -6,9 +6,9 @@ struct WALReadRecord {
     /// The content of a record.
     enum Content {
         case item(WALItem)
-        /// A record whose payload is damaged. Its envelope is right.
+        /// A record whose payload is corrupted, although its envelope (header) is intact.
         case unreadable
-        /// Entries, where each term begins among them, and the configurations among them.
+        /// A record of log entries, with the first index of each term and the cluster configurations among the entries.
         case entries(
             EntriesRecord, runs: [(first: LogIndex, term: Term)],
             configurations: [(index: LogIndex, configuration: ClusterConfiguration)])
@@ -19,14 +19,15 @@ struct WALReadRecord {
     let checksum: UInt32
 }
 
-/// Reads a batch whose header is right, and verifies every byte of it.
+/// Reads a batch whose header is valid, and verifies every byte of the batch.
 struct WALBatchReader {
     private let image: WALFileImage
     private let offset: Int
     private let header: WALBatchHeader
-    /// The records whose envelopes are right. Of the entries records, only those without any damage.
+    /// The records whose envelopes (headers) are intact. A record of entries is included only if it has no corruption
+    /// at all.
     private(set) var records: [WALReadRecord] = []
-    /// The damage that was found.
+    /// The corruption that was found.
     private(set) var damages: [Damage] = []
 
     init(_ image: WALFileImage, at offset: Int, header: WALBatchHeader) {
@@ -36,7 +37,7 @@ struct WALBatchReader {
         read()
     }
 
-    /// Whether the batch is undamaged, apart from harmless damage.
+    /// Whether the batch is intact, apart from harmless corruption.
     var isWhole: Bool { damages.allSatisfy(\.isHarmless) }
 
     private var end: Int { offset + Int(header.length) }

@@ -7,15 +7,15 @@ struct WALEntriesReader {
     private let uid: ServerUID
     private let payload: Range<Int>
 
-    /// Where each term begins among the entries.
+    /// The first index of each term among the record's entries.
     private(set) var runs: [(first: LogIndex, term: Term)] = []
     /// The cluster configurations among the entries.
     private(set) var configurations: [(index: LogIndex, configuration: ClusterConfiguration)] = []
-    /// The damage that was found.
+    /// The corruption that was found.
     private(set) var damages: [Damage] = []
-    /// The checksum over all entries, which must match the one in the envelope.
+    /// The checksum over all entries, which must match the payload checksum in the record's envelope.
     private(set) var checksum: UInt32 = 0
-    /// The entries; `nil` if any is damaged.
+    /// The decoded record; `nil` if any entry is corrupted.
     private(set) var record: EntriesRecord?
 
     init(_ image: WALFileImage, uid: ServerUID, payload: Range<Int>) {
@@ -45,7 +45,8 @@ struct WALEntriesReader {
             bytes: ByteBuffer(bytes: UnsafeRawBufferPointer(rebasing: image.bytes[start..<end])))
     }
 
-    /// Reads entry by entry; `nil` if a header is damaged, because nothing behind it can be located.
+    /// Verifies the entries in order, and returns the offset after the last entry. Returns `nil` if an entry header is
+    /// corrupted, because the later entries can't be located.
     private mutating func readEntries(_ head: WALEntriesHead, from start: Int) -> Int? {
         var place = start
         let last = head.first + (Int(head.count) - 1)

@@ -1,15 +1,16 @@
 import FlotillaWire
 import NIOCore
 
-/// The servers with entries in a full log file. The file can be released when all these entries are in segments,
-/// covered by snapshots or written again to a later file.
+/// The members that have entries in a full write-ahead log file. The file can be released for reuse or deletion when
+/// all of these entries are in segments, covered by snapshots, or rewritten to a later file.
 public struct WALFileContents: Equatable, Sendable {
-    /// A server with entries in the file.
+    /// A summary of one member's entries in the file.
     public struct Share: Equatable, Sendable {
         public var server: ServerUID
-        /// The highest index of its entries in the file. Entries that a later record in the file truncates do not count.
+        /// The highest index of the member's entries in the file, excluding entries that a later record in the same
+        /// file truncates.
         public var last: LogIndex
-        /// The size of its entries in the file, in bytes.
+        /// The total size of the member's entries in the file, in bytes.
         public var bytes: Int
 
         public init(server: ServerUID, last: LogIndex, bytes: Int) {
@@ -21,10 +22,10 @@ public struct WALFileContents: Equatable, Sendable {
 
     /// The file's sequence number.
     public var sequence: UInt64
-    /// The servers, in ascending order of their UIDs.
+    /// One summary for each member that has entries in the file, in ascending order of UID.
     public var shares: [Share]
 
-    /// The contents of the file with a sequence number.
+    /// Creates the summary of the file with this sequence number.
     public init(sequence: UInt64, shares: [Share]) {
         self.sequence = sequence
         self.shares = shares
@@ -35,7 +36,7 @@ public struct WALFileContents: Equatable, Sendable {
     }
 }
 
-/// Counts the entries that were written to the current file, by server.
+/// Counts the entries that were written to the current file, by member.
 struct WALFileTally {
     private(set) var shares = ServerMap<WALFileContents.Share>()
 
@@ -45,8 +46,8 @@ struct WALFileTally {
         if !isKnown { shares[record.uid] = .init(server: record.uid, last: last, bytes: bytes) }
     }
 
-    /// Stops counting truncated entries. Otherwise the kernel would keep the file until their replacements are flushed, and
-    /// those may wait for a new file.
+    /// Excludes truncated entries from the member's last index. Otherwise the node could not release the file until the
+    /// replacement entries were flushed, and those entries may themselves be waiting for a new file.
     mutating func truncate(_ server: ServerUID, from index: LogIndex) {
         guard let last = shares[server]?.last, last >= index else { return }
         shares[server]?.last = index.previous

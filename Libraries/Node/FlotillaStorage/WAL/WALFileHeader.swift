@@ -5,7 +5,7 @@ import FlotillaWire
 enum WALFormat {
     static let major: UInt16 = 1
     static let minor: UInt16 = 0
-    /// Batches begin at multiples of this. The file header has the first block for itself.
+    /// Batches begin at file offsets that are multiples of this size. The first block contains only the file header.
     static let blockBytes = AlignedMemory.alignment
     /// The maximum length of a file.
     static let fileBytesMax: UInt64 = 4 << 30
@@ -16,7 +16,7 @@ enum WALFormat {
         return String(repeating: "0", count: 16 - digits.count) + digits + ".wal"
     }
 
-    /// The sequence number in a file's name; `nil` if it is not the name of a log file.
+    /// Returns the sequence number in a file name, or `nil` if the name is not the name of a write-ahead log file.
     static func sequence(ofFile name: String) -> UInt64? {
         guard name.hasSuffix(".wal"), name.utf8.count == 20, let sequence = UInt64(name.dropLast(4), radix: 16),
             sequence < UInt64.max, fileName(sequence) == name
@@ -25,7 +25,8 @@ enum WALFormat {
     }
 }
 
-/// The header of a write-ahead log file: 64 bytes at offset 0, and a copy at offset 2048. Zeros follow each.
+/// The header of a write-ahead log file: 64 bytes at offset 0, and a copy at offset 2048. The rest of the first block
+/// is zeros.
 ///
 /// | offset | bytes | field |
 /// | --- | --- | --- |
@@ -48,7 +49,7 @@ struct WALFileHeader: Equatable, Sendable {
     var salt: UInt64
     var nodeID: NodeID
     var length: UInt64
-    /// Whether the file was made from a released one. Then old data follows its last batch, not zeros.
+    /// Whether the file is a recycled log file. If so, its last batch is followed by old data instead of zeros.
     var isReused: Bool
     var major: UInt16 = WALFormat.major
 
@@ -82,7 +83,7 @@ struct WALFileHeader: Equatable, Sendable {
         }
     }
 
-    /// Reads the header from one of its two places; `nil` if the magic number or the checksum is wrong.
+    /// Decodes the header or its copy at offset `start`. Returns `nil` if the magic number or the checksum is wrong.
     init?(from bytes: UnsafeRawBufferPointer, at start: Int) {
         guard bytes.count >= start + Self.byteCount, bytes.little(UInt64.self, at: start) == Self.magic,
             Checksum.crc32c(UnsafeRawBufferPointer(rebasing: bytes[start..<start + 60]))

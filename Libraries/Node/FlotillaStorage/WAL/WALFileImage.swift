@@ -6,15 +6,15 @@ struct WALFileImage {
     let header: WALFileHeader
     let bytes: UnsafeRawBufferPointer
 
-    /// The batch header at an offset; `nil` if there is no valid one.
+    /// Returns the batch header at an offset, or `nil` if there is no valid header.
     func batch(at offset: Int) -> (header: WALBatchHeader, checksum: UInt32)? {
         guard offset <= bytes.count - WALFormat.blockBytes else { return nil }
         return WALBatchHeader.load(from: bytes, at: offset, seed: header.seed)
     }
 
-    /// The offset of the first batch header behind `offset` with at least this batch number.
+    /// Returns the offset of the first valid batch header after `offset` whose batch number is at least `number`.
     ///
-    /// Only one batch is written at a time, so such a header proves that everything before it was durable.
+    /// Only one batch is written at a time, so such a header proves that all earlier batches were durable.
     func nextBatch(after offset: Int, atLeast number: UInt64) -> Int? {
         var next = AlignedMemory.roundUp(offset + 1)
         while next <= bytes.count - WALFormat.blockBytes {
@@ -24,10 +24,10 @@ struct WALFileImage {
         return nil
     }
 
-    /// The length of a torn or abandoned batch at an offset where no whole batch begins, in bytes and whole blocks; 0
-    /// if there is none.
+    /// Returns the length of the partially written or abandoned batch at `offset`, rounded up to whole blocks, or 0 if
+    /// there is no such batch. The caller has already found that no complete batch begins at `offset`.
     ///
-    /// In a reused file, a torn batch without a valid header can't be told from old data, and does not count.
+    /// In a reused file, a torn batch without a valid header can't be distinguished from old data, so the result is 0.
     func tornBytes(from offset: Int) -> UInt64 {
         guard !header.isReused else { return batch(at: offset).map { UInt64($0.header.paddedLength) } ?? 0 }
         return isZero(from: offset) ? 0 : usedBytes(from: offset)
@@ -37,7 +37,7 @@ struct WALFileImage {
         offset >= bytes.count || UnsafeRawBufferPointer(rebasing: bytes[offset...]).isZero
     }
 
-    /// The number of bytes from an offset on before the zeros at the end of the file, in whole blocks.
+    /// Returns the number of bytes between `offset` and the trailing zero blocks of the file.
     private func usedBytes(from offset: Int) -> UInt64 {
         var end = bytes.count
         while end - WALFormat.blockBytes >= offset, isZeroBlock(at: end - WALFormat.blockBytes) {

@@ -1,18 +1,20 @@
 import FlotillaWire
 
-/// Prepares files for the write-ahead log, as a background job.
+/// A background job that preallocates files for the write-ahead log.
 ///
-/// It creates a file under a temporary name, fills it with zeros, writes the header, syncs and renames the file, and
-/// syncs the directory. Only then may the file get a batch. Since every block was written once, later syncs don't have
-/// to write metadata. A file that was only reserved (`fallocate`) would need that.
+/// The job creates a file under a temporary name, fills the file with zeros, writes the header, syncs and renames the
+/// file, and syncs the directory. Only then may batches be written to the file. Because every block has been written
+/// once, later syncs don't have to write file system metadata, as they would for space that was only reserved with
+/// `fallocate`.
 ///
-/// A released file was filled before, so it only gets a new header. That makes all old data in it invalid.
+/// A released file, which the log no longer needs, can be reused instead. Its blocks are already written, so it only
+/// gets a new header, which invalidates all old data in the file.
 public struct WALFilePreparer: Sendable {
     private let settings: WALSettings
     private let mode: WALWriteMode
     private let nodeID: NodeID
 
-    /// A preparer for a node's log.
+    /// Creates a preparer for a node's write-ahead log.
     public init(settings: WALSettings, mode: WALWriteMode, nodeID: NodeID) {
         self.settings = settings
         self.mode = mode
@@ -21,12 +23,12 @@ public struct WALFilePreparer: Sendable {
 
     /// Prepares one file.
     ///
-    /// After an error, a released file that was to be reused is unchanged or deleted, and the requested file takes no
-    /// space.
+    /// After an error, a released file that was to be reused is unchanged or deleted, and the requested file occupies
+    /// no disk space beyond its header.
     ///
     /// - Parameters:
-    ///   - wanted: the request of the log.
-    ///   - salt: a random number, so that no record of another file is valid in this one.
+    ///   - wanted: the write-ahead log's request.
+    ///   - salt: a random number, so that no record of another file is valid in this file.
     public func prepare(
         _ wanted: WantedFile, salt: UInt64, files: AsyncFiles
     ) async throws(FileSystemError) -> PreparedFile {
@@ -35,8 +37,8 @@ public struct WALFilePreparer: Sendable {
         do throws(FileSystemError) {
             return try await prepare(wanted, at: path, by: temporary, salt: salt, files: files)
         } catch {
-            // Frees the space that the file took. If the file has its final name already, it is truncated instead of
-            // deleted, since the file `highest` may name it. Errors here are ignored, to report the first one.
+            // Free the file's disk space. If the file already has its final name, truncate it instead of deleting it,
+            // because the file `highest` may refer to it. Ignore errors here, so that the original error is thrown.
             _ = try? await files.removeIfThere(temporary)
             _ = try? await files.with(path, [.write, .headOnly]) { _ in }
             throw error
@@ -48,11 +50,12 @@ public struct WALFilePreparer: Sendable {
     ) async throws(FileSystemError) -> PreparedFile {
         let highest = HighestFile(directory: settings.directory, nodeID: nodeID, files: files)
         let short = wanted.length == nil ? [] : try await preparedFiles(from: wanted.sequence, files)
-        // These files may take the last free space, and `highest` needs some. They keep their names until it is
-        // lowered. Otherwise recovery would miss them.
+        // Truncate the prepared files that are too short, because they may occupy the free space that is needed to
+        // write `highest`. Don't delete them until `highest` has been lowered, or recovery would report them as
+        // missing.
         for name in short { try await files.with("\(settings.directory)/\(name)", [.write, .headOnly]) { _ in } }
-        // If there is no space for `highest`, stop here. A released file that is deleted then frees more space than a
-        // reused one.
+        // Write the new `highest` first, so that a full disk fails the job before a released file is reused. The log
+        // then deletes the released file, which frees more space than reusing it.
         try await highest.writeTemporary(wanted.sequence)
         try await files.removeIfThere(temporary)
         if !short.isEmpty { try await remove(short, from: wanted.sequence, highest, files) }
@@ -62,8 +65,9 @@ public struct WALFilePreparer: Sendable {
         return PreparedFile(header: header)
     }
 
-    /// The names of the prepared files from a number on. No batch was written to them. A request with a minimum length
-    /// means that they are too short, so they are replaced.
+    /// Returns the names of the log files whose sequence number is at least `first`. These files are prepared and
+    /// contain no batches. They are replaced when a request specifies a minimum length, which means that they are too
+    /// short.
     private func preparedFiles(from first: UInt64, _ files: AsyncFiles) async throws(FileSystemError) -> [String] {
         try await files.list(settings.directory).filter { name in
             WALFormat.sequence(ofFile: name).map { $0 >= first } ?? false
@@ -73,7 +77,8 @@ public struct WALFilePreparer: Sendable {
     private func remove(
         _ names: [String], from first: UInt64, _ highest: HighestFile, _ files: AsyncFiles
     ) async throws(FileSystemError) {
-        // Lowered first: after a crash in between, recovery must not miss the deleted files.
+        // Lower `highest` before deleting the files, so that recovery after a crash between the two steps does not
+        // report them as missing.
         try await highest.write(first - 1)
         for name in names { try await files.removeIfThere("\(settings.directory)/\(name)") }
         try await files.perform(.syncDirectory(path: settings.directory))
@@ -87,8 +92,8 @@ public struct WALFilePreparer: Sendable {
     ) async throws(FileSystemError) -> WALFileHeader {
         let length = max(wanted.length ?? 0, settings.fileBytes)
         if let released = wanted.released {
-            // The old name must be durably gone before anything in the file changes, and before a later file is
-            // deleted.
+            // Rename the released file durably first. Its old name must not exist when its contents change, or when a
+            // later log file is deleted.
             try await files.durablyRename(path(released), to: temporary, in: settings.directory)
             if let header = try await reuse(temporary, as: wanted.sequence, length, files: files) { return header }
             try await files.removeIfThere(temporary)
@@ -97,22 +102,23 @@ public struct WALFilePreparer: Sendable {
             sequence: wanted.sequence, salt: salt, nodeID: nodeID, length: length, isReused: false)
         try await files.with(temporary, mode.preparationOptions) { (file) async throws(FileSystemError) in
             try await files.perform(.zeroFill(file, count: header.length))
-            // On copy-on-write file systems, this gives the header its own blocks. Otherwise truncating the file behind
-            // the header would free nothing.
+            // Sync the zeros before writing the header, so that a copy-on-write file system stores the header in
+            // separate blocks. Otherwise, truncating the file to its header would free no space.
             if mode != .direct { try await files.perform(.syncData(file)) }
             try await begin(file, header, files: files)
         }
         return header
     }
 
-    /// Gives a released file a new header; `nil` if it has another length or its header can't be read.
+    /// Writes a new header to a released file, so that the file can be reused. Returns `nil` if the file has the wrong
+    /// length or its old header can't be read.
     private func reuse(
         _ path: String, as sequence: UInt64, _ length: UInt64, files: AsyncFiles
     ) async throws(FileSystemError) -> WALFileHeader? {
         try await files.with(path, mode.reuseOptions) { (file) async throws(FileSystemError) in
             let block = AlignedMemory(capacity: WALFormat.blockBytes)
-            // A read error has the same result as a damaged header. The file is not needed, so it is no reason to end
-            // the log.
+            // Treat a read error like a corrupted header. The file's contents are no longer needed, so the error must
+            // not make the write-ahead log fail.
             _ = try? await files.read(file, at: 0, count: WALFormat.blockBytes, into: block)
             guard let old = WALFileHeader(from: block.bytes, at: 0), old.length == length else {
                 return nil

@@ -1,14 +1,14 @@
-/// Deletes released files of the write-ahead log that are not reused, as a background job.
+/// A background job that deletes write-ahead log files that are no longer needed and will not be reused.
 ///
-/// It deletes the oldest file first, and syncs the directory before the next one. So a crash never leaves a log with a
-/// missing file in the middle.
+/// The job deletes the oldest file first, and syncs the directory after each deletion. A crash therefore never leaves a
+/// gap in the sequence of files.
 public struct WALFileRemover: Sendable {
     private let directory: String
 
-    /// A remover for a log's directory.
+    /// Creates a remover for the write-ahead log in `directory`.
     public init(directory: String) { self.directory = directory }
 
-    /// Deletes the files with these sequence numbers, which must be in ascending order. Files that are already gone are
+    /// Deletes the files with these sequence numbers, which must be in ascending order. Files that don't exist are
     /// ignored.
     public func remove(_ sequences: [UInt64], files: AsyncFiles) async throws(FileSystemError) {
         for sequence in sequences {

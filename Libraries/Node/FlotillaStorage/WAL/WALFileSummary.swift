@@ -4,11 +4,12 @@ import FlotillaWire
 struct WALFileSummary {
     /// What a file holds.
     enum Content: Equatable {
-        /// Batches. `first` is the number of the first one; `nil` if its place is damaged.
+        /// The file contains batches. `first` is the number of the first batch; `nil` if that batch's header can't be
+        /// read.
         case batches(first: UInt64?)
-        /// Nothing: the file was prepared and never used.
+        /// The file was preallocated but never used.
         case empty
-        /// Only a torn first batch.
+        /// The file contains only a torn (partially written) first batch.
         case torn
     }
 
@@ -16,7 +17,7 @@ struct WALFileSummary {
     /// The sequence number in the file's name.
     let sequence: UInt64
     let size: UInt64
-    /// The header; `nil` if both copies are damaged.
+    /// The header; `nil` if both copies are corrupted.
     private(set) var header: WALFileHeader?
     private(set) var content = Content.empty
     private(set) var damages: [Damage] = []
@@ -27,20 +28,20 @@ struct WALFileSummary {
         self.size = size
     }
 
-    /// A file that can't be read, so it may hold batches.
+    /// Creates the summary of a file that can't be read. Such a file is assumed to contain batches.
     init(unreadable path: String, sequence: UInt64) {
         self.init(path: path, sequence: sequence, size: 0)
         content = .batches(first: nil)
     }
 
-    /// Whether it holds batches.
+    /// Whether the file contains batches, or is unreadable and may contain batches.
     var hasBatches: Bool { if case .batches = content { true } else { false } }
 
-    /// The number of its first batch, if known.
+    /// The number of the file's first batch, if known.
     var firstBatch: UInt64? { if case .batches(let first) = content { first } else { nil } }
 
-    /// Reads the header from the beginning of the file. Throws if the file belongs to another node or has another major
-    /// version.
+    /// Reads the header from the beginning of the file. Throws if the file belongs to another node or has an
+    /// unsupported major version.
     mutating func readHeader(_ bytes: UnsafeRawBufferPointer, nodeID: NodeID) throws(StorageError) {
         let first = WALFileHeader(from: bytes, at: 0)
         let copy = WALFileHeader(from: bytes, at: WALFileHeader.copyOffset)
@@ -69,7 +70,7 @@ struct WALFileSummary {
         }
     }
 
-    /// Looks for a batch header directly behind the file header. Returns `false` if there is none.
+    /// Looks for a batch header in the block after the file header. Returns `false` if there is no valid batch header.
     mutating func findFirstBatch(_ bytes: UnsafeRawBufferPointer) -> Bool {
         guard let header, bytes.count >= 2 * WALFormat.blockBytes else { return false }
         // The batch may be longer than the bytes that were read, so only its header is verified.
@@ -79,19 +80,21 @@ struct WALFileSummary {
         return true
     }
 
-    /// Searches a whole file that does not begin with a batch.
+    /// Scans a whole file that does not begin with a valid batch, to determine whether the file is empty, torn or
+    /// contains later batches.
     mutating func search(_ bytes: UnsafeRawBufferPointer) {
         let rest = bytes.count > WALFormat.blockBytes ? bytes[WALFormat.blockBytes...] : bytes[bytes.count...]
         let isZero = UnsafeRawBufferPointer(rebasing: rest).isZero
         guard let header else {
-            // A file gets its name only when its header is durable. Without a header, nothing tells what the file held,
-            // even if it is all zeros.
+            // A file gets its final name only after its header is durable, so a missing header is corruption. Assume
+            // that the file contained batches, even if it is now all zeros.
             content = .batches(first: nil)
             note(.fileHeader, at: 0)
             return
         }
-        // Data from an earlier use does not count. A reused file gets its new header before its new name. If the two
-        // differ, the header is damaged that says what the file may hold.
+        // Ignore data from the previous use of a reused file. Such a file gets its new header before its new name, so
+        // if the sequence numbers in the header and the name differ, the header is corrupted and the data can't be
+        // assumed to be old.
         let isUnused = header.isReused && header.sequence == sequence
         content = isZero || isUnused ? .empty : .torn
         var offset = WALFormat.blockBytes
@@ -105,7 +108,8 @@ struct WALFileSummary {
         checkAgainstName()
     }
 
-    /// Reports a header whose sequence number or length differs from the file's. In an empty file, that is no damage.
+    /// Reports corruption if the sequence number or the length in the header differs from the file's name or size. A
+    /// mismatch is ignored for an unused file.
     private mutating func checkAgainstName() {
         guard let header, content != .empty else { return }
         if header.sequence != sequence { note(.fileHeader, at: 16) }

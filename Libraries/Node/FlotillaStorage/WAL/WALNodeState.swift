@@ -1,15 +1,16 @@
 import FlotillaWire
 
-/// The latest state that only the write-ahead log holds: servers, terms and votes, lost and deleted servers, and peers.
-/// Each new file repeats it in a checkpoint, so that older files can be deleted once their entries are stored
-/// elsewhere.
+/// The current state that is stored only in the write-ahead log: the members, their terms and votes, the `lost` and
+/// deleted members, and the peers. Each new log file begins with a copy of this state, called a checkpoint, so that
+/// older files can be deleted once their entries are stored elsewhere.
 struct WALNodeState: Sendable {
-    /// What never changes about a server. A class, so that the table of servers stays small.
+    /// The immutable properties of a member. This is a class, so that each element of the `servers` table stays small.
     private final class Origin: Sendable {
         let creation: ServerCreation
-        /// The position of the server in the order of creation, which is also the order in a checkpoint.
+        /// The member's position in the order of creation. Members are written in this order at the start of each log
+        /// file.
         let order: UInt64
-        /// The size of its `serverCreated` record in bytes.
+        /// The size of the member's `serverCreated` record in bytes.
         let bytes: Int
 
         init(_ creation: ServerCreation, order: UInt64, bytes: Int) {
@@ -25,15 +26,16 @@ struct WALNodeState: Sendable {
         var truncatedFrom: LogIndex?
         var floor: (index: LogIndex, term: Term)?
         var lastApplied: LogIndex?
-        /// The last entry of its log.
+        /// The index and term of the last entry in the member's Raft log.
         var end = (index: LogIndex.zero, term: Term.zero)
 
-        /// Updates the end of the log for new entries.
+        /// Updates the end of the member's Raft log after a record of entries.
         mutating func extend(_ record: EntriesRecord) {
-            // Entries of a later term replace the rest of the log. Entries that are written again change nothing.
+            // Entries with a later term replace the rest of the Raft log. Existing entries that are rewritten to a
+            // newer file don't move the end.
             if record.last > end.index || record.lastTerm > end.term { end = (record.last, record.lastTerm) }
-            // Entries that begin at or before the truncation replace the rest of the log themselves, so the truncation
-            // need not be repeated.
+            // Stop repeating the truncation in checkpoints if the new entries begin at or before the truncation point,
+            // because replaying these entries replaces the rest of the Raft log anyway.
             if let from = truncatedFrom, record.first <= from { truncatedFrom = nil }
         }
     }
@@ -46,13 +48,13 @@ struct WALNodeState: Sendable {
     private var creationBytes = 0
     private var peerBytes = 0
 
-    /// The maximum size of the checkpoint's records in bytes.
+    /// An upper bound on the size of the checkpoint's records, in bytes.
     var byteCount: Int {
         creationBytes + peerBytes + servers.count * Self.serverBytes + lost.count * Self.lostBytes
             + tombstones.count * Self.tombstoneBytes
     }
 
-    /// The size of all other records of a server.
+    /// The maximum size of a member's checkpoint records, excluding its `serverCreated` record.
     private static let serverBytes =
         [
             WALRecord.hardState(.none, HardState(term: .zero, vote: ServerUID(high: 1, low: 1))),
@@ -62,24 +64,25 @@ struct WALNodeState: Sendable {
     private static let lostBytes = WALRecord.serverLost(.none).byteCount
     private static let tombstoneBytes = WALRecord.serverDeleted(.none, .none, index: .zero, term: .zero).byteCount
 
-    /// Whether the log accepts records of a server: it was created, and is neither lost nor deleted.
+    /// Returns whether the write-ahead log accepts records of a member: the member has been created, and is neither
+    /// `lost` nor deleted.
     @inline(__always)
     func isLive(_ uid: ServerUID) -> Bool { servers.contains(uid) && (lost.isEmpty || !lost.contains(uid)) }
 
-    /// Fetches the state of a server into the processor's cache, without waiting for it.
+    /// Prefetches the state of a member into the CPU cache, without waiting for the load.
     @inline(__always)
     func prefetch(_ uid: ServerUID) { servers.prefetch(uid) }
 
-    /// Whether a server is lost.
+    /// Returns whether the member has been recorded as `lost`, which means that its files are unusable.
     func isLost(_ uid: ServerUID) -> Bool { lost.contains(uid) }
 
-    /// The lost servers, in ascending order of their UIDs.
+    /// The members in the `lost` state, in ascending order of their UIDs.
     var sortedLost: [ServerUID] { lost.sorted() }
 
-    /// The creation of a server; `nil` if it is deleted or unknown.
+    /// Returns the parameters with which a member was created, or `nil` if the member is deleted or unknown.
     func creation(of uid: ServerUID) -> ServerCreation? { servers[uid]?.origin.creation }
 
-    /// Whether a server was deleted.
+    /// Whether a member was deleted.
     func isDeleted(_ uid: ServerUID) -> Bool { tombstones[uid] != nil }
 
     /// All tombstones, in ascending order of their UIDs.
@@ -88,10 +91,10 @@ struct WALNodeState: Sendable {
     /// All peers, in ascending order of their NodeIDs.
     var sortedPeers: [KnownPeer] { peers.values.sorted { $0.nodeID < $1.nodeID } }
 
-    /// The live servers in the order of their creation.
+    /// The members that are neither `lost` nor deleted, in the order of their creation.
     var liveServers: [ServerUID] { sortedServers.map(\.origin.creation.uid).filter { !lost.contains($0) } }
 
-    /// Applies a record. The caller must drop records of servers that are lost or deleted.
+    /// Applies a record. The caller must drop the records of members that are `lost` or deleted.
     mutating func apply(_ record: WALRecord) {
         switch record {
         case .entries(let record): extend(by: record)
@@ -107,10 +110,12 @@ struct WALNodeState: Sendable {
         case .logEnd(let uid, let index, let term): servers[uid]?.end = (index, term)
         case .snapshotFloor(let uid, let index, let term):
             servers[uid]?.floor = (index, term)
-            // If the log was truncated and nothing has followed, it now continues behind the snapshot.
+            // If the Raft log was truncated and no entries have followed, the log now continues after the snapshot, so
+            // move the truncation point there.
             if let from = servers[uid]?.truncatedFrom, from <= index { servers[uid]?.truncatedFrom = index.next }
         case .peer(let peer):
-            // An incarnation above the limit is invalid, and must not hide the real one for ever.
+            // Ignore a record with an older incarnation than the known peer's. Accept it if the known incarnation is
+            // above the limit, because that invalid value would otherwise block all updates permanently.
             if let known = peers[peer.nodeID], known.incarnation > peer.incarnation,
                 known.incarnation.rawValue <= Limits.position
             {
@@ -126,13 +131,15 @@ struct WALNodeState: Sendable {
     /// Applies a record of entries.
     mutating func extend(by record: EntriesRecord) { servers.update(record.uid) { $0.extend(record) } }
 
-    /// Stops repeating the deletion of these servers. Older records of a server are released no later than the record
-    /// of its deletion, so recovery does not find them without it.
+    /// Removes the tombstones of these members, so that new checkpoints no longer repeat them. This is safe because a
+    /// member's older records are released no later than its deletion record, so recovery never finds those records
+    /// without the deletion.
     mutating func forgetDeletions(_ servers: some Sequence<ServerUID>) {
         for server in servers { tombstones[server] = nil }
     }
 
-    /// The records of a checkpoint. Their order depends only on the state.
+    /// Returns the records of the checkpoint with which a new log file begins. The order of the records depends only on
+    /// the state.
     func records() -> [WALRecord] {
         var records: [WALRecord] = []
         for server in sortedServers {
@@ -158,7 +165,7 @@ struct WALNodeState: Sendable {
     private var sortedServers: [Server] { servers.values.sorted { $0.origin.order < $1.origin.order } }
 
     private mutating func create(_ creation: ServerCreation) {
-        // A checkpoint repeats servers that are known already.
+        // Ignore a repeated creation, because each checkpoint repeats the members that are already known.
         guard servers[creation.uid] == nil else { return }
         tombstones[creation.uid] = nil
         let bytes = WALRecord.serverCreated(creation).byteCount
@@ -173,7 +180,8 @@ struct WALNodeState: Sendable {
         servers[uid]?.truncatedFrom = min(server.truncatedFrom ?? from, from)
     }
 
-    /// The index that a server's log reaches at least.
+    /// Returns the index that the member's Raft log is known to have reached: the higher of its last entry and its last
+    /// applied entry.
     func end(of uid: ServerUID) -> LogIndex {
         max(servers[uid]?.end.index ?? .zero, servers[uid]?.lastApplied ?? .zero)
     }

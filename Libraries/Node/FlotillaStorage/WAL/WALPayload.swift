@@ -1,14 +1,14 @@
 import FlotillaWire
 import NIOCore
 
-/// A record as it is stored in a file: one that was appended, or one that begins or ends a checkpoint.
+/// An item in a write-ahead log file: either a `WALRecord`, or a marker for the beginning or end of a checkpoint.
 enum WALItem: Sendable {
-    /// A record that was appended, or one that a checkpoint repeats.
+    /// A record that was appended to the log, or that is repeated in a checkpoint.
     case record(WALRecord)
-    /// A checkpoint begins. All files from `oldest` on are needed to read this log.
+    /// Marks the beginning of a checkpoint. Recovery needs all log files from sequence number `oldest` on.
     case checkpointBegin(oldest: UInt64)
-    /// A checkpoint ends. `records` is the number of records between the two marks, and `checksum` the CRC32C of their
-    /// envelope checksums, in order.
+    /// Marks the end of a checkpoint. `records` is the number of records between the two markers, and `checksum` is the
+    /// CRC32C of their envelope checksums, in order.
     case checkpointEnd(records: UInt32, checksum: UInt32)
 
     var kind: WALRecordKind {
@@ -21,7 +21,7 @@ enum WALItem: Sendable {
 }
 
 extension WALRecord {
-    /// The size of the record in a batch, in bytes. Not for entries.
+    /// The size of the record in a batch, in bytes. Must not be used for a record of entries.
     var byteCount: Int {
         var payload = ByteBuffer()
         WALPayload.encode(.record(self), into: &payload)
@@ -45,8 +45,8 @@ extension WALRecord {
     }
 }
 
-/// Encodes and decodes the payloads of all records but entries. A reader ignores bytes behind the fields that it knows,
-/// so that a newer minor version can add some.
+/// Encodes and decodes the payloads of all records except entries. The decoder ignores bytes after the fields that it
+/// knows, so that a newer minor version can add fields.
 enum WALPayload {
     static func encode(_ item: WALItem, into buffer: inout ByteBuffer) {
         switch item {
@@ -95,7 +95,7 @@ enum WALPayload {
         creation.initial.encodeWhole(into: &buffer)
     }
 
-    /// Decodes a payload whose checksum is right.
+    /// Decodes a payload whose checksum has been verified.
     static func decode(
         _ kind: WALRecordKind, uid: ServerUID, from payload: ByteBuffer
     ) throws(WireError) -> WALItem {
@@ -151,7 +151,7 @@ enum WALPayload {
         let incarnation = Incarnation(try reader.integer())
         let name = try reader.nodeName()
         let address = try reader.address()
-        // Records of earlier releases don't have it.
+        // Records written by earlier releases don't have the `start` field.
         let start: UInt64 = reader.remaining > 0 ? try reader.integer() : 0
         return KnownPeer(nodeID: nodeID, name: name, address: address, incarnation: incarnation, start: start)
     }

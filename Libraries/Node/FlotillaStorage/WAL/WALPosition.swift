@@ -1,15 +1,15 @@
 import FlotillaWire
 
-/// A request of the log for a prepared file.
+/// The write-ahead log's request to preallocate a file.
 public struct WantedFile: Equatable, Sendable {
     /// The sequence number for the file.
     public var sequence: UInt64
-    /// The sequence number of the released file to reuse; `nil` to create a new one.
+    /// The sequence number of an obsolete log file to reuse; `nil` to create a new file.
     public var released: UInt64?
     /// The minimum length in bytes; `nil` for `wal-max-size-bytes`.
     public var length: UInt64?
 
-    /// A request for a file with this number.
+    /// Creates a request for a file with this sequence number.
     public init(sequence: UInt64, released: UInt64? = nil, length: UInt64? = nil) {
         self.sequence = sequence
         self.released = released
@@ -29,19 +29,20 @@ public struct PreparedFile: Equatable, Sendable {
 
 /// Where the log continues after recovery, and which files it has.
 public struct WALPosition: Sendable {
-    /// The end of a file that the log can continue to write: the last batch is whole, and no torn one follows it.
+    /// The position in an existing file at which the log can resume writing: the last batch is complete, and no torn
+    /// batch follows it.
     struct Resumption: Equatable, Sendable {
         var header: WALFileHeader
         var offset: UInt64
-        /// Whether the last batch was a seal.
+        /// Whether the last batch was a seal, an empty batch which proves that the previous batch was durable.
         var sealed: Bool
     }
 
     /// The node that the files belong to.
     var nodeID: NodeID
-    /// The file to continue in; `nil` to begin with the next prepared one.
+    /// The file and offset at which to resume writing; `nil` to begin with the next prepared file.
     var resumption: Resumption?
-    /// The prepared files, in ascending order.
+    /// The preallocated files that are ready for use, in ascending order of their sequence numbers.
     var prepared: [PreparedFile] = []
     /// The sequence number for the next file to prepare.
     var nextSequence: UInt64 = 1
@@ -49,13 +50,14 @@ public struct WALPosition: Sendable {
     var nextBatch: UInt64 = 1
     /// The checksum of the last batch's header.
     var previousChecksum: UInt32 = 0
-    /// The oldest file that is still needed; 0 if there is none.
+    /// The sequence number of the oldest file that is still needed; 0 if there is none.
     var oldestSequence: UInt64 = 0
-    /// The servers with entries in the file of `resumption`.
+    /// The members that have entries in the file in which the log resumes writing.
     var contents = WALFileTally()
-    /// Released files that still exist, in ascending order.
+    /// The sequence numbers of files that are no longer needed but still exist, in ascending order.
     var released: [UInt64] = []
-    /// The length of each file in bytes, by sequence number. They can differ, as the setting may have changed.
+    /// The length of each file in bytes, by sequence number. The lengths can differ, for example if
+    /// `wal-max-size-bytes` has changed.
     var lengths: [UInt64: UInt64] = [:]
 }
 
@@ -80,6 +82,6 @@ public struct WALStart: Sendable {
         return status
     }
 
-    /// The start of a new node's log.
+    /// Creates the initial state for the empty write-ahead log of a new node.
     public init(nodeID: NodeID) { self.init(position: WALPosition(nodeID: nodeID), nodeState: WALNodeState()) }
 }

@@ -2,14 +2,15 @@ import FlotillaWire
 
 /// How the reader loads files, and when it trusts the page cache.
 extension WALReader {
-    /// Reads the first `count` bytes of a file into `memory`, or all of it if it is shorter.
+    /// Reads the first `count` bytes of a file into `memory`, or the whole file if the file is shorter.
     ///
     /// - Returns: how many bytes were read.
     mutating func load(_ path: String, count: Int) async throws(StorageError) -> Int {
         if memory.capacity < count { memory = AlignedMemory(capacity: count) }
         if !readsCache {
-            // Bypass the page cache: after a failed sync, it may show data that the disk does not hold, and later syncs
-            // report success all the same. A result that is no multiple of the alignment means the end of the file.
+            // Bypass the page cache. After a failed sync, the cache may return data that is not on the disk, and later
+            // syncs still report success. A byte count that is not a multiple of the alignment indicates the end of the
+            // file.
             do throws(FileSystemError) {
                 return try await read(path, .direct, count: AlignedMemory.roundUp(count), atMost: count)
             } catch {
@@ -22,8 +23,8 @@ extension WALReader {
         }
     }
 
-    /// Reads a file, with up to three attempts if the disk can't return the data. The cause may be temporary, and
-    /// without its log a node can't start.
+    /// Reads a file, with up to three attempts if the disk can't return the data. The cause may be temporary, and a
+    /// node can't start without its write-ahead log.
     private func read(
         _ path: String, _ options: OpenOptions, count: Int, atMost limit: Int
     ) async throws(FileSystemError) -> Int {

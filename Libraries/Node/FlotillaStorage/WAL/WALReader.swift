@@ -2,19 +2,21 @@ import FlotillaWire
 
 /// Reads the files of a node's write-ahead log without changing them.
 ///
-/// A bad batch is torn if nothing shows that it was ever durable. Two things can show that: a later batch in the same
-/// file, or a later file whose first batch has a higher number. A torn batch is dropped as a whole. Any other bad batch
-/// is damage. The reader lists all damage, and continues behind it as far as possible.
+/// An invalid batch is considered *torn* (partially written) unless there is proof that it was once durable. The proof
+/// is either a later batch in the same file, or a later file whose first batch has a higher number. A torn batch is
+/// dropped as a whole, and any other invalid batch is corruption. The reader lists all corruption, and continues after
+/// it where possible.
 ///
-/// First `inspect` every file, then `begin`, then `read` the files that hold batches, in the order of their numbers.
+/// Call `inspect` for every file, then `begin`, and then `read` for each file that contains batches, in the order of
+/// the sequence numbers.
 struct WALReader {
-    /// What is left of a torn or abandoned batch behind the last batch of a file.
+    /// The remains of a partially written or abandoned batch after the last complete batch of a file.
     struct TornTail: Equatable, Sendable {
         /// The file's path.
         var file: String
-        /// Where it begins.
+        /// The file offset at which the torn batch begins.
         var offset: UInt64
-        /// Its length in bytes, in whole blocks.
+        /// The length of the torn batch in bytes, rounded up to whole blocks.
         var length: UInt64
     }
 
@@ -24,16 +26,16 @@ struct WALReader {
 
     /// The state that results from the records read so far.
     private(set) var replay: WALReplay
-    /// Counts what was read.
+    /// Statistics about the data that has been read.
     private(set) var report = RecoveryReport()
-    /// The first entries behind a gap in a server's log, by server. What is missing may still follow later in the
-    /// write-ahead log.
+    /// A pending corruption report for each member whose Raft log has had a gap during the replay. The report is
+    /// deferred, because a later record may fill the gap.
     private var gaps: [ServerUID: Damage] = [:]
-    /// Damage that is not harmless.
+    /// The corruption that was found, excluding harmless corruption.
     private(set) var damages: [Damage] = []
-    /// Where the log can continue.
+    /// The position at which the write-ahead log can resume writing.
     var position: WALPosition
-    /// The servers with entries in each file that was read.
+    /// For each file that was read, the members that have entries in the file.
     private(set) var closedFiles: [WALFileContents] = []
     /// The torn or abandoned batches that were found.
     private(set) var tornTails: [TornTail] = []
@@ -41,15 +43,16 @@ struct WALReader {
     private(set) var entryCount: UInt64 = 0
     /// The bytes of the file that was loaded last.
     var memory = AlignedMemory(capacity: 0)
-    /// Whether the previous batch was read. Then the next one must continue its number and checksum.
+    /// Whether the previous batch was read successfully. If so, the next batch must have the next batch number, and
+    /// must refer to the previous batch's checksum.
     private var chained = true
-    /// The place of the last batch in the file that was read last.
+    /// The byte range of the last batch in the most recently read file.
     private(set) var lastBatch: Range<Int>?
     /// Whether the file system does not support direct reads, so that the page cache had to be trusted.
     var readsCache = false
 
     /// - Parameters:
-    ///   - bases: what each server has in snapshots and segments.
+    ///   - bases: the state in each member's snapshots and segments.
     ///   - filter: which entries to keep in memory. All entries are verified.
     init(
         directory: String, nodeID: NodeID, bases: [ServerUID: RecoveredBase], filter: EntryFilter, files: AsyncFiles
@@ -61,7 +64,7 @@ struct WALReader {
         replay = WALReplay(bases: bases, filter: filter)
     }
 
-    /// Records damage.
+    /// Records a corruption report. Unless the corruption is harmless, marks the affected member as corrupted.
     mutating func add(_ damage: Damage) {
         guard !damage.isHarmless else {
             report.harmless.append(damage)
@@ -71,13 +74,14 @@ struct WALReader {
         if let server = damage.server { replay.markDamaged(server) }
     }
 
-    /// Forgets damage in files that are not needed.
+    /// Discards the corruption reports for these files, which the write-ahead log no longer needs.
     mutating func forgetDamages(of summaries: [WALFileSummary]) {
         let paths = Set(summaries.map(\.path))
         damages.removeAll { paths.contains($0.file) }
     }
 
-    /// The lost servers: those that the log says were lost at an earlier start, and those that were found damaged now.
+    /// The members whose data is unusable: the members that the log recorded as `lost` at an earlier startup, and the
+    /// members in which this reader found corruption.
     var lost: [LostServer] {
         let nodeState = replay.nodeState
         let found = damages.compactMap(\.server).filter { !nodeState.isDeleted($0) && !nodeState.isLost($0) }
@@ -85,8 +89,9 @@ struct WALReader {
             LostServer(uid: $0, creation: nodeState.creation(of: $0), damage: nil)
         }
         let new = Set(found).map { uid in
-            // Real damage in the log counts first. Otherwise a refused read does: missing data may only be a
-            // consequence of it, and the next start can find the server whole.
+            // Choose the report that decides whether the member can recover. Prefer definite corruption in the
+            // write-ahead log. Next, prefer a disk read error, because missing data may only be a consequence of that
+            // error, and the next startup may find the member intact.
             let own = damages.filter { $0.server == uid }
             let decisive = own.first { !$0.isRefusal && !$0.isAbsence && isInLog($0) } ?? own.first { $0.isRefusal }
             return LostServer(uid: uid, creation: nodeState.creation(of: uid), damage: decisive ?? own.first)
@@ -94,18 +99,19 @@ struct WALReader {
         return (recorded + new).sorted { $0.uid < $1.uid }
     }
 
-    /// Whether damage is in a file of the write-ahead log, and not in a file of a server.
+    /// Whether corruption is in a file of the write-ahead log, and not in a file of a member.
     private func isInLog(_ damage: Damage) -> Bool { AsyncFiles.parent(of: damage.file) == directory }
 
-    /// Records the gaps that were never filled. To be called when all files are read.
+    /// Reports the gaps in members' Raft logs that no later record has filled. Call this method after all files have
+    /// been read.
     mutating func addGaps() {
         for server in replay.sortedServers where server.missing != nil && !replay.isDamaged(server.creation.uid) {
             if let gap = gaps[server.creation.uid] { add(gap) }
         }
     }
 
-    /// Determines which files are full and which were released, when all files are read. Files before the oldest one
-    /// that is needed still exist if the node stopped before it could delete them.
+    /// Determines which files are full and which have been released (are no longer needed). Call this method after all
+    /// files have been read. Released files still exist if the node stopped before it could delete them.
     mutating func findReleasedFiles(_ summaries: [WALFileSummary]) {
         position.released = summaries.map(\.sequence).filter { $0 < replay.oldestSequence }
         closedFiles.removeAll { $0.sequence < replay.oldestSequence }
@@ -116,8 +122,8 @@ struct WALReader {
         coverEmptyFiles(summaries)
     }
 
-    /// Counts files whose first batch was torn as part of the file before them, so that they are released with it. If
-    /// there is no such file, they are released by themselves.
+    /// Assigns files whose first batch was torn to the preceding full file, so that they are released together with
+    /// that file. If there is no preceding file, they get their own element in `closedFiles`.
     private mutating func coverEmptyFiles(_ summaries: [WALFileSummary]) {
         let next =
             position.resumption?.header.sequence ?? position.prepared.first?.sequence
@@ -137,8 +143,8 @@ struct WALReader {
 extension WALReader {
     /// Reads the header and the first batch header of a file, or all of the file if no batch begins there.
     ///
-    /// - Throws: `version` or `wrongNode` for a file of another format or node, `corrupt` for one that is longer than
-    ///   the maximum, and errors of the file system.
+    /// - Throws: `version` or `wrongNode` for a file with an unsupported format or from another node, `corrupt` for a
+    ///   file that is longer than the maximum, and errors of the file system.
     mutating func inspect(_ name: String, sequence: UInt64) async throws(StorageError) -> WALFileSummary {
         let path = "\(directory)/\(name)"
         let size = try await asStorageError { () async throws(FileSystemError) in try await files.size(path) ?? 0 }
@@ -183,20 +189,21 @@ extension WALReader {
         lastBatch = nil
         replay.beginFile()
         readBatches(WALFileImage(path: summary.path, header: header, bytes: bytes), next: next)
-        // This also covers empty files in between, whose first batch was torn by a crash. They are released together
-        // with this file.
+        // Extend the sequence number over any files before `next` that are empty because a crash tore their first
+        // batch. Those files are released together with this file.
         let last = max(summary.sequence, (next?.sequence ?? 0) - (next == nil ? 0 : 1))
         closedFiles.append(WALFileContents(sequence: last, replay.contents))
     }
 
-    /// The numbers of missing files. All files must exist from the oldest one that is needed to the highest one that
-    /// may hold batches.
+    /// Returns the sequence numbers of missing files. Every file must exist from the oldest needed file through
+    /// `highest`, the last file that may contain batches.
     ///
     /// - Parameter summaries: all files that exist, in the order of their numbers.
     func missing(_ summaries: [WALFileSummary], through highest: UInt64) -> [ClosedRange<UInt64>] {
         let written = summaries.filter(\.hasBatches)
         let last = max(written.last?.sequence ?? 0, highest)
-        // The first file has number 1. It is needed until a checkpoint names a later file as the oldest.
+        // If no checkpoint names an oldest needed file, the log needs all files from the first file, which has number
+        // 1.
         var next =
             replay.oldestSequence == 0 ? (highest > 0 ? 1 : written.first?.sequence ?? 1) : replay.oldestSequence
         var missing: [ClosedRange<UInt64>] = []
@@ -232,14 +239,15 @@ extension WALReader {
         endFile(image, at: offset, next: next)
     }
 
-    /// Whether something shows that a batch was durable.
+    /// Returns whether a later batch, in this file or the next file, proves that the batch with this number was once
+    /// durable.
     private func wasDurable(_ number: UInt64, at offset: Int, in image: WALFileImage, next: WALFileSummary?) -> Bool {
         if let next { return next.firstBatch.map { number < $0 } ?? true }
         return image.nextBatch(after: offset, atLeast: number + 1) != nil
     }
 
-    /// Called where a batch should begin and none does. Returns where to continue behind the damage; `nil` at the end
-    /// of the file's batches.
+    /// Handles an offset at which a batch is expected but no valid batch begins. Returns the offset of the next valid
+    /// batch, or `nil` if the file has no more batches.
     private mutating func skipBadBatch(_ image: WALFileImage, at offset: Int, next: WALFileSummary?) -> Int? {
         guard let later = image.nextBatch(after: offset, atLeast: position.nextBatch) else {
             if let next, next.firstBatch.map({ position.nextBatch < $0 }) ?? true {
@@ -282,11 +290,13 @@ extension WALReader {
             sealed: found.header.recordCount == 0)
     }
 
-    /// Determines where the log continues. That is behind the last batch, if no torn batch follows it and the file's
-    /// checkpoint is complete; otherwise in a fresh file. So a torn batch stays in place and can be examined.
+    /// Determines where the write-ahead log resumes writing. The log resumes after the last batch if no torn batch
+    /// follows and the file's checkpoint is complete. Otherwise it starts a new file, so that a torn batch is preserved
+    /// for examination.
     ///
-    /// In a reused file, a torn batch without a valid header can't be recognised, and the log overwrites it. That is
-    /// safe: no record in it was reported as durable, and no checksum accepts a part of it as part of a new batch.
+    /// In a reused file, a torn batch without a valid header can't be recognized, and the log overwrites it. That is
+    /// safe, because no record in the torn batch was reported as durable, and the checksums prevent its remains from
+    /// being accepted as part of a new batch.
     private mutating func endFile(_ image: WALFileImage, at offset: Int, next: WALFileSummary?) {
         if let first = next?.firstBatch, !chained { position.nextBatch = max(position.nextBatch, first) }
         let length = image.tornBytes(from: offset)

@@ -1,11 +1,11 @@
 import FlotillaWire
 import NIOCore
 
-/// A run of consecutive encoded entries of one server's log.
+/// A run of consecutive encoded entries of one member's log.
 public struct EntriesRecord: Sendable {
-    /// The server.
+    /// The member whose Raft log the entries belong to.
     public var uid: ServerUID
-    /// How often the server's log had been truncated when the entries were appended.
+    /// The number of times that the member had truncated its Raft log when the entries were appended.
     public var epoch: LogEpoch
     /// The index of the first entry.
     public var first: LogIndex
@@ -13,7 +13,8 @@ public struct EntriesRecord: Sendable {
     public var count: Int
     /// The term of the last entry.
     public var lastTerm: Term
-    /// The encoded entries, back to back. The log writes them as they are, so their checksums must be right.
+    /// The encoded entries, back to back. The write-ahead log writes these bytes unchanged, so their checksums must
+    /// already be correct.
     public var bytes: ByteBuffer
 
     public init(uid: ServerUID, epoch: LogEpoch, first: LogIndex, count: Int, lastTerm: Term, bytes: ByteBuffer) {
@@ -29,23 +30,23 @@ public struct EntriesRecord: Sendable {
     public var last: LogIndex { first + (count - 1) }
 }
 
-/// The parameters with which a server was created.
+/// The parameters with which a member was created.
 public struct ServerCreation: Equatable, Sendable {
-    /// The server's UID, which identifies its storage.
+    /// The member's UID, which identifies its storage.
     public var uid: ServerUID
-    /// The ID of its cluster.
+    /// The ID of the member's cluster.
     public var clusterID: ClusterID
-    /// The name of its cluster.
+    /// The name of the member's cluster.
     public var clusterName: ClusterName
-    /// The server's name.
+    /// The member's name.
     public var id: ServerID
     /// The name of the state machine's type.
     public var machine: String
-    /// The configuration of the state machine, as the machine has encoded it.
+    /// The state machine's configuration, in the state machine's own encoding.
     public var machineConfiguration: ByteBuffer
     /// The members of the cluster at index 0.
     public var initial: ClusterConfiguration
-    /// When the server was created, in nanoseconds since 1970 by the clock of the creating node. For people.
+    /// When the member was created, in nanoseconds since 1970 by the clock of the creating node. Intended for display.
     public var createdAt: UInt64
 
     public init(
@@ -57,7 +58,7 @@ public struct ServerCreation: Equatable, Sendable {
         self.clusterName = clusterName
         self.id = id
         self.machine = machine
-        // Copied: a slice would keep the whole buffer that it comes from in memory, as long as the server exists.
+        // Copy the bytes, because a slice would keep its whole source buffer in memory as long as the member exists.
         self.machineConfiguration =
             machineConfiguration.readableBytes == 0
             ? ByteBuffer() : ByteBuffer(bytes: machineConfiguration.readableBytesView)
@@ -66,33 +67,34 @@ public struct ServerCreation: Equatable, Sendable {
     }
 }
 
-/// The record of a deleted server. It tells a member that comes back late that its cluster was deleted. A server also
-/// leaves one if its cluster never started, or if a new member took its place on the node.
+/// The record of a deleted member. The node uses the tombstone to tell a member that was offline that its cluster was
+/// deleted. A member also leaves a tombstone if its cluster never started, or if a new member replaced it on the same
+/// node.
 public struct Tombstone: Equatable, Sendable {
-    /// The server's UID.
+    /// The member's UID.
     public var uid: ServerUID
-    /// The ID of its cluster.
+    /// The ID of the deleted member's cluster.
     public var clusterID: ClusterID
-    /// The index of the entry that ended the cluster; zero if the cluster still exists or never started.
+    /// The index of the log entry that deleted the cluster; zero if the cluster still exists or never started.
     public var index: LogIndex
-    /// The term of that entry. Without such an entry, `serverOnly` if the cluster still exists, and zero if its start
-    /// was given up.
+    /// The term of the log entry that deleted the cluster. If there is no such entry, the value is `serverOnly` if the
+    /// cluster still exists, and zero if the cluster's start was abandoned.
     public var term: Term
 
-    /// The value of `term` if only the server was deleted, and not its cluster.
+    /// The value of `term` if only the member was deleted, and not its cluster.
     public static let serverOnly = Term(1)
 
-    /// Whether the whole cluster is gone, and not only this server. Records of earlier releases don't distinguish the
-    /// two, and count as a start that was given up.
+    /// Whether the whole cluster was deleted or abandoned, and not only this member. Tombstones from earlier releases
+    /// don't make this distinction, and are treated as an abandoned cluster start.
     public var isOfCluster: Bool { index > .zero || term == .zero }
 
-    /// Stands for no server. It says that deletions before a time, in nanoseconds since 1970, were forgotten although
-    /// not all nodes had heard of them.
+    /// Creates a special tombstone that represents no member. It records that the node has dropped the tombstones of
+    /// deletions up to `time`, in nanoseconds since 1970, although not all nodes had learned of those deletions.
     package init(droppedAt time: UInt64) {
         self.init(uid: ServerUID(high: 1, low: time), clusterID: .none, index: .zero, term: Self.serverOnly)
     }
 
-    /// The time given to `init(droppedAt:)`; `nil` for the tombstone of a server.
+    /// The time that was passed to `init(droppedAt:)`; `nil` for an ordinary tombstone of a member.
     package var droppedAt: UInt64? { clusterID == .none && uid.high == 1 ? uid.low : nil }
 
     public init(uid: ServerUID, clusterID: ClusterID, index: LogIndex, term: Term) {
@@ -103,7 +105,7 @@ public struct Tombstone: Equatable, Sendable {
     }
 }
 
-/// What the log remembers about another node.
+/// The information that the write-ahead log stores about another node.
 public struct KnownPeer: Equatable, Sendable {
     /// The node's ID.
     public var nodeID: NodeID
@@ -111,13 +113,14 @@ public struct KnownPeer: Equatable, Sendable {
     public var name: NodeName
     /// The last known address that the node listens on.
     public var address: NodeAddress
-    /// The highest incarnation seen of the node.
+    /// The highest incarnation (startup count) that has been seen for the node.
     public var incarnation: Incarnation
-    /// The random number of that start; 0 if unknown. It reveals an old copy of the node's disk.
+    /// The random number that the node chose at the startup with this incarnation; 0 if unknown. Used to detect a node
+    /// that runs on an old copy of its data directory.
     public var start: UInt64
 
-    /// A node that an operator has removed from the fleet. The impossible incarnation and address mark it. Older
-    /// releases ignore such an incarnation.
+    /// Creates the record of a node that an operator has removed from the fleet. An impossible incarnation and address
+    /// mark the record. Older releases ignore such an incarnation.
     package init(forgotten nodeID: NodeID, name: NodeName) {
         self.init(nodeID: nodeID, name: name, address: Self.nowhere, incarnation: Incarnation(UInt64.max))
     }
@@ -138,37 +141,39 @@ public struct KnownPeer: Equatable, Sendable {
 
 /// A record of the write-ahead log. Records become durable in the order in which they are appended.
 ///
-/// `serverCreated` must come before every other record of its server. The log drops records of a server that follow its
-/// `serverLost` or `serverDeleted`.
+/// `serverCreated` must come before every other record of its member. The log drops a member's records that follow the
+/// member's `serverLost` or `serverDeleted` record.
 public enum WALRecord: Sendable {
-    /// Entries of a server's log. If the first index is not above the log's last one, they replace everything from
-    /// there on.
+    /// Entries of a member's Raft log. If the first index is not above the log's last index, the entries replace all
+    /// entries from that first index on.
     case entries(EntriesRecord)
-    /// A server's term and vote.
+    /// A member's term and vote.
     case hardState(ServerUID, HardState)
-    /// A server truncated its log: all entries from an index on are gone.
+    /// A member truncated its Raft log, which removed all entries from the given index on.
     case truncated(ServerUID, from: LogIndex)
-    /// A server was created.
+    /// A member was created.
     indirect case serverCreated(ServerCreation)
-    /// A server was deleted. Only its tombstone remains.
+    /// A member was deleted. Only its tombstone remains.
     case serverDeleted(ServerUID, ClusterID, index: LogIndex, term: Term)
-    /// How far a server has applied its log. The index must not be ahead of the durable entries.
+    /// The last index that a member has applied. The index must not exceed the member's last durable entry.
     case lastApplied(ServerUID, LogIndex)
-    /// A durable snapshot covers everything up to this index, whose term is given.
+    /// A durable snapshot covers the member's entries up to and including this index and term.
     case snapshotFloor(ServerUID, LogIndex, Term)
-    /// The last entry of a server's log when the file began, and its term. All entries up to there that are in no later
-    /// file must be in segments or below a snapshot. Only the log itself writes this, in its checkpoints.
+    /// The index and term of the last entry in a member's Raft log when this file was started. Every entry up to that
+    /// index must be in a write-ahead log file, in a segment, or covered by a snapshot. Only the `WriteAheadLog` writes
+    /// this record, in its checkpoints.
     case logEnd(ServerUID, LogIndex, Term)
-    /// Another node was met, or has changed.
+    /// This node has discovered another node, or the other node's details have changed.
     indirect case peer(KnownPeer)
-    /// A server's data is damaged. Under this UID it never votes, acknowledges or counts again, and only its deletion
-    /// may follow. The log may not know its creation.
+    /// A member's data is corrupted. Under this UID, the member never again votes, acknowledges entries or counts
+    /// towards a majority. Only the member's `serverDeleted` record may follow. The member's `serverCreated` record may
+    /// be missing from the log.
     case serverLost(ServerUID)
-    /// No file before this sequence number is needed any more. Its entries are in segments, covered by snapshots,
-    /// written again to a later file, or truncated. The log reuses or deletes these files once this record is durable.
+    /// The files before this sequence number are no longer needed. Their entries are in segments, covered by snapshots,
+    /// rewritten to a later file, or truncated. The log reuses or deletes these files once this record is durable.
     case filesReleased(oldest: UInt64)
 
-    /// The server of the record; `nil` if it belongs to none.
+    /// The member that the record belongs to; `nil` if the record does not belong to a member.
     public var uid: ServerUID? {
         switch self {
         case .entries(let record): record.uid

@@ -1,7 +1,7 @@
 import FlotillaWire
 
-/// The kind of a record, as stored in files. The numbers never change. An unknown number in a known major version is
-/// damage.
+/// The kind of a record, as stored in files. The raw values must never change. An unknown value in a file with a known
+/// major version is treated as corruption.
 enum WALRecordKind: UInt8, CaseIterable {
     case entries = 1
     case hardState = 2
@@ -18,20 +18,20 @@ enum WALRecordKind: UInt8, CaseIterable {
     case logEnd = 13
 }
 
-/// The header of a record: 32 bytes at a multiple of 8 inside its batch.
+/// The header of a record, called its envelope: 32 bytes at an offset in the batch that is a multiple of 8.
 ///
 /// | offset | bytes | field |
 /// | --- | --- | --- |
 /// | 0 | 1 | kind |
 /// | 1 | 3 | reserved, 0 |
 /// | 4 | 4 | length of the payload that follows |
-/// | 8 | 16 | UID of the server; zeros if there is none |
+/// | 8 | 16 | UID of the member; zeros if there is none |
 /// | 24 | 4 | checksum of the payload |
 /// | 28 | 4 | checksum of bytes 0 to 27, for entries also of bytes 32 to 55; bound to file and offset |
 ///
 /// The checksum of the payload is its CRC32C. For entries, it is the CRC32C of bytes 32 to 39 of all entry headers.
-/// These bytes are themselves checksums of the rest of the entries. The fixed part of an entries payload, which says
-/// where the run belongs, is covered by the envelope's own checksum.
+/// These bytes are themselves checksums of the rest of the entries. The fixed part of an entries payload, which holds
+/// their position in the Raft log, is covered by the envelope's own checksum.
 struct WALRecordEnvelope: Equatable, Sendable {
     static let byteCount = 32
     static let alignment = 8
@@ -44,8 +44,8 @@ struct WALRecordEnvelope: Equatable, Sendable {
     /// The size of a record with a payload of this length, including the padding before the next record.
     static func span(payload: Int) -> Int { (byteCount + payload + alignment - 1) & ~(alignment - 1) }
 
-    /// Writes the envelope and returns its checksum. For entries, the fixed part of the payload must already be in
-    /// place.
+    /// Writes the envelope and returns its checksum. For a record of entries, the `WALEntriesHead` must already have
+    /// been written after the envelope, because the checksum covers it.
     func store(to base: UnsafeMutableRawPointer, seed: UInt32, offset: UInt64) -> UInt32 {
         base.storeBytes(of: UInt32(kind).littleEndian, as: UInt32.self)
         base.storeBytes(of: payloadLength.littleEndian, toByteOffset: 4, as: UInt32.self)

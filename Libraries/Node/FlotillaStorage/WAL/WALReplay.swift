@@ -1,14 +1,15 @@
 import FlotillaWire
 
-/// Rebuilds the state of a node by applying the records of its log in their order.
+/// Rebuilds the state of a node by applying the records of its write-ahead log in order.
 struct WALReplay {
     private(set) var nodeState = WALNodeState()
     private var servers: [ServerUID: RecoveredServer] = [:]
-    /// The damaged servers. Damage that only follows from the first is not reported again.
+    /// The members whose data is corrupted. Further inconsistencies in these members' records are not reported, because
+    /// they may be consequences of the first corruption.
     private var damaged: Set<ServerUID> = []
-    /// The records counted since a checkpoint began; `nil` outside of one.
+    /// The count and running checksum of the records since the current checkpoint began; `nil` outside a checkpoint.
     private var checkpoint: (records: UInt32, checksum: UInt32)?
-    /// What each server has in snapshots and segments.
+    /// The state in each member's snapshots and segments, on top of which the records are applied.
     private let bases: [ServerUID: RecoveredBase]
 
     private var filter: EntryFilter
@@ -18,12 +19,13 @@ struct WALReplay {
         self.filter = filter
     }
 
-    /// The oldest file that is needed, by the newest record that says so; 0 before the first one.
+    /// The sequence number of the oldest needed file, according to the records replayed so far; 0 until a record
+    /// specifies it.
     private(set) var oldestSequence: UInt64 = 0
-    /// Whether the checkpoint of the current file is complete.
+    /// Whether the checkpoint (the copy of the node's state) at the start of the current file has been read completely.
     private(set) var hasCheckpoint = false
 
-    /// The servers in the order of their creation.
+    /// The members in the order of their creation.
     var sortedServers: [RecoveredServer] {
         nodeState.liveServers.compactMap { uid in
             var server = servers[uid]
@@ -33,7 +35,7 @@ struct WALReplay {
         }
     }
 
-    /// The servers with entries in the current file.
+    /// The members with entries in the current file.
     private(set) var contents = WALFileTally()
 
     mutating func beginFile() {
@@ -42,7 +44,7 @@ struct WALReplay {
         hasCheckpoint = false
     }
 
-    /// The gap before the entries that were applied last.
+    /// The gap, if any, in the Raft log of the member whose entries were applied most recently.
     private var gap: (server: ServerUID, entries: ClosedRange<LogIndex>)?
 
     /// Returns and clears the gap before the most recently applied entries, if there is a gap.
@@ -51,15 +53,15 @@ struct WALReplay {
         return gap
     }
 
-    /// Marks a server as damaged.
+    /// Marks a member as corrupted.
     mutating func markDamaged(_ uid: ServerUID) { damaged.insert(uid) }
 
-    /// Whether a server is damaged.
+    /// Whether a member is corrupted.
     func isDamaged(_ uid: ServerUID) -> Bool { damaged.contains(uid) }
 
     /// Applies a record.
     ///
-    /// - Returns: what is wrong, if the record contradicts those before it.
+    /// - Returns: the inconsistency, if the record contradicts earlier records.
     mutating func apply(_ read: WALReadRecord) -> Inconsistency? {
         switch read.content {
         case .item(.checkpointBegin(let oldest)):
@@ -136,11 +138,13 @@ struct WALReplay {
         return nil
     }
 
-    /// Whether a record may be applied: its server was created, or the record itself creates, loses or deletes one.
-    /// Checkpoints repeat losses and deletions even if the log has no record of the creation.
+    /// Returns whether a record may be applied: either its member exists and is not `lost`, or the record itself
+    /// creates or deletes the member or marks it as `lost`. Checkpoints repeat `serverLost` and `serverDeleted` records
+    /// even if the log has no record of the member's creation.
     private func isKnown(_ record: WALRecord, _ uid: ServerUID) -> Bool {
         switch record {
-        // A creation after a deletion was written when the deletion had been forgotten, so the UID is in use again.
+        // Accept a creation even after a deletion of the same UID. Such a record was written after the tombstone had
+        // been dropped, so the UID is in use again.
         case .serverCreated, .serverDeleted, .serverLost: true
         default: nodeState.isLive(uid)
         }
@@ -153,7 +157,7 @@ struct WALReplay {
     }
 }
 
-/// How a record contradicts those before it.
+/// Describes how a write-ahead log record contradicts earlier records.
 struct Inconsistency {
     var kind: Damage.Kind
     var server: ServerUID?

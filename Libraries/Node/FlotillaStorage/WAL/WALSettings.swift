@@ -1,14 +1,17 @@
 import FlotillaWire
 
-/// How the log makes its writes durable (`wal-sync-method`). Users choose this; a `WALWriteMode` follows from it.
+/// The user's setting for how the write-ahead log makes its writes durable (`wal-sync-method`). The actual
+/// `WALWriteMode` is derived from this setting.
 public enum WALSyncMethod: String, Sendable, CaseIterable {
-    /// Direct writes that are durable when they return, if the file system supports them; else `datasync`.
+    /// Uses direct I/O with writes that are durable when they return, if the file system supports that. Otherwise
+    /// behaves like `datasync`.
     case auto
     /// Each batch is followed by `fdatasync`.
     case datasync
     /// Each batch is followed by `fsync`.
     case sync
-    /// Files are opened with `O_DSYNC`. On macOS that is not durable, so it means `datasync` there.
+    /// Files are opened with `O_DSYNC`. On macOS, where `O_DSYNC` does not make writes durable, this case behaves like
+    /// `datasync`.
     case oSync = "o_sync"
 }
 
@@ -20,13 +23,15 @@ public struct WALSettings: Sendable {
     public var fileBytes: UInt64 = 64 << 20
     /// The maximum size of all files together, in bytes (`wal-max-total-bytes`).
     public var maxTotalBytes: UInt64 = 8 << 30
-    /// How many prepared files the log keeps (`wal-prepared-files`).
+    /// The number of preallocated files that the log keeps ready (`wal-prepared-files`).
     public var preparedFiles = 2
-    /// How many full files may wait for a quiet server (`wal-max-files-behind`).
+    /// The number of full files that can accumulate before the node also flushes members that have written few entries
+    /// (`wal-max-files-behind`).
     package var filesBehind = 0
     /// The size of the log's disk; `nil` if it is unknown.
     package var diskBytes: UInt64?
-    /// How many bytes of entries recovery loads before it knows which entries are needed.
+    /// The maximum number of entry bytes that recovery loads in its first pass, before it knows which entries are
+    /// needed.
     package var recoveryBytes = Int.max
     /// The maximum size of a batch in bytes, unless a single entry is longer.
     public var batchBytes = 4 << 20
@@ -35,10 +40,10 @@ public struct WALSettings: Sendable {
     /// The maximum size of a command in bytes (`command-max-bytes`).
     public var commandBytes = Limits.commandBytesDefault
 
-    /// The default settings, for a directory.
+    /// Creates the default settings for a write-ahead log in `directory`.
     public init(directory: String) { self.directory = directory }
 
-    /// Throws for an invalid setting, and names it as users know it.
+    /// Throws if a setting is invalid. The error message uses the name of the user-facing setting.
     public func validate() throws(StorageError) {
         guard !directory.isEmpty else { throw Self.refusal("wal-data-dir", "is empty") }
         guard commandBytes > 0, commandBytes <= Limits.commandBytesMax else {
@@ -66,23 +71,28 @@ public struct WALSettings: Sendable {
         }
     }
 
-    /// How many files may be prepared, if released ones are reused. The files that wait for a quiet server are released
-    /// together when one more is full. All are needed again, and a new file costs a write of its whole length.
+    /// The maximum number of prepared files, including released files that are kept for reuse.
+    ///
+    /// Up to `filesBehind` full files accumulate because of members that write little, and these files are released
+    /// together when one more file is full. The log will need that many files again, and reusing a file avoids writing
+    /// a whole new file.
     package var maxPreparedFiles: Int {
         preparedFiles + min(maxOptionalFiles, max(preparedFiles, min(filesBehind, 63) + 1))
     }
 
-    /// How many files may be kept only to save work: full files that wait for quiet servers, or released files that wait
-    /// for reuse. They take an eighth of the disk at most, so that they cannot displace the data on a small disk.
+    /// The maximum number of files that are kept only as an optimization: full files whose flush is postponed for
+    /// members that write little, or released files that await reuse. The limit is an eighth of the disk, so that these
+    /// files can't use up the space for data on a small disk.
     package var maxOptionalFiles: Int { diskBytes.map { Int(clamping: $0 / 8 / max(1, fileBytes)) } ?? .max }
 
-    /// The size at which batches and runs of entries are split. It is at most a quarter of a file, so that each fits
-    /// into a fresh one behind its checkpoint.
+    /// The size at which batches and runs of entries are split. The limit is at most a quarter of a file, so that any
+    /// batch fits into a new file after the file's checkpoint.
     var batchLimit: Int { min(batchBytes, Int(fileBytes / 4)) }
 
     private var smallestFile: UInt64 { UInt64(Limits.walFileEntries * (commandBytes + Self.entryOverhead)) }
 
-    /// The minimum length of a file that begins with a checkpoint.
+    /// Returns the minimum length of a new file, which must hold its checkpoint (the copy of the node's state) and the
+    /// longest possible batch.
     ///
     /// - Parameters:
     ///   - repeated: the size of the checkpoint's records in bytes.
@@ -92,26 +102,27 @@ public struct WALSettings: Sendable {
         return min(UInt64(checkpointBytes(of: repeated) + longestBatch), WALFormat.fileBytesMax)
     }
 
-    /// The length for a new file that begins with a checkpoint. The checkpoint takes at most half of it. Otherwise most
-    /// of what the log writes would be repetition.
+    /// Returns the length for a new file, such that the file's checkpoint takes at most half of the file. Otherwise the
+    /// log would spend most of its writes on repeating checkpoints.
     func fileBytes(repeating repeated: Int, next: Int) -> UInt64 {
         let needed = max(
             2 * UInt64(checkpointBytes(of: repeated)), leastFileBytes(repeating: repeated, next: next))
         guard needed > fileBytes else { return fileBytes }
-        // Rounded up to a multiple of `fileBytes`, because only files of equal length can replace each other when they
-        // are reused.
+        // Round up to a multiple of `fileBytes`, because a released file can be reused only for a new file of the same
+        // length.
         return min((needed + fileBytes - 1) / fileBytes * fileBytes, WALFormat.fileBytesMax)
     }
 
-    /// The size of a checkpoint with these records, including the file header before it and a seal behind it. Each
-    /// batch is padded to a full block. Of two consecutive batches, at least one has half of the maximum size.
+    /// Returns an upper bound on the file space for a checkpoint with `records` bytes of records, including the file
+    /// header and a final empty batch (a seal). Each batch is padded to a full block. Of any two consecutive batches,
+    /// at least one is half the maximum size or larger.
     private func checkpointBytes(of records: Int) -> Int {
         let batches = 2 * records / batchLimit + 2
         return records + batches * (WALFormat.blockBytes + WALBatchHeader.byteCount) + 2 * WALFormat.blockBytes
     }
 
-    /// What a file needs for a command besides its own bytes: the headers of its entry and record, the padding of its
-    /// batch, and a seal.
+    /// The file space that a command needs in addition to its own bytes: the entry and record headers, the batch's
+    /// padding, and a final empty batch (a seal).
     private static let entryOverhead =
         CommandPrefix.shortByteCount + 40 + EntryHeader.byteCount + WALRecordEnvelope.byteCount
         + WALEntriesHead.byteCount + 2 * WALFormat.blockBytes

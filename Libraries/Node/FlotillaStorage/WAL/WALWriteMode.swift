@@ -25,7 +25,8 @@ public enum WALWriteMode: String, Sendable {
     /// The options for opening a released file to give it a new header.
     var reuseOptions: OpenOptions { preparationOptions.subtracting(.createNew) }
 
-    /// The operation that makes a finished write durable; `nil` if the write itself has done so.
+    /// Returns the sync operation that makes a completed write durable, or `nil` if writes are already durable in this
+    /// mode.
     func sync(_ file: OpenFile) -> FileOperation? {
         switch self {
         case .direct, .dataSyncOnWrite: nil
@@ -59,7 +60,8 @@ extension WALSettings {
             try await files.removeIfThere(path)
             return true
         } catch {
-            // Report the first error. The next start removes the file if this fails.
+            // Ignore a failure to delete the probe file, so that the original error is handled. The next startup
+            // deletes a leftover file.
             _ = try? await files.removeIfThere(path)
             if error.isUnsupported { return false }
             throw StorageError(error)

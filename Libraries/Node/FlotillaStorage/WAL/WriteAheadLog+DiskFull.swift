@@ -1,12 +1,14 @@
-/// What the log does when the disk has no space for a batch. Each batch overwrites preallocated blocks, but
-/// copy-on-write file systems and thin-provisioned volumes need new space even for that.
+/// Handles a disk that has no space for a batch. Each batch overwrites preallocated blocks, but copy-on-write file
+/// systems and thin-provisioned volumes need new space even for an overwrite.
 ///
-/// The log keeps such a batch in memory. It writes the whole batch again at the same place and syncs it, until both
-/// succeed in one attempt. This loses nothing:
-/// - The log has not reported any record of the batch as durable, and it writes nothing behind the batch before it is.
-/// - All attempts write the same bytes. After a crash, recovery finds a torn batch or a whole one.
-/// - After a failed sync, some pages may look written and not be. They all belong to this batch, because each batch
-///   before it was durable before this one began. The next attempt writes them all.
+/// The log keeps such a batch in memory, and retries writing and syncing the whole batch at the same offset until both
+/// succeed in one attempt. No data is lost, for these reasons:
+/// - The log has not reported any record of the batch as durable, and it writes no later batch until this batch is
+///   durable.
+/// - All attempts write the same bytes. After a crash, recovery finds either a torn batch or the complete batch.
+/// - After a failed sync, the operating system may treat unwritten pages as written. All such pages belong to this
+///   batch, because every earlier batch was durable before this batch was started. The next attempt rewrites all of
+///   these pages.
 extension WriteAheadLog {
     /// Whether an operation that failed for lack of space can be repeated.
     func canRetry(_ step: Step) -> Bool {
@@ -14,34 +16,37 @@ extension WriteAheadLog {
         return failure == nil && handlers.retry != nil
     }
 
-    /// The disk had no space for an operation.
+    /// Handles an operation that failed because the disk is full: reports the condition, frees space if possible, and
+    /// schedules a retry.
     func outOfSpace(_ step: Step) {
         batchWithoutSpace = step.flight ?? batchWithoutSpace
-        // Reported at every attempt. If the reports stop, the disk may have stalled.
+        // Report the full disk at every attempt, so that the log's owner can distinguish a full disk from a stalled
+        // disk.
         status.diskFull = true
         handlers.durable([], status)
         if stopping { return stopWithoutSpace() }
-        // Truncating a file can need space too. Then it is tried again after the next attempt to write the batch.
+        // Truncating a prepared file can also fail for lack of space. In that case, retry the truncation after the next
+        // attempt to write the batch.
         if case .truncating = step { return scheduleRetry() }
         if !truncatePreparedFile() { scheduleRetry() }
     }
 
-    /// Writes the batch again that the disk had no space for. To be called after the delay that was passed to
+    /// Retries writing the batch for which the disk had no space. Call this method after the delay that was passed to
     /// `Handlers.retry`.
     public func retry() {
         guard failure == nil, step == nil, let batchWithoutSpace, let current else { return }
         write(batchWithoutSpace, to: current)
     }
 
-    /// Schedules the next attempt. A log that is stopping makes one last attempt, at once.
+    /// Schedules the next attempt to write the batch. If the log is stopping, makes one last attempt immediately.
     func scheduleRetry() { if stopping { retry() } else { handlers.retry?(Self.retryNanoseconds) } }
 
-    /// Truncates the last prepared file to free space for batches. These may hold votes, deletions and records that
-    /// release other files. The file keeps its name and header, so recovery neither misses it nor takes it for damaged.
-    /// It is prepared again once there is space.
+    /// Truncates the last prepared file to free disk space for batches, which may contain votes, deletions and records
+    /// that release other files. The file keeps its name and header, so recovery does not consider it missing or
+    /// corrupted. The file is prepared again once there is space.
     ///
-    /// - Returns: `false` if there is no prepared file, or if one is being prepared: that one would come behind the
-    ///   truncated file.
+    /// - Returns: `false` if there is no prepared file, or if a file is being prepared. The new file would follow the
+    ///   truncated file in the sequence.
     private func truncatePreparedFile() -> Bool {
         guard !preparing else { return false }
         if !isTruncationDue {
@@ -55,16 +60,18 @@ extension WriteAheadLog {
         return true
     }
 
-    /// The batch that the disk had no space for is durable.
+    /// Resumes normal operation after a batch that had failed for lack of disk space has become durable.
     func spaceFound() {
-        // If the file was not truncated yet, preparing it again does that if space is still short.
+        // Cancel a pending truncation. If space is still low, the next attempt to prepare that file truncates it
+        // anyway.
         isTruncationDue = false
         requestPreparation(delay: Self.retryNanoseconds)
-        // There is enough space for commands only when a whole file can be prepared. The preparation will show.
+        // Keep reporting a full disk until the requested file has been prepared, because commands should be accepted
+        // only when there is space for a whole file.
         status.diskFull = preparing && needsPreparedFile
     }
 
-    /// Drops all records that are not written.
+    /// Stops the log when the disk is full, and drops all records that have not been written.
     private func stopWithoutSpace() {
         batchWithoutSpace = nil
         queue.removeAll()

@@ -2,13 +2,14 @@ import DequeModule
 import FlotillaWire
 import NIOCore
 
-/// How the log gets its files: it requests them ahead of time, opens them in order, begins each with a checkpoint, and
-/// reuses or deletes those that are released.
+/// File management for the write-ahead log. The log requests preallocated files ahead of time, opens them in order,
+/// begins each file with a checkpoint, and reuses or deletes the files that it no longer needs.
 extension WriteAheadLog {
     /// The delay between two attempts when the disk is full.
     package static var retryNanoseconds: UInt64 { 1_000_000_000 }
 
-    /// To be called when a file is ready that was requested through `Handlers.prepare`.
+    /// Adds a prepared file to the log. Call this method when a file that was requested through `Handlers.prepare` is
+    /// ready.
     public func fileReady(_ file: PreparedFile) {
         precondition(file.sequence == position.nextSequence, "a file that was not asked for")
         preparing = false
@@ -24,8 +25,8 @@ extension WriteAheadLog {
         pump()
     }
 
-    /// To be called when a requested file could not be prepared. If the disk is full, the log requests it again every
-    /// second. Any other error ends the log.
+    /// Call this method when a requested file could not be prepared. If the disk is full, the log requests the file
+    /// again every second. After any other error, the log fails permanently.
     public func preparationFailed(_ error: FileSystemError) {
         preparing = false
         guard failure == nil else { return }
@@ -39,36 +40,41 @@ extension WriteAheadLog {
             removeReleasedFiles()
         }
         guard needsPreparedFile else { return }
-        // Reported at every attempt. If the reports stop, the disk may have stalled.
+        // Report the full disk at every attempt, so that the log's owner can distinguish a full disk from a stalled
+        // disk.
         status.diskFull = true
         handlers.durable([], status)
         recycle()
-        // If the prepared files are too short for the next record, the space that they take may be what is missing.
+        // If the prepared files are too short for the next record, let `pump` drop them. They may occupy the disk space
+        // that a longer file needs.
         let hasShortFiles = status.waitingForFile && !position.prepared.isEmpty
         if stopping || hasShortFiles { pump() }
         if !stopping { requestPreparation(delay: Self.retryNanoseconds) }
     }
 
-    /// To be called when the files are deleted that `Handlers.remove` was called with. `count` must be the number of
-    /// all of them.
+    /// Call this method after deleting the files that were passed to `Handlers.remove`. `count` must be the total
+    /// number of those files.
     public func filesRemoved(_ count: Int) {
         precondition(count == removing.count, "files are gone that were not to be removed")
         for sequence in removing { position.lengths[sequence] = nil }
         removing = []
-        // Other processes may take the freed space. Only the next attempt to prepare a file shows that there is room.
+        // Don't clear `diskFull` while a prepared file is still needed. Other processes may take the freed space, so
+        // only a successful preparation proves that space is available.
         status.diskFull = batchWithoutSpace != nil || status.diskFull && needsPreparedFile
         status.countFiles(at: position)
         guard failure == nil else { return }
         recycle()
         handlers.durable([], status)
         requestPreparation()
-        // A log at its size limit makes no such attempt.
+        // If no file is being prepared, for example because the log is at its size limit, no later preparation will
+        // clear `diskFull`, so update the flag now.
         if !preparing { setStatus(\.diskFull, batchWithoutSpace != nil) }
         pump()
     }
 
-    /// To be called when released files could not be deleted. Some file systems need free space for that. Then the log
-    /// tries again every second and reports a full disk each time. Any other error ends the log.
+    /// Call this method when the files that were passed to `Handlers.remove` could not be deleted. Some file systems
+    /// need free space to delete a file. If the disk is full, the log retries every second and reports a full disk each
+    /// time. After any other error, the log fails permanently.
     public func removalFailed(_ error: FileSystemError) {
         guard failure == nil else { return }
         guard error.isOutOfSpace else {
@@ -80,7 +86,8 @@ extension WriteAheadLog {
         handlers.remove(removing, Self.retryNanoseconds)
     }
 
-    /// Releases files, now that the batch with the `filesReleased` record is durable.
+    /// Reuses or deletes the files before sequence number `oldest`. Called when the batch with the `filesReleased`
+    /// record is durable.
     func release(before oldest: UInt64) {
         releasing = nil
         guard oldest > position.oldestSequence, let current else { return }
@@ -90,16 +97,17 @@ extension WriteAheadLog {
         recycle(released)
     }
 
-    /// Reuses released files until `maxPreparedFiles` are prepared, or fewer if the log exceeds its size limit.
-    /// Deletes the rest.
+    /// Reuses released files, which the log no longer needs, until `maxPreparedFiles` files are prepared, or fewer if
+    /// the log exceeds its size limit. Deletes the remaining released files.
     ///
-    /// The oldest file goes first, and the next one only when it is gone. Otherwise a crash could leave a log with a
-    /// missing file.
+    /// The files are processed one at a time, oldest first. Otherwise a crash could leave a gap in the sequence of
+    /// files.
     func recycle(_ sequences: [UInt64] = []) {
         releasedFiles += sequences
         guard failure == nil, removing.isEmpty, reusing == nil, let oldest = releasedFiles.first else { return }
         let isAboveLimit = status.liveBytes > settings.maxTotalBytes
-        // A reused file would keep the space that a batch needs.
+        // If a batch is waiting for disk space, delete the released files instead of reusing them, so that their space
+        // is freed.
         guard batchWithoutSpace == nil,
             needsPreparedFile || !isAboveLimit && position.prepared.count < settings.maxPreparedFiles
         else {
@@ -121,11 +129,11 @@ extension WriteAheadLog {
 
     var needsPreparedFile: Bool { position.prepared.count < settings.preparedFiles }
 
-    /// Requests a file if too few are prepared and the size limit allows it.
+    /// Requests the preallocation of a file if too few files are prepared and the log's size limit allows another file.
     ///
-    /// - Parameter opening: the file that is about to become the current one.
+    /// - Parameter opening: the sequence number of the file that is about to become the current file.
     func requestPreparation(delay: UInt64 = 0, opening: UInt64? = nil) {
-        // A new file would take the space that a batch needs.
+        // Don't prepare a file while a batch is waiting for disk space, because the new file would take that space.
         guard failure == nil, batchWithoutSpace == nil, !preparing, !stopping || status.waitingForFile else { return }
         let wanted = wantedFile()
         let full =
@@ -152,8 +160,9 @@ extension WriteAheadLog {
         return record.byteCount
     }
 
-    /// Whether there is a file that may be released. If there is none, waiting frees no space. That happens, for
-    /// example, if the settings have changed and a single file is now longer than the limit for all.
+    /// Returns whether a file older than the current file exists, and could therefore be released. If there is no such
+    /// file, waiting at the size limit would never free space. That happens, for example, if the settings have changed
+    /// and a single file now exceeds `wal-max-total-bytes`.
     private func mayReleaseFiles(before opening: UInt64?) -> Bool {
         let written =
             opening ?? current?.header.sequence ?? position.resumption?.header.sequence ?? position.prepared.first?
@@ -162,15 +171,17 @@ extension WriteAheadLog {
         return position.lengths.keys.contains { $0 < written }
     }
 
-    /// Whether a queued record releases files. Without a new file to write it to, the log would stay full for ever.
+    /// Whether the log may exceed its size limit, because a queued `filesReleased` record is waiting for a new file.
+    /// Without the new file, that record could never be written, and the log would stay full permanently.
     private var mayExceedLimit: Bool {
         status.waitingForFile && queue.contains { if case .filesReleased = $0.record { true } else { false } }
     }
 
-    /// Opens the next prepared file, or waits for one.
+    /// Opens the next prepared file. If no suitable file is ready, the log waits until `fileReady` is called.
     func openNext() {
         let isTooShort = position.prepared.first.map { $0.length < leastFileBytes } ?? false
-        // A file that is being prepared has a number behind those that would be dropped.
+        // Don't drop the short files while another file is being prepared, because that file's sequence number follows
+        // theirs.
         if isTooShort, !preparing { dropPrepared() }
         guard !position.prepared.isEmpty, !(isTooShort && preparing) else {
             waitForFile()
@@ -182,8 +193,8 @@ extension WriteAheadLog {
         requestPreparation(opening: next.sequence)
     }
 
-    /// Drops the prepared files, which have become too short for the checkpoint. Longer ones are prepared under the
-    /// same numbers.
+    /// Drops the prepared files, which are too short for the checkpoint and the next record. Longer files are then
+    /// prepared under the same sequence numbers.
     private func dropPrepared() {
         position.nextSequence = position.prepared.first?.sequence ?? position.nextSequence
         for file in position.prepared { position.lengths[file.sequence] = nil }
@@ -210,8 +221,8 @@ extension WriteAheadLog {
     func opened(_ file: OpenFile, header: WALFileHeader, offset: UInt64) {
         if let current {
             close(current.file)
-            // This also covers empty files in between, whose first batch was torn by a crash. They are released
-            // together with this file.
+            // Report the number just before the new file, so that the notice includes any files in between that are
+            // empty because a crash tore their first batch. Those files are released together with the closed file.
             let closed = WALFileContents(sequence: header.sequence - 1, contents)
             contents.removeAll()
             handlers.durable([.fileClosed(closed)], status)
@@ -219,7 +230,8 @@ extension WriteAheadLog {
         let isFresh = offset == UInt64(WALFormat.blockBytes)
         current = Current(file: file, header: header, seed: header.seed, offset: offset, isUsed: !isFresh)
         guard isFresh else { return }
-        // If a crash tore the very first batch of the node, its file holds nothing. It is released like any other.
+        // Start from the oldest existing file. If a crash tore the node's very first batch, that file contains nothing,
+        // but must later be released like any other file.
         if position.oldestSequence == 0 {
             position.oldestSequence = min(header.sequence, position.lengths.keys.min() ?? header.sequence)
         }

@@ -1,21 +1,22 @@
 extension WriteAheadLog {
-    /// What the log asks of its owner. It calls the handlers on the thread that drives it.
+    /// The callbacks through which the write-ahead log reports to its owner and requests background work. The log calls
+    /// the handlers on the thread that drives the log.
     public struct Handlers {
         /// Called when records became durable or the status has changed.
         public var durable: ([DurableNotice], WALStatus) -> Void
         /// Called once, when the log has failed. No other handler is called after it.
         public var failure: (StorageError) -> Void
-        /// Called when the log needs a file. After the delay, prepare it with a `WALFilePreparer`, then call
-        /// `fileReady` or `preparationFailed`.
+        /// Called when the log needs a new file. After the delay, prepare the file with a `WALFilePreparer`, and then
+        /// call `fileReady` or `preparationFailed`.
         public var prepare: (_ file: WantedFile, _ delayNanoseconds: UInt64) -> Void
-        /// Called when released files are to be deleted. After the delay, delete them with a `WALFileRemover`, then
-        /// call `filesRemoved` or `removalFailed`.
+        /// Called when files that the log no longer needs must be deleted. After the delay, delete the files with a
+        /// `WALFileRemover`, and then call `filesRemoved` or `removalFailed`.
         public var remove: (_ sequences: [UInt64], _ delayNanoseconds: UInt64) -> Void
-        /// Called when the disk has no space for a batch. Call `retry` after the delay. Without this handler, a full
-        /// disk ends the log.
+        /// Called when the disk has no space for a batch. Call `retry` after the delay. Without this handler, the log
+        /// fails permanently if the disk has no space for a batch.
         public var retry: ((_ delayNanoseconds: UInt64) -> Void)?
 
-        /// Handlers for everything that the log asks.
+        /// Creates the handlers from one closure per callback.
         public init(
             durable: @escaping ([DurableNotice], WALStatus) -> Void, failure: @escaping (StorageError) -> Void,
             prepare: @escaping (_ file: WantedFile, _ delayNanoseconds: UInt64) -> Void,
@@ -29,8 +30,9 @@ extension WriteAheadLog {
             self.retry = retry
         }
 
-        /// Handlers whose `remove` ignores the delay. On a full disk, deleting a file can fail for a while, and the log
-        /// asks for it again as soon as `removalFailed` is called: wait a second before that call.
+        /// Creates handlers whose `remove` closure takes no delay. On a full disk, deleting a file can fail repeatedly,
+        /// and the log requests the deletion again as soon as `removalFailed` is called. Therefore, wait one second
+        /// before calling `removalFailed`.
         public init(
             durable: @escaping ([DurableNotice], WALStatus) -> Void, failure: @escaping (StorageError) -> Void,
             prepare: @escaping (_ file: WantedFile, _ delayNanoseconds: UInt64) -> Void,

@@ -24,8 +24,8 @@ extension WriteAheadLog {
         if !builder.isEmpty {
             write(current)
         } else if !queue.isEmpty {
-            // The record does not fit. If it does not even fit behind the checkpoint of a fresh file, it needs a longer
-            // file.
+            // The next record does not fit into the current file, so open the next file. Fail only if the record does
+            // not fit after the checkpoint of an unused file that already has the required length.
             if current.isUsed || current.header.length < leastFileBytes { openNext() } else { failForSize() }
         } else {
             settleDroppedRecords()
@@ -33,15 +33,16 @@ extension WriteAheadLog {
         }
     }
 
-    /// Reports records that were dropped from the queue as settled when no batch will do so, so that nobody waits for
-    /// them.
+    /// Adds records that were dropped from the queue to `status.settled` when no batch is written that would do so.
+    /// Otherwise the log's owner would wait for those records indefinitely.
     private func settleDroppedRecords() {
         guard taken > status.settled else { return }
         status.settled = taken
         handlers.durable([], status)
     }
 
-    /// How many bytes are left for a batch with records. The last block of a file is reserved for a seal.
+    /// Returns the number of bytes that remain in the current file for a batch with records. The file's last block is
+    /// reserved for a seal (an empty batch).
     private func spaceForBatch(_ current: Current) -> Int {
         let end = current.header.length - UInt64(WALFormat.blockBytes)
         return end > current.offset ? Int(end - current.offset) : 0
@@ -64,9 +65,9 @@ extension WriteAheadLog {
         }
     }
 
-    /// Adds entries to the batch, or drops them if their server is gone.
+    /// Adds entries to the batch, or drops them if their member is deleted or `lost`.
     ///
-    /// - Returns: `false` if they don't fit.
+    /// - Returns: `false` if the entries don't fit.
     private func add(_ entries: EntriesRecord, limit: Int) -> Bool {
         if isWanted(of: entries.uid) {
             guard builder.append(entries, limit: limit) != nil else { return false }
@@ -79,7 +80,9 @@ extension WriteAheadLog {
         return true
     }
 
-    /// The same for any other record.
+    /// Adds a record other than entries to the batch, or drops the record if its member is deleted or `lost`.
+    ///
+    /// - Returns: `false` if the record doesn't fit.
     private func add(_ record: WALRecord, limit: Int) -> Bool {
         guard isWanted(record) else { return true }
         guard builder.append(.record(record), limit: limit) != nil else { return false }
@@ -91,11 +94,13 @@ extension WriteAheadLog {
         return true
     }
 
-    /// How long the batch may become with the next record. Only its first record may exceed `batchLimit`.
+    /// Returns the maximum length of the batch including the next record. Only the first record of a batch may exceed
+    /// `batchLimit`.
     private func limit(_ space: Int) -> Int { builder.isEmpty ? space : min(space, settings.batchLimit) }
 
-    /// Whether to write a record. The log drops records of deleted and lost servers. A record of a server that was
-    /// never created is a bug of the caller: it would make the file unreadable.
+    /// Returns whether to write a record. The log drops the records of deleted and `lost` members. A record of a member
+    /// that was never created is a bug in the caller and fails a precondition, because the record would make the file
+    /// unreadable.
     private func isWanted(_ record: WALRecord) -> Bool {
         switch record {
         case .serverCreated(let creation): return !nodeState.isDeleted(creation.uid)
@@ -146,7 +151,7 @@ extension WriteAheadLog {
         write(BatchInFlight(bytes: bytes, records: builder.recordCount, checksum: checksum), to: current)
     }
 
-    /// Writes the batch in the builder.
+    /// Submits the write of the batch that `builder` holds.
     func write(_ flight: BatchInFlight, to current: Current) {
         submit(
             .write(current.file, at: current.offset, count: flight.bytes, from: builder.memory), .writing(flight))
@@ -161,7 +166,8 @@ extension WriteAheadLog {
         }
     }
 
-    /// A batch is durable. The log reports that before it starts the next batch, which may take long.
+    /// Handles a batch that has become durable. Notifies the log's owner before starting the next batch, because
+    /// starting a batch may take a long time.
     func durable(_ flight: BatchInFlight) {
         current?.offset += UInt64(flight.bytes)
         status.lastBatch = position.nextBatch
@@ -174,14 +180,15 @@ extension WriteAheadLog {
         status.bytesWritten += UInt64(flight.bytes)
         status.lastSyncNanoseconds = flight.nanoseconds
         status.worstSyncNanoseconds = max(status.worstSyncNanoseconds, flight.nanoseconds)
-        // No record leaves the queue while a batch is in flight.
+        // No record leaves the queue while a batch is in flight, so all `taken` records are now durable or dropped.
         status.settled = taken
         let hadNoSpace = batchWithoutSpace != nil
         batchWithoutSpace = nil
         if let releasing { release(before: releasing) }
         if hadNoSpace { spaceFound() }
         let notices = collector.drain()
-        // Nobody waits for a seal. Any other batch also shows the owner that the disk works.
+        // Skip the notification for an empty batch (a seal), which no caller waits for. Report any other batch even if
+        // it has no notices, because the report shows the log's owner that the disk is working.
         if flight.records > 0 || hadNoSpace { handlers.durable(notices, status) }
         pump()
     }

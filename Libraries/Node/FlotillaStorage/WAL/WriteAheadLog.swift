@@ -2,30 +2,30 @@ import DequeModule
 import FlotillaWire
 import NIOCore
 
-/// The write-ahead log of a node. It makes the records of all its servers durable.
+/// The write-ahead log of a node. The log makes the records of all the node's members durable.
 ///
-/// **Files.** The log is a sequence of preallocated files, numbered from 1. A `WALFilePreparer` writes each file from
-/// end to end before it gets its first batch, so that later syncs have no metadata to write. A file begins with a
-/// checkpoint: the latest state that only the log holds, such as terms, votes and tombstones (see
-/// `WALNodeState`). So older files can be deleted as soon as their entries are stored elsewhere. This checkpoint
-/// has nothing to do with the checkpoints of state machines, which `SnapshotSet` keeps.
+/// **Files.** The log is a sequence of preallocated files, numbered from 1. A `WALFilePreparer` fills each file before
+/// the first batch is written to the file, so that later syncs have no metadata to write. A file begins with a
+/// checkpoint: the latest state that only the log holds, such as terms, votes and tombstones (see `WALNodeState`). So
+/// older files can be deleted as soon as their entries are stored elsewhere. This checkpoint has nothing to do with the
+/// checkpoints of state machines, which `SnapshotSet` keeps.
 ///
 /// **Records and batches.** `append` queues records. The log writes them in batches, one at a time. Records that arrive
 /// during a write go into the next batch, so batches grow with the load and no timer delays a record. Checksums and
 /// batch numbers let `WALReader` tell a torn write from corruption.
 ///
 /// **Durability.** A batch becomes durable as a whole, when its write and, depending on the `WALWriteMode`, its sync
-/// have succeeded. Only then does the log call `Handlers.durable` with what the batch made durable. After a quiet
-/// period it writes a seal, an empty batch which proves that the batch before it was durable.
+/// have succeeded. Only then does the log call `Handlers.durable` with the records that the batch made durable. After
+/// an idle period, the log writes a seal, an empty batch which proves that the batch before it was durable.
 ///
-/// **Releasing files.** When a file is full, the log reports which servers have entries in it
+/// **Releasing files.** When a file is full, the log reports which members have entries in it
 /// (`DurableNotice.fileClosed`). Once these entries are in segments, covered by snapshots or written again to a later
-/// file, the owner of the log appends `WALRecord.filesReleased`. As soon as that record is durable, the log turns the
-/// released files into new ones, or deletes them if it has enough.
+/// file, the owner of the log appends `WALRecord.filesReleased`. As soon as that record is durable, the log reuses the
+/// released files, or deletes them if enough files are prepared.
 ///
-/// **Failures.** The first failed write or sync ends the log. A later sync could report success although data is lost,
-/// so the log neither retries nor confirms anything after it. The only exception is a full disk: see
-/// `WriteAheadLog+DiskFull.swift`.
+/// **Failures.** The log fails permanently at the first failed write or sync. A later sync could report success
+/// although data is lost, so the log neither retries nor confirms anything after it. The only exception is a full disk:
+/// see `WriteAheadLog+DiskFull.swift`.
 ///
 /// One thread drives the log, and no call blocks. The owner passes the completion of each file operation to `complete`.
 public final class WriteAheadLog {
@@ -35,11 +35,12 @@ public final class WriteAheadLog {
         var header: WALFileHeader
         var seed: UInt32
         var offset: UInt64
-        /// Whether it holds more than a checkpoint.
+        /// Whether the file contains records other than its initial checkpoint.
         var isUsed: Bool
     }
 
-    /// What the operation in flight is for. There is only one at a time, apart from closing files.
+    /// The purpose of the file operation that is in flight. The log runs only one operation at a time, apart from
+    /// closing files.
     enum Step {
         case opening(WALFileHeader, offset: UInt64)
         case writing(BatchInFlight)
@@ -58,9 +59,11 @@ public final class WriteAheadLog {
 
     /// A record in the queue.
     enum Queued {
-        /// Entries, or a part of them if they are too long for one batch. `isLast` tells the last part.
+        /// A record of entries, or a part of a record that is too long for one batch. `isLast` is `true` for a whole
+        /// record and for the last part.
         case entries(EntriesRecord, isLast: Bool)
-        /// Other records are rare. They are boxed, so that an element of the queue is cheap to move.
+        /// Any record other than entries. Such records are rare, and are boxed so that queue elements are small and
+        /// cheap to move.
         indirect case other(WALRecord)
 
         var record: WALRecord {
@@ -86,31 +89,34 @@ public final class WriteAheadLog {
     var queue: Deque<Queued> = []
     /// How many appended records have left the queue.
     var taken: UInt64 = 0
-    /// What is still to be written of the current file's checkpoint.
+    /// The items of the current file's checkpoint (the copy of the node's state at the start of the file) that have not
+    /// been written yet.
     var checkpoint: Deque<WALItem> = []
     var checkpointRecords: UInt32 = 0
     var checkpointChecksum: UInt32 = 0
     var builder: WALBatchBuilder
     var collector = NoticeCollector()
-    /// The servers with entries in the current file.
+    /// The members with entries in the current file.
     var contents: WALFileTally
-    /// Files before this one are released when the batch in flight is durable.
+    /// Set if the batch in flight contains a `filesReleased` record. The files before this sequence number are released
+    /// when that batch is durable.
     var releasing: UInt64?
-    /// A batch that the disk had no space for, until it is durable. The builder still holds its bytes, so no other
-    /// batch can be assembled.
+    /// The batch for which the disk had no space, until that batch is durable. `builder` still holds the batch's bytes,
+    /// so no other batch can be assembled.
     var batchWithoutSpace: BatchInFlight?
-    /// Whether a prepared file was given up to free space for `batchWithoutSpace`, but is not truncated yet. It is the
-    /// file behind the last one in `position.prepared`.
+    /// Whether a prepared file was removed from `position.prepared` to free space for `batchWithoutSpace`, but has not
+    /// been truncated yet. The file's sequence number is `position.nextSequence`.
     var isTruncationDue = false
-    /// Whether the last batch was a seal.
+    /// Whether the last batch was a seal, an empty batch which proves that the previous batch was durable.
     var sealed: Bool
 
     var preparing = false
-    /// Released files that are neither reused nor being deleted yet, in ascending order.
+    /// The sequence numbers of files that are no longer needed and are not yet being reused or deleted, in ascending
+    /// order.
     var releasedFiles: [UInt64] = []
-    /// Released files that are being deleted.
+    /// The sequence numbers of the files that are being deleted.
     var removing: [UInt64] = []
-    /// The released file that is being turned into a new one.
+    /// The sequence number of the obsolete file that is being prepared for reuse.
     var reusing: UInt64?
     var stopping = false
     var started = false
@@ -122,12 +128,13 @@ public final class WriteAheadLog {
     /// Whether the log has closed all its files, after `stop` or a failure.
     public internal(set) var isStopped = false
 
-    /// A log that continues where recovery ended. It does nothing before `start`.
+    /// Creates a log that continues at the position that recovery has found. The log does nothing until `start` is
+    /// called.
     ///
     /// - Parameters:
     ///   - mode: the result of `settings.resolveWriteMode`.
-    ///   - fileSystem: its completions must go to `complete`, but never from inside a call of the log. A
-    ///     `CompletionQueue` can hold them until then.
+    ///   - fileSystem: the file system to write to. Its completions must be passed to `complete`, but never from inside
+    ///     a call to the log. A `CompletionQueue` can buffer the completions until that call has returned.
     public init(
         settings: WALSettings, mode: WALWriteMode, start: WALStart, fileSystem: any FileSystem, handlers: Handlers
     ) {
@@ -143,7 +150,7 @@ public final class WriteAheadLog {
         status = start.status
     }
 
-    /// Opens the file to continue in, and requests prepared files.
+    /// Starts the log: reopens the last file if writing can resume there, and requests preallocated files.
     public func start() {
         precondition(!started, "a log that is started twice")
         started = true
@@ -153,9 +160,9 @@ public final class WriteAheadLog {
         if let resumption = position.resumption { open(resumption.header, offset: resumption.offset) }
     }
 
-    /// Queues records, and writes them at once if no batch is in flight.
+    /// Queues records, and starts writing them immediately if no batch is in flight.
     ///
-    /// Each record must belong to a server that an earlier record created, or to no server.
+    /// Each record must belong to a member that an earlier record created, or to no member.
     @_specialize(exported:false,where Records == [WALRecord])
     public func append<Records: Sequence<WALRecord>>(_ records: Records) {
         guard failure == nil, !stopping else { return }
@@ -165,35 +172,35 @@ public final class WriteAheadLog {
         pump()
     }
 
-    /// Stops repeating the deletions of these servers in new files. Their files must be gone, and no record of them may
-    /// follow.
+    /// Stops repeating the tombstones of these deleted members in new log files. The members' files must already be
+    /// deleted, and no further records of these members may be appended.
     package func forgetDeletions(_ servers: [ServerUID]) { nodeState.forgetDeletions(servers) }
 
-    /// Seals the last batch. To be called when there has been nothing to write for a while. Without a seal, corruption
-    /// of the last batch looks like a torn write.
+    /// Writes a seal, an empty batch which proves that the previous batch was durable. Call this method when there has
+    /// been nothing to write for a while. Without a seal, corruption of the last batch would look like a torn write.
     public func idle() {
         guard failure == nil, step == nil, batchWithoutSpace == nil, !stopping else { return }
         writeSealIfNeeded()
     }
 
-    /// Whether `idle` would write a seal.
+    /// Whether calling `idle` would write a seal, the empty batch which proves that the previous batch was durable.
     public var wantsSeal: Bool {
         failure == nil && step == nil && batchWithoutSpace == nil && !sealed && current != nil
     }
 
-    /// Writes the queued records, seals the last batch, closes the file and sets `isStopped`. If the disk is full, the
-    /// log drops the records that it can't write. It has not reported them as durable.
+    /// Writes the queued records and a final empty batch (a seal), closes the file and sets `isStopped`. If the disk is
+    /// full, the log drops the records that it can't write. Those records have not been reported as durable.
     public func stop() {
         guard !stopping else { return }
         stopping = true
         pump()
     }
 
-    /// Continues after an operation that the log has submitted to its file system.
+    /// Handles the completion of an operation that the log submitted to its file system.
     public func complete(_ completion: FileCompletion) {
         if closing.remove(completion.token) != nil {
-            // What the log has reported as durable was synced before. So an error that says "no space" here does not
-            // concern it.
+            // Ignore an out-of-space error from closing a file, because all data that the log has reported as durable
+            // was already synced.
             if case .failure(let error) = completion.result, !error.isOutOfSpace { fail(StorageError(error)) }
             finishIfDone()
             return
@@ -214,7 +221,8 @@ public final class WriteAheadLog {
     @inline(__always)
     private func enqueue(_ entries: EntriesRecord) {
         status.queuedBytes += entries.bytes.readableBytes
-        // The batch needs these, and with many servers they are seldom in the cache.
+        // Prefetch the member's state, which assembling the batch will need. With many members, that state is seldom in
+        // the CPU cache.
         nodeState.prefetch(entries.uid)
         contents.shares.prefetch(entries.uid)
         guard entries.bytes.readableBytes > settings.batchLimit else {
@@ -263,7 +271,8 @@ public final class WriteAheadLog {
         fileSystem.submit(.close(file), token: nextToken)
     }
 
-    /// Ends the log at its first failure.
+    /// Fails the log permanently: drops the queued records, notifies the owner and closes the current file. Only the
+    /// first error has an effect.
     func fail(_ error: StorageError) {
         guard failure == nil else { return }
         failure = error
