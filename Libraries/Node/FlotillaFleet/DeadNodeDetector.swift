@@ -4,20 +4,24 @@ import FlotillaWire
 /// Declares other nodes dead, and rates the health of the remaining nodes, from this node's timers and the reports of
 /// other nodes.
 ///
-/// The timers belong to the node and not to its leaders, so elections do not reset the timers.
+/// The timers are kept per node and not per leader, so elections do not reset them.
 package struct DeadNodeDetector {
     package enum Health: Comparable, Sendable {
         case down
-        /// It is up, but it is full or has a slow disk.
+        /// The node is up, but is out of memory or disk space, or has a slow disk.
         case troubled
         case up
-        /// It has been up without trouble for a while.
+        /// The node has been up without resource problems for at least `stableAfter`.
         case stable
     }
 
-    /// Which nodes are dead at one moment. The answer depends on the cluster, because only its voters are witnesses.
+    /// The nodes that are considered dead at one point in time.
+    ///
+    /// The result depends on the cluster. A node is dead for a cluster only if the node of one of that cluster's voters
+    /// confirms that the node is unreachable.
     package struct Deaths: Equatable, Sendable {
-        /// For each node that this node has missed for a while, the reachable nodes that report a long silence.
+        /// For each node that this node has been unable to reach for a while, the reachable nodes that also report it
+        /// as unreachable.
         fileprivate var witnesses: [NodeID: Set<NodeID>] = [:]
 
         package init() {}
@@ -26,7 +30,7 @@ package struct DeadNodeDetector {
             witnesses[node].map { nodes in cluster.voters.contains { nodes.contains($0.nodeID) } } ?? false
         }
 
-        /// The same question from a node without clusters, for which every reachable node is a witness.
+        /// Returns whether any reachable node confirms that `node` is dead, regardless of cluster membership.
         package func isDead(_ node: NodeID) -> Bool { witnesses[node] != nil }
     }
 
@@ -36,13 +40,17 @@ package struct DeadNodeDetector {
     private let stableAfter: Duration
     private let deadAfter: Duration?
 
-    /// - Parameter deadAfter: `nil` if no node is ever dead.
+    /// Creates a detector that has no information about other nodes yet.
+    ///
+    /// - Parameter stableAfter: How long a node must be up without problems to be rated `stable`.
+    /// - Parameter deadAfter: How long a node must be unreachable to be reported as dead, or `nil` to never declare a
+    ///   node dead.
     package init(stableAfter: Duration, deadAfter: Duration?) {
         self.stableAfter = stableAfter
         self.deadAfter = deadAfter
     }
 
-    /// The last report of a node, which may be down by now.
+    /// The last report received from a node. The node may have gone down since.
     package subscript(node: NodeID) -> NodeReport? { reports[node] }
 
     package mutating func cameUp(_ node: NodeID, at now: Instant) {
@@ -61,8 +69,8 @@ package struct DeadNodeDetector {
 
     package func isUp(_ node: NodeID) -> Bool { wellSince[node] != nil }
 
-    /// Returns the nodes that this node must report as silent. The silence of a node that has never been up begins with
-    /// the first call that names the node.
+    /// Returns those of `nodes` that have been unreachable for at least `deadAfter`, which this node reports to its
+    /// peers. For a node that has never been up, the time is measured from the first call that includes the node.
     package mutating func longSilent(among nodes: [NodeID], at now: Instant) -> [NodeID] {
         guard let deadAfter else { return [] }
         for node in nodes where !isUp(node) && silentSince[node] == nil { silentSince[node] = now }
@@ -79,7 +87,11 @@ package struct DeadNodeDetector {
         return report.isTroubled ? .troubled : since + stableAfter <= now ? .stable : .up
     }
 
-    /// The reports of other nodes cover a restart of this node. This node's own, shorter wait filters out stale reports.
+    /// Returns the nodes that another node reports as unreachable for `deadAfter`, and that this node has also been
+    /// unable to reach for a shorter time.
+    ///
+    /// Relying on the reports of other nodes means that a restart of this node does not restart the full timeout. The
+    /// shorter local timeout filters out stale reports.
     package func deaths(at now: Instant) -> Deaths {
         var deaths = Deaths()
         guard let deadAfter else { return deaths }
@@ -91,7 +103,8 @@ package struct DeadNodeDetector {
         return deaths
     }
 
-    /// The node that is up and leads a catalogue in the latest term.
+    /// Returns the reachable node that reports being the leader of the given catalogue with the highest term, and that
+    /// term.
     package func leader(of catalogue: ClusterID) -> (node: NodeID, term: Term)? {
         let leaders = reports.lazy.filter { $0.value.catalogue == catalogue && isUp($0.key) }
         return leaders.map { (node: $0.key, term: $0.value.term) }.max { ($0.term, $0.node) < ($1.term, $1.node) }

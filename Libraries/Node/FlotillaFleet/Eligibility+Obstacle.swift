@@ -1,7 +1,7 @@
 import FlotillaWire
 
 extension Eligibility {
-    /// Why a node may not take a member.
+    /// A reason why a node cannot host a new member.
     package enum Obstacle: Equatable, Sendable {
         case candidate
         case marked(NodeMark)
@@ -14,7 +14,8 @@ extension Eligibility {
         case lacks(Resource)
         case full
 
-        /// Whether the obstacle normally disappears within moments on a disk that has just replaced another disk.
+        /// Whether the obstacle normally disappears quickly on a node that has just been given a replacement data
+        /// directory.
         var isTransient: Bool {
             switch self {
             case .candidate, .awaitsLevel, .awaitsMachine, .full: true
@@ -24,7 +25,7 @@ extension Eligibility {
 
         package func error(on node: NodeName) -> FlotillaError {
             switch self {
-            // Clients repeat a request after this code, at another node if possible.
+            // Use `unreachable`, because that error code makes clients retry the request, on another node if possible.
             case .awaitsLevel: FlotillaError(.unreachable, reason(on: node))
             case .lacksLevel, .oldMachine: FlotillaError(.clusterChangeNotPermitted, reason(on: node))
             default: FlotillaError(.refused, reason(on: node))

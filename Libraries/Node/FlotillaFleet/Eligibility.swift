@@ -1,36 +1,40 @@
 import FlotillaWire
 
-/// Decides whether a node may take a new member of one cluster.
+/// Decides whether a node may host a new member of a given cluster.
 ///
-/// The planner, the leader that adds the member, the node that hosts it and the command line all ask this type. Each passes
-/// the facts that it knows, and an unknown fact is no obstacle.
+/// The healing planner, the leader that adds the member, the hosting node and the command line all use this type. Each
+/// caller supplies the facts that it knows. An unknown fact never makes a node ineligible.
 package struct Eligibility: Sendable {
-    /// What is known about one disk of a node.
+    /// The known facts about a node that is running on one particular data directory.
     package struct Node: Sendable {
         package var name: NodeName
-        /// Whether the fleet expects another disk under this name.
+        /// Whether the fleet expects this node name to run on a different data directory.
         package var isCandidate = false
         package var mark = NodeMark.active
         package var level = FormatLevel.highest
-        /// The format level that the node is about to reach without an operator.
+        /// The format level to which the node will soon upgrade automatically.
         package var comingLevel = FormatLevel.original
-        /// The versions of its state machines. The table is empty until a new connection has delivered it.
+        /// The supported versions of each state machine on the node, by name. Empty on a new connection until the node
+        /// has sent the table.
         package var machines: [String: ClosedRange<MachineVersion>]?
-        /// Whether it hosts another cluster of the same name.
+        /// Whether the node already hosts a different cluster with the same name.
         package var hasNamesake = false
-        /// Whether it can store no more log entries at the moment.
+        /// Whether the node currently has no memory or WAL space for more log entries.
         package var isFull = false
         package var freeCapacity = FreeCapacity()
-        /// What members that are still being copied to the node will add.
+        /// The memory and disk space reserved for members that are still being copied to the node.
         package var reserved = MemberSize.zero
 
         package init(name: NodeName) { self.name = name }
     }
 
-    /// Who wants the member. Each purpose has all the requirements of the purposes before it.
+    /// The reason for adding the member. Each case has all the eligibility requirements of the preceding cases, and
+    /// adds more.
     package enum Purpose: Comparable, Sendable {
-        /// `addMember`, or a repair on the same disk. `Store.join` adds its member to a node that still hosts a namesake, and
-        /// that may run on a candidate disk.
+        /// An `addMember` request, or the repair of a member in the same data directory.
+        ///
+        /// This case has the fewest requirements, because `Store.join` adds its member to a node that still hosts a
+        /// cluster with the same name, and whose data directory the fleet may not have accepted yet.
         case addition
         /// A move, a start or a restore that a client requests.
         case request
@@ -40,7 +44,8 @@ package struct Eligibility: Sendable {
 
     package enum Verdict: Equatable, Sendable {
         case fits
-        /// The member fits, but large clusters on the node could no longer grow.
+        /// The member fits only by using the node's reserved capacity, so large clusters on the node could no longer
+        /// grow.
         case usesReserve(Resource)
         case refused(Obstacle)
 
@@ -59,7 +64,9 @@ package struct Eligibility: Sendable {
     private let size: MemberSize?
     private let mayUseReserve: Bool
 
-    /// - Parameter size: `nil` if the member needs no further memory or disk space.
+    /// Creates an eligibility check for a member with the given requirements.
+    ///
+    /// - Parameter size: The member's size, or `nil` if the member needs no additional memory or disk space.
     package init(
         for purpose: Purpose, level: FormatLevel = .original, machine: (name: String, version: MachineVersion)? = nil,
         size: MemberSize? = nil, mayUseReserve: Bool = true
@@ -78,7 +85,7 @@ package struct Eligibility: Sendable {
         return verdict.obstacle == nil && node.isFull && purpose == .healing ? .refused(.full) : verdict
     }
 
-    /// Throws unless the node may take the member.
+    /// Throws an error that describes the obstacle if the node cannot host the member.
     package func check(_ node: Node) throws(FlotillaError) {
         if let obstacle = verdict(on: node).obstacle { throw obstacle.error(on: node.name) }
     }
@@ -116,11 +123,15 @@ package struct Eligibility: Sendable {
 }
 
 extension FreeCapacity.Space {
-    /// Large members may use half of the reserve, so that a full fleet can replace a node. The rest is for small clusters.
+    /// Returns how many bytes may be allocated when adding a member of size `memberBytes`.
+    ///
+    /// A large member may use half of the node's reserved capacity, so that a fleet at its capacity limit can still
+    /// replace a node. The other half is kept for small clusters.
     fileprivate func limit(for memberBytes: Int) -> Int {
         memberBytes <= smallBytes ? bytesWithReserve : freeBytes / 2 + bytesWithReserve / 2
     }
 
-    /// A node reports a shortage when it has less left than the size of eight small clusters.
+    /// Whether the node can allocate `bytes` without reporting a capacity shortage, which it does when the free space
+    /// is less than eight times the size limit of a small cluster.
     fileprivate func canSpare(_ bytes: Int) -> Bool { bytes <= freeBytes && (freeBytes - bytes) / 8 >= smallBytes }
 }

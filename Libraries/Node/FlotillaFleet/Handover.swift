@@ -1,47 +1,51 @@
 import FlotillaConsensus
 import FlotillaWire
 
-/// Chooses the member that a leader asks to take over, and decides when it asks again.
+/// Chooses the member to which a leader automatically transfers leadership, and decides when to retry a transfer.
 package struct Handover {
     package enum Reason: Equatable {
-        /// The leader can't apply committed entries.
+        /// The leader cannot apply committed entries.
         case cannotServe
-        /// Its state differs from that of a majority.
+        /// The state of the leader's state machine has diverged from that of a majority.
         case differs
-        /// Its disk takes longer than this.
+        /// Writes to the leader's disk take longer than `limit`.
         case slowDisk(limit: Duration)
         case noRoom
-        /// Its node is drained, or leads only as a last resort.
+        /// The leader's node is drained, or is configured to host leaders only as a last resort.
         case unwilling
-        /// It is the old member of a move.
+        /// The leader is being moved to another node, and is about to be replaced by the new member.
         case moving
-        /// Another voter has a better rank.
+        /// Another voter's node is preferred as leader, to balance the leaders across the fleet.
         case balance
 
-        /// Whether the node's disk is to blame. An alert counts these.
+        /// Whether the transfer is caused by a slow disk or a lack of capacity on the leader's node. These transfers
+        /// are counted in a metric for alerting.
         package var isOfDisk: Bool { if case .slowDisk = self { true } else { self == .noRoom } }
     }
 
-    /// Another voter that is up.
+    /// A reachable voter to which leadership could be transferred.
     package struct Candidate {
         package var uid: ServerUID
         package var match = LogIndex.zero
         package var willingness = Willingness.willing
         package var isFull = false
-        /// Whether it wins among members that are equally willing.
+        /// Whether this member is chosen first among members with equal `willingness`.
         package var isPreferred = false
-        /// Whether it lacks committed entries, and whether it is getting a snapshot for them.
+        /// Whether the member lacks committed entries. `isInstalling` indicates whether it is receiving a snapshot
+        /// instead of those entries.
         package var isBehind = false
         package var isInstalling = false
 
         package init(uid: ServerUID) { self.uid = uid }
     }
 
-    /// Decides whether a member can lead.
+    /// Decides whether a member is fit to be leader.
     package struct Fitness {
-        /// Whether the member should campaign later than the others. An election never waits for more than this.
+        /// Whether the member should start elections later than the other members. The member is only delayed, and can
+        /// still be elected.
         package let isReluctant: Bool
-        /// Whether a leader that could stay may hand over to the member.
+        /// Whether the member is a suitable target for an optional leadership transfer, such as one that balances
+        /// leaders.
         package let canLead: Bool
 
         package init(appliesEntries: Bool, isFull: Bool, hasUnfitDisk: Bool, seesQuorum: Bool) {
@@ -54,22 +58,26 @@ package struct Handover {
         let reason: Reason
         let term: Term
         var lastAt: Instant
-        /// The members that were asked in this round.
+        /// The members that have been tried as transfer targets in the current pass over the candidates.
         var asked: [ServerUID] = []
-        /// Whether a whole round was in vain, and no member is catching up that could take over afterwards.
+        /// Whether transfers to all candidates have failed, and no lagging candidate is catching up and could become
+        /// leader later.
         var isExhausted = false
-        /// The sum of the candidates' match indexes when the last round ended.
+        /// The sum of the candidates' match indexes at the end of the last pass over the candidates. Used to detect
+        /// whether they are catching up.
         var matched: UInt64 = 0
     }
 
-    /// At most one element for each reason.
+    /// The history of transfer attempts, with at most one element for each `Reason`.
     private var attempts: [Attempts] = []
     private var underWay: Reason?
 
     package init() {}
 
-    /// Whether the pause after the last attempt is over. A server that leads again after it has handed over waits longer: the
-    /// others are no better then, and leadership must not go round and round.
+    /// Whether enough time has passed since the last transfer attempt for this reason.
+    ///
+    /// For some reasons, a member that has regained leadership after a successful transfer waits longer. The other
+    /// members are then evidently no better, and leadership must not keep rotating.
     package func isDue(_ reason: Reason, in term: Term, at now: Instant) -> Bool {
         guard let last = attempts.first(where: { $0.reason == reason }) else { return true }
         let (hasFailed, pause) = (last.term == term, now - last.lastAt)
@@ -83,11 +91,13 @@ package struct Handover {
         }
     }
 
-    /// The member to ask now; `nil` if there is none, or if no attempt is due. All are asked once before any is asked again.
+    /// Returns the member to which leadership should be transferred now, or `nil` if there is no candidate or no
+    /// attempt is due. Every candidate is tried once before any candidate is tried again.
     package mutating func successor(
         for reason: Reason, among candidates: [Candidate], in term: Term, at now: Instant
     ) -> ServerUID? {
-        // Only a leader that can't serve must remember that it has found nobody.
+        // With no candidates, record the attempt only for `cannotServe`, the only reason for which the caller needs to
+        // know that no successor was found.
         guard isDue(reason, in: term, at: now), !candidates.isEmpty || reason == .cannotServe else { return nil }
         var next =
             attempts.first { $0.reason == reason && $0.term == term }
@@ -113,11 +123,11 @@ package struct Handover {
         (member.isFull ? 1 : 0, member.willingness, member.isPreferred ? 0 : 1, ~member.match.rawValue)
     }
 
-    /// Whether all members were asked in vain.
+    /// Whether transfers for this reason to all candidates have failed, and no candidate is still catching up.
     package func isExhausted(_ reason: Reason) -> Bool { attempts.contains { $0.reason == reason && $0.isExhausted } }
 
-    /// Called when a transfer has ended.
+    /// Records that a leadership transfer has ended.
     ///
-    /// - Returns: its reason; `nil` if a client has asked for it.
+    /// - Returns: The reason for the transfer, or `nil` if a client requested the transfer.
     package mutating func end() -> Reason? { underWay.take() }
 }

@@ -1,17 +1,19 @@
 import FlotillaConsensus
 import FlotillaWire
 
-/// Decides whether a message about a cluster concerns the history of one server.
+/// Decides whether a message about a cluster applies to the same lineage (*history*) of the cluster as a given member.
 ///
-/// A shrink keeps the cluster ID, so one cluster can have rival histories. Each shrink therefore writes a `HistoryID` into
-/// the configuration. If either side has no identity, `TermRules` decides instead.
+/// A shrink (recovery from quorum loss) keeps the cluster ID, so one cluster can split into rival histories. Each
+/// shrink therefore writes a new `HistoryID` into the configuration. If either side has no history ID, `TermRules`
+/// decides instead.
 package struct History {
-    /// What a leader may do about a server that its configuration does not name.
+    /// The actions that a leader may take against a replica that is not in its configuration.
     package enum Authority: Comparable {
         case none
-        /// It may let the server's node delete the server, provided that the server already knows of its removal.
+        /// The leader may allow the replica's node to delete the replica, provided that the replica already knows of
+        /// its removal.
         case release
-        /// It may also tell the server that it was removed.
+        /// In addition to `release`, the leader may notify the replica that it has been removed.
         case remove
     }
 
@@ -19,28 +21,31 @@ package struct History {
 
     package init(of server: RaftServer) { self.server = server }
 
-    /// `nil` while the server has not joined, because its log may still end before the latest shrink.
+    /// The history ID in the member's configuration. `nil` while the member is still joining, because its log may end
+    /// before the latest shrink.
     package var id: HistoryID? { server.hasBeenMember ? server.configuration.history : nil }
 
-    /// Whether an earlier release has shrunk the cluster, so that its leader must draw an identity.
+    /// Whether the cluster was shrunk by a release without history IDs, so that its leader must generate a history ID.
     package var needsIdentity: Bool { id == nil && TermRules.followsShrink(server.term) }
 
-    /// Whether the identities prove that a deletion concerns this history.
+    /// Whether a reported cluster deletion carries the same history ID as this member, which proves that the deletion
+    /// applies to this member.
     package func isNamed(by end: PeerMessage.DeletedCluster) -> Bool { id != nil && id == end.history }
 
-    /// Whether the server may be deleted because of a deletion that another node reports.
+    /// Whether this member may be deleted because of a cluster deletion that another node reports.
     package func accepts(_ end: PeerMessage.DeletedCluster) -> Bool {
         let isSame = Self.compare(id, end.history)
         if isSame != false, server.endIndex == end.index, server.logTerms.term(at: end.index) == end.term {
             return true
         }
-        // Shrinks of release 0.1 skipped no terms.
+        // Reject the deletion if this member has committed entries from a later term. This check also covers shrinks by
+        // release 0.1, which did not skip terms.
         guard server.logTerms.term(at: server.commitIndex) ?? .zero <= end.term else { return false }
-        // A removed server has nothing to lose.
+        // A member that was already removed from the cluster can always be deleted safely.
         return server.isRemoved || isSame ?? TermRules.accepts(end, by: server)
     }
 
-    /// What the server, as a leader, may do about a server without a leader.
+    /// Returns the actions that this member, as leader, may take against a replica that reports having no leader.
     package func authority(over stray: Stray) -> Authority {
         guard stray.term <= server.term else { return .none }
         guard let isSame = Self.compare(id, stray.history) else {
@@ -49,14 +54,16 @@ package struct History {
         return isSame ? .remove : .none
     }
 
-    /// Whether another server belongs to a rival history, and so must never be told that it was removed. A history that
-    /// has had fewer shrinks is no rival, because this history may continue it.
+    /// Whether another replica belongs to a rival history (the result of a different shrink), and so must never be
+    /// notified of its removal. A history with fewer shrinks is not a rival, because this history may be its
+    /// continuation.
     package func isRival(_ other: PeerMessage.Leaderships.Cluster) -> Bool {
         Self.compare(id, other.history) == false && server.configuration.member(other.server) == nil
             && !TermRules.isShrinkBetween(other.term, server.term)
     }
 
-    /// Whether an invitation comes from the leader of a history that a deletion has not ended.
+    /// Whether an invitation to join a cluster remains valid despite a recorded deletion of that cluster, because the
+    /// inviting leader belongs to a history (shrunk lineage) that was not deleted.
     package static func outlives(
         _ invitation: PeerMessage.StartServer.Joining?, _ end: PeerMessage.DeletedCluster
     ) -> Bool {
@@ -64,14 +71,16 @@ package struct History {
         return compare(invitation.history, end.history).map(!) ?? TermRules.outlives(invitation.term, end)
     }
 
-    /// Whether two identities are equal; `nil` if either is missing.
+    /// Returns whether two history IDs are equal, or `nil` if either is missing.
     private static func compare(_ left: HistoryID?, _ right: HistoryID?) -> Bool? {
         left == nil || right == nil ? nil : left == right
     }
 }
 
-/// The rules of release 0.4, which recognise a shrink by the terms that it skips. They apply to clusters that were never
-/// shrunk, and to all clusters below `FormatLevel.histories`. Stored data relies on them, so they must not change.
+/// The rules of release 0.4, which recognise a shrink by the large jump in the term instead of by a history ID.
+///
+/// The rules apply to clusters that were never shrunk, and to all clusters below `FormatLevel.histories`. Stored data
+/// relies on them, so they must not change.
 private enum TermRules {
     static func followsShrink(_ term: Term) -> Bool { term.rawValue >= RaftServer.termsSkipped }
 
@@ -79,18 +88,21 @@ private enum TermRules {
         later.rawValue >= earlier.rawValue + RaftServer.termsSkipped / 2
     }
 
-    /// After a shrink, and as the only voter, a member accepts only a deletion that is in its own log.
+    /// Whether a member accepts a reported cluster deletion that is not in its own log. A member rejects such a
+    /// deletion if its cluster has been shrunk or if it is the only voter.
     static func accepts(_ end: PeerMessage.DeletedCluster, by server: RaftServer) -> Bool {
         guard server.hasBeenMember else { return !isShrinkBetween(end.term, server.term) }
         return !followsShrink(server.lastTerm) && server.configuration.voters.map(\.uid) != [server.uid]
     }
 
-    /// Two survivors that were each shrunk have similar terms, and neither may remove the other's members.
+    /// Returns the actions that a leader in term `own` may take against a leaderless replica in term `stray`. Two
+    /// survivors that were shrunk separately have similar terms, and neither may remove the other's members.
     static func authority(over stray: Term, in own: Term) -> History.Authority {
         isShrinkBetween(stray, own) ? .none : followsShrink(stray) ? .release : .remove
     }
 
-    /// A later term shows that a member was shrunk before it heard of the deletion.
+    /// Whether a leader in `term` is unaffected by a cluster deletion. A term later than the deletion's term, or a term
+    /// that results from a shrink, indicates that the cluster was shrunk before the leader learned of the deletion.
     static func outlives(_ term: Term, _ end: PeerMessage.DeletedCluster) -> Bool {
         term > end.term || followsShrink(term)
     }

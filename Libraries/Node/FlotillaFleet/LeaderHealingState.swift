@@ -3,7 +3,7 @@ import FlotillaWire
 
 /// The state that a leader keeps during one term to heal its cluster, such as the progress of copies to new members.
 package struct LeaderHealingState {
-    /// What a plan was made from.
+    /// The versions of the fleet state and of the cluster configuration from which a healing plan was computed.
     package struct Basis: Equatable {
         private let fleet: Int
         private let configuration: LogIndex
@@ -16,9 +16,10 @@ package struct LeaderHealingState {
 
     /// The state of the copy to a new member.
     package enum Progress {
-        /// The copy makes progress as long as this number exceeds all earlier numbers.
+        /// The copy has reached this position. The copy is making progress if the position exceeds all earlier
+        /// positions.
         case reached(UInt64)
-        /// The position is not expected to rise now, for example while a snapshot is installed.
+        /// The copy is not expected to advance at the moment, for example because a snapshot is being installed.
         case waiting
         case hindered(reason: String)
     }
@@ -28,18 +29,20 @@ package struct LeaderHealingState {
         var deadline: Instant
         var trouble = ""
         var isRefused = false
-        /// An attempt that has copied nothing is cheap to repeat.
+        /// Whether any data was copied. A failed attempt that copied nothing is cheap to repeat, so it is retried
+        /// sooner.
         var hasBegun = true
         var mayUseReserve = true
     }
 
-    /// How long a node gets no further member after a copy has stalled there, as a multiple of `patience`.
+    /// How long no new member is placed on a node after a copy to that node has stalled, as a multiple of `patience`.
     private static let backOff = 10
 
     package let term: Term
     package var starved = StarvedMembers()
     private let since: Instant
-    /// How long a new member may make no progress, and how long a new leader is left alone.
+    /// How long a copy to a new member may go without progress, and how long a new leader is exempt from leader
+    /// balancing.
     private let patience: Duration
     private var isChosen = false
     private var settled: (basis: Basis, until: Instant?)?
@@ -57,12 +60,14 @@ package struct LeaderHealingState {
 
     // MARK: Plans
 
-    /// Whether planning again would find nothing to do.
+    /// Whether planning can be skipped, because the last plan found nothing to do, was computed from the same `basis`
+    /// and has not expired.
     package func isSettled(on basis: Basis, at now: Instant) -> Bool {
         settled?.basis == basis && settled?.until.map { now < $0 } != false
     }
 
-    /// Notes that there is nothing to do. If time or free capacity alone can change the plan, that holds for seconds only.
+    /// Records that the healing plan computed from `basis` found nothing to do. The result expires after a few seconds
+    /// if the passage of time or a change in free capacity could alter the plan.
     package mutating func settle(on basis: Basis, at now: Instant) {
         guard copies.isEmpty else { return }
         avoided = avoided.filter { now < $0.value.until }
@@ -74,20 +79,23 @@ package struct LeaderHealingState {
         blockage = if case .blocked(let reason) = decision { reason } else { nil }
     }
 
-    /// Why the latest copy was cancelled, or why no node accepts the next step.
+    /// Returns why the latest copy to a new member was cancelled, or why no node accepts the next healing step. Returns
+    /// `nil` if healing is not blocked.
     package func obstacle(at now: Instant) -> String? {
         cancellation.flatMap { now < $0.until ? $0.text : nil } ?? blockage
     }
 
     // MARK: Leadership
 
-    /// An operator has chosen this leader, so it is not balanced away.
+    /// Records that an operator has chosen this leader, which exempts it from automatic leader balancing.
     package mutating func choose() { isChosen = true }
 
-    /// From when on it may be balanced away; `nil` for never.
+    /// The time from which automatic balancing may transfer leadership away from this leader, or `nil` if an operator
+    /// has chosen this leader.
     package var balancingBegins: Instant? { isChosen ? nil : since + patience }
 
-    /// Records whether a member could lead. A member that can't is passed over for a while.
+    /// Records whether a member has reported that it can become leader. Leader balancing skips a member that cannot for
+    /// the duration of `patience`.
     package mutating func note(_ member: ServerUID, canLead: Bool, at now: Instant) {
         declinedUntil[member] = canLead ? nil : now + patience
     }
@@ -104,7 +112,8 @@ package struct LeaderHealingState {
 
     package func mayUseReserve(_ member: ServerUID) -> Bool { copies[member]?.mayUseReserve ?? true }
 
-    /// Takes all new members of the cluster.
+    /// Updates the progress of the copies to new members. `newcomers` must list all new members of the cluster, because
+    /// copies to unlisted members are no longer tracked.
     package mutating func observe(_ newcomers: [(member: Member, progress: Progress)], at now: Instant) {
         let earlier = exchange(&copies, with: [:])
         for (member, progress) in newcomers {
@@ -121,7 +130,7 @@ package struct LeaderHealingState {
         }
     }
 
-    /// The node of a new member has refused it or its snapshot, so the copy counts as stalled immediately.
+    /// Records that a node has rejected a new member or its snapshot. The copy is considered stalled immediately.
     package mutating func noteRefusal(of member: ServerUID, reason: String, hasBegun: Bool, at now: Instant) {
         var copy = copies[member] ?? Copy(deadline: now)
         (copy.deadline, copy.trouble, copy.isRefused, copy.hasBegun) = (now, reason, true, hasBegun)
@@ -133,7 +142,8 @@ package struct LeaderHealingState {
         copies.filter { $0.value.deadline <= now && !$0.value.trouble.isEmpty }.mapValues(\.trouble)
     }
 
-    /// Records that the leader has removed a stalled member.
+    /// Records that the leader has removed a new member whose copy stalled. If the member's node is up, that node is
+    /// avoided for a while.
     package mutating func cancelCopy(to member: Member, isNodeUp: Bool, at now: Instant) {
         guard let copy = copies.removeValue(forKey: member.uid) else { return }
         let text = "the copy to \(member.id.node) was cancelled, because \(copy.trouble)"
@@ -141,12 +151,13 @@ package struct LeaderHealingState {
         if isNodeUp { avoided[member.nodeID] = (text, now + patience * (copy.hasBegun ? Self.backOff : 1)) }
     }
 
-    /// Passes over a node to which a step could not be begun.
+    /// Temporarily excludes a node as a target for new members, because a healing step on that node could not be
+    /// started.
     package mutating func avoid(_ node: NodeID, reason: String, at now: Instant) {
         avoided[node] = (reason, now + patience)
     }
 
-    /// The nodes that get no member for now, with the reasons.
+    /// Returns the nodes that are temporarily excluded as targets for new members, with the reasons.
     package func avoidedNodes(at now: Instant) -> [NodeID: String] {
         avoided.filter { now < $0.value.until }.mapValues(\.reason)
     }

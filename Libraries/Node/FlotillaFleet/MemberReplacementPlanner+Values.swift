@@ -2,17 +2,21 @@ import FlotillaWire
 
 /// The input and the output of the planner.
 extension MemberReplacementPlanner {
-    /// One disk of the fleet. It contains no measurements, because each change makes all leaders plan again.
+    /// The planner's view of a node that is running on one particular data directory.
+    ///
+    /// The value contains no measurements such as free space, because every change of the value makes all leaders plan
+    /// again.
     package struct Node: Equatable, Sendable {
         package var name: NodeName
         package var zone: String
         package var health: DeadNodeDetector.Health
         package var willingness = Willingness.willing
-        /// Whether it is eligible for a member that needs no capacity and no particular state machine.
+        /// Whether the node is eligible for a new member, ignoring requirements for capacity and for a particular state
+        /// machine.
         package var takesMembers = true
-        /// Whether an operator takes it out of the fleet.
+        /// Whether an operator is removing the node from the fleet.
         package var isRetired = false
-        /// Whether it was written off in favour of another disk of the same name.
+        /// Whether this data directory has been replaced by another data directory with the same node name.
         package var isReplaced = false
 
         package init(name: NodeName, zone: String, health: DeadNodeDetector.Health) {
@@ -27,15 +31,16 @@ extension MemberReplacementPlanner {
         package var name: ClusterName
         package var configuration: ClusterConfiguration
         package var leader: ServerUID
-        /// The members that the leader does not reach.
+        /// The members that the leader cannot reach.
         package var absent: Set<ServerUID> = []
-        /// The members that have lately said that they can't lead.
+        /// The members that have recently reported that they cannot become leader.
         package var declining: Set<ServerUID> = []
-        /// New members that were refused or have long made no progress, with the reasons.
+        /// New members that their nodes have rejected, or whose copies have stopped making progress, with the reasons.
         package var stalled: [ServerUID: String] = [:]
-        /// Whether each node may take a member. A node without an entry may.
+        /// Whether each node is eligible to host a new member of the cluster. A node without an entry is considered
+        /// eligible.
         package var verdicts: [NodeID: Eligibility.Verdict] = [:]
-        /// The nodes to which a copy has failed lately, with the reasons.
+        /// The nodes to which a copy of the cluster has recently failed, with the reasons.
         package var avoided: [NodeID: String] = [:]
 
         package init(name: ClusterName, configuration: ClusterConfiguration, leader: ServerUID) {
@@ -46,7 +51,7 @@ extension MemberReplacementPlanner {
     }
 
     package enum Step: Equatable, Sendable {
-        /// Adds a learner that is to vote.
+        /// Adds a learner on this node, to be promoted to a voter when it has caught up.
         case add(NodeName)
         case move(Member, to: NodeName)
         case remove(Member)
@@ -55,9 +60,10 @@ extension MemberReplacementPlanner {
     package enum Decision: Equatable, Sendable {
         case take(Step, reason: String)
         case wait(reason: String)
-        /// A step is due, but no node accepts the member yet. That can change while the fleet and the cluster stay the same.
+        /// A step is needed, but no node accepts the new member yet. This can change without any change to the
+        /// planner's nodes or to the cluster, for example when capacity becomes free.
         case blocked(reason: String)
-        /// The members are as they should be.
+        /// The cluster's membership needs no change.
         case rest
 
         var step: Step? { if case .take(let step, _) = self { step } else { nil } }

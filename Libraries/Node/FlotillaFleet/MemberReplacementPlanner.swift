@@ -3,13 +3,13 @@ import FlotillaWire
 /// Decides whether a cluster is under-replicated, and which member to replace, add or remove next. The decision is a
 /// pure function of the cluster and of the fleet's nodes.
 ///
-/// Healing terminates, because each completed step lowers the first of these values that the step changes: the number
-/// of dead members, the distance from the target size, the crowding of zones, the rank of the leader. Free capacity
-/// only selects among target nodes, and never evicts a member.
+/// Healing terminates, because each completed step decreases the following tuple in lexicographic order: the number of
+/// dead members, the difference from the target size, the number of members that share a zone, and the placement rank
+/// of the leader. Free capacity only influences the choice of a target node, and never causes a member to be moved.
 package struct MemberReplacementPlanner: Equatable, Sendable {
     private let nodes: [NodeID: Node]
     private let deaths: DeadNodeDetector.Deaths
-    /// The disk that is up under each name.
+    /// For each node name, the ID of the data directory on which that node is currently up.
     private let disksUp: [NodeName: NodeID]
 
     package init(_ nodes: [NodeID: Node] = [:], deaths: DeadNodeDetector.Deaths = DeadNodeDetector.Deaths()) {
@@ -20,14 +20,15 @@ package struct MemberReplacementPlanner: Equatable, Sendable {
 
     // MARK: Shortage
 
-    /// How many voters are left of a leader's configuration; `nil` unless that is fewer than the cluster should have.
+    /// Returns the number of voters that have not permanently failed, if that number is below the cluster's target
+    /// size. Returns `nil` if the cluster is not under-replicated or has no target size.
     package func votersIfShort(_ members: ClusterConfiguration) -> Int? {
         guard let wanted = members.intent?.voters else { return nil }
         let left = members.voters.filter { isLost($0, of: members) }.reduce(members) { $0.removing($1.uid) }.seats
         return left < wanted ? left : nil
     }
 
-    /// Whether a member's node is dead, or has returned with a disk that replaces the member's disk.
+    /// Whether a member has permanently failed, because its node is dead or now runs on a replacement data directory.
     private func isLost(_ member: Member, of members: ClusterConfiguration) -> Bool {
         deaths.isDead(member.nodeID, for: members)
             || nodes[member.nodeID]?.isReplaced == true && otherDisk(of: member) != nil
@@ -56,9 +57,11 @@ package struct MemberReplacementPlanner: Equatable, Sendable {
         var decisions = evacuations.map(\.decision)
         let resizing = resize(cluster)
         switch resizing.step {
-        // A lost member that the cluster no longer needs is not worth a copy.
+        // If the cluster is above its target size, remove the failed member instead of copying its data to a
+        // replacement.
         case .remove(let member)? where isLost(member, of: configuration): return resizing
-        // Growth would take the node that the lost member needs, and enlarge the quorum without making it safer.
+        // Postpone growth while a failed member waits for a target node. Growing would occupy that node, and would
+        // enlarge the quorum without improving fault tolerance.
         case .add? where evacuations.contains(where: \.awaitsTarget): break
         default: decisions.append(resizing)
         }
@@ -67,7 +70,8 @@ package struct MemberReplacementPlanner: Equatable, Sendable {
             ?? spread(cluster)
     }
 
-    /// Operators move the members of a retired node, but they can't see the catalogue.
+    /// Whether `member` is a member of the catalogue on a node that an operator is removing from the fleet. Only the
+    /// catalogue is moved automatically, because operators move the other clusters but cannot see the catalogue.
     private func isRetired(_ member: Member, of cluster: Cluster) -> Bool {
         cluster.name.isCatalogue && nodes[member.nodeID]?.isRetired == true
     }
@@ -76,7 +80,8 @@ package struct MemberReplacementPlanner: Equatable, Sendable {
         guard !isRetired(member, of: cluster) else { return (retire(member, of: cluster), false) }
         let node = member.id.node
         var reason = "node \(node) is dead"
-        // The member is rebuilt on the other disk of its node, unless that disk refuses it.
+        // If the node has returned with a new data directory, the member is rebuilt there instead of being moved,
+        // unless the node rejects the member.
         if let disk = otherDisk(of: member) {
             guard nodes[member.nodeID]?.isReplaced == true else {
                 return (.blocked(reason: Eligibility.Obstacle.candidate.reason(on: node)), false)
@@ -104,7 +109,8 @@ package struct MemberReplacementPlanner: Equatable, Sendable {
         return (.wait(reason: "\(reason), and no stable node can take its member\(limit)"), false)
     }
 
-    /// A member is not rebuilt in the reserve of its node if it can move to an equally placed node with capacity.
+    /// Whether a member may be rebuilt using its node's reserved capacity. It may not if it could instead move to a
+    /// node that has enough unreserved capacity and an equally good zone.
     package func mayUseReserve(toRebuild member: Member, of cluster: Cluster) -> Bool {
         !cluster.configuration.isManaged
             || targets(for: member, of: cluster).gaining(0, over: member).best(.up, mayUseReserve: false) == nil
@@ -115,7 +121,8 @@ package struct MemberReplacementPlanner: Equatable, Sendable {
         if let target = targets(for: member, of: cluster).best(.troubled) {
             return .take(.move(member, to: target), reason: reason)
         }
-        // A step that the leader refuses would keep `resize` from removing the absent voters first.
+        // Remove the member only if the remaining voters have a reachable majority. The leader would otherwise reject
+        // the step, which would keep `resize` from removing the unreachable voters first.
         let others = cluster.configuration.removing(member.uid).voters
         return 2 * others.count(where: { !cluster.absent.contains($0.uid) }) > others.count
             ? .take(.remove(member), reason: reason) : .blocked(reason: "\(reason), and no node can take its member")
@@ -151,7 +158,8 @@ package struct MemberReplacementPlanner: Equatable, Sendable {
         return .wait(reason: "\(learner.id) is \(cluster.absent.contains(learner.uid) ? "unreachable" : "catching up")")
     }
 
-    /// A cluster that misses a member is left alone: a move would make it depend on one more node.
+    /// Proposes a move that spreads a managed cluster's members more evenly over zones. Proposes nothing while a member
+    /// is unreachable, because a move would make the cluster's majority depend on one more node.
     private func spread(_ cluster: Cluster) -> Decision {
         guard cluster.configuration.isManaged, cluster.absent.isEmpty,
             nodes.values.contains(where: { !$0.zone.isEmpty })
@@ -174,7 +182,8 @@ package struct MemberReplacementPlanner: Equatable, Sendable {
 
     // MARK: Leaders
 
-    /// The voter that should lead in place of the leader; `nil` if that is the best one.
+    /// Returns the voter to which leadership should be transferred to balance leaders, or `nil` if the current leader
+    /// is the best choice.
     package func successor(in cluster: Cluster) -> Member? {
         func rank(_ member: Member) -> (Willingness, UInt64) {
             (nodes[member.nodeID]?.willingness ?? .willing, Placement.rank(of: member.id.node, for: cluster.name))
@@ -189,9 +198,11 @@ package struct MemberReplacementPlanner: Equatable, Sendable {
 
     // MARK: The catalogue
 
-    /// How many voters the catalogue should have: five, unless three survive the loss of any zone and five would not.
+    /// Returns the number of voters that the catalogue should have: five if enough nodes are available, unless three
+    /// voters would survive the loss of any zone and five would not. Smaller fleets use three voters or one.
     ///
-    /// Its voters count until they are dead, so that a restart does not change the size. Other nodes count while they are up.
+    /// The nodes of existing voters are counted until they are declared dead, so that a restart does not change the
+    /// size. Other nodes are counted only while they are up.
     package func catalogueSize(with members: ClusterConfiguration = ClusterConfiguration(members: [])) -> Int {
         let living = Set(members.voters.filter { !deaths.isDead($0.nodeID, for: members) }.map(\.id.node))
         let hosts = nodes.values.filter { $0.takesMembers && ($0.health > .down || living.contains($0.name)) }
@@ -202,7 +213,8 @@ package struct MemberReplacementPlanner: Equatable, Sendable {
 }
 
 extension ClusterConfiguration {
-    /// The nodes of the members with which a member should share no zone. Voters and non-voters are spread separately.
+    /// Returns the nodes of the members with which `member` should not share a zone. Voters and non-voters are spread
+    /// over zones separately.
     fileprivate func companions(of member: Member) -> [NodeName] {
         members.filter { $0.uid != member.uid && ($0.role == .nonVoter) == (member.role == .nonVoter) }.map(\.id.node)
     }

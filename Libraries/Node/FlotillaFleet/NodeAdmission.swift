@@ -1,8 +1,9 @@
 import FlotillaWire
 
-/// Whether two nodes connect. Both come to the same result, each from the same two messages.
+/// Decides whether two nodes may connect. Both nodes evaluate the same two handshake messages, and so reach the same
+/// decision.
 package struct NodeAdmission {
-    /// What one node has sent as its first frame.
+    /// The information that one node sends at the start of a connection.
     package struct Side {
         var node: Hello.Node
         var roster: Roster
@@ -14,7 +15,8 @@ package struct NodeAdmission {
             self.introduction = introduction
         }
 
-        /// Whether this side is a founded fleet that has dialled an empty node under the name of one of its own nodes.
+        /// Whether this node belongs to an established fleet and has connected to `other`, a node without data whose
+        /// name is in that fleet's roster. The fleet then *claims* `other` as one of its nodes.
         fileprivate func claims(_ other: Side) -> Bool {
             introduction.reason == .dialled && other.roster.isUnused && !roster.fleets.isEmpty
                 && roster.nodes.contains { $0.name == other.node.name && $0.mark != .forgotten }
@@ -25,9 +27,11 @@ package struct NodeAdmission {
         /// The nodes connect. A node without a fleet joins the other node's fleet.
         case connect
         case differentFleets(reason: String)
-        /// The other node's fleet claims this node, but that node refuses the connection because it has release 0.4.
+        /// The other node's fleet considers this node to be one of its nodes, but the other node refuses the connection
+        /// because it runs release 0.4.
         case refusedClaim(reason: String)
-        /// One of the two stays out, since another disk is up under its name.
+        /// The given node is rejected, because a node with the same name is already running on a different data
+        /// directory.
         case shutOut(Hello.Node)
     }
 
@@ -35,7 +39,9 @@ package struct NodeAdmission {
     private let other: Side
     private let honoursClaims: Bool
 
-    /// - Parameter features: those of the other node's hello.
+    /// Creates the admission check for a connection between this node (`own`) and another node.
+    ///
+    /// - Parameter features: The feature bits in the other node's `Hello` message.
     package init(own: Side, other: Side, features: UInt64) {
         self.own = own
         self.other = other

@@ -2,7 +2,7 @@ import FlotillaWire
 
 /// The nodes that are up and could host a new member of a cluster. `MemberReplacementPlanner` chooses among these nodes.
 struct PlacementTargets {
-    /// How many refusals a reason lists.
+    /// The maximum number of rejecting nodes that `refusals` lists.
     private static let reasonsMax = 3
 
     private let cluster: MemberReplacementPlanner.Cluster
@@ -10,7 +10,9 @@ struct PlacementTargets {
     private let zones: [NodeName: String]
     private var nodes: [NodeID: MemberReplacementPlanner.Node]
 
-    /// - Parameter companions: the nodes with which the member should share no zone.
+    /// Collects the nodes that are up, are not being removed from the fleet, and have no member of the cluster.
+    ///
+    /// - Parameter companions: The nodes of the members with which the new member should not share a zone.
     init(
         for cluster: MemberReplacementPlanner.Cluster, apartFrom companions: [NodeName],
         among all: [NodeID: MemberReplacementPlanner.Node]
@@ -24,12 +26,13 @@ struct PlacementTargets {
         zones = Dictionary(known.map { ($0.name, $0.zone) }, uniquingKeysWith: min)
     }
 
-    /// How many companions are in the zone of a node.
+    /// Returns how many of `companions`, the nodes of the cluster's other members, are in the same zone as `node`.
     func neighbours(of node: NodeName) -> Int {
         Placement(on: [], zones: zones).neighbours(of: node, among: companions)
     }
 
-    /// Keeps the nodes whose zones have at least `gain` fewer companions than the zone of a member.
+    /// Returns only the target nodes whose zones contain at least `gain` fewer of the cluster's other members than the
+    /// zone of `member`.
     func gaining(_ gain: Int, over member: Member) -> PlacementTargets {
         var rest = self
         let limit = neighbours(of: member.id.node) - gain
@@ -37,7 +40,7 @@ struct PlacementTargets {
         return rest
     }
 
-    /// The best eligible node that is at least so healthy.
+    /// Returns the best eligible node whose health is at least `health`.
     func best(_ health: DeadNodeDetector.Health, mayUseReserve: Bool = true) -> NodeName? {
         let eligible = nodes.filter { id, node in
             node.takesMembers && node.health >= health && cluster.avoided[id] == nil
@@ -49,7 +52,10 @@ struct PlacementTargets {
         return placement.place(cluster.name, besides: companions)
     }
 
-    /// The best stable node. No reserve is used while an equally placed node with capacity is about to become stable.
+    /// The best stable node for replacing a failed member.
+    ///
+    /// The value is `nil` if that node would have to use its reserved capacity, while a node with enough unreserved
+    /// capacity and an equally good zone is up but not yet stable.
     var bestForRepair: NodeName? {
         guard let stable = best(.stable) else { return nil }
         guard stable != best(.stable, mayUseReserve: false), let coming = best(.up, mayUseReserve: false) else {
@@ -58,7 +64,8 @@ struct PlacementTargets {
         return neighbours(of: coming) <= neighbours(of: stable) ? nil : stable
     }
 
-    /// Why nodes can't take the member without using a reserve; `nil` if no node has a reason.
+    /// A message that lists why target nodes cannot host the member without using their reserved capacity, or `nil` if
+    /// no node has such a reason.
     var refusals: String? {
         let refusing = nodes.filter { cluster.verdicts[$0.key] ?? .fits != .fits || cluster.avoided[$0.key] != nil }
         let shown = refusing.sorted { ($0.value.name, $0.key) < ($1.value.name, $1.key) }.prefix(Self.reasonsMax)

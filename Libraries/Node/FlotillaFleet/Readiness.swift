@@ -1,16 +1,18 @@
 import FlotillaConsensus
 import FlotillaWire
 
-/// Whether a node does its part in every cluster that counts on it. Once it has, the node is ready until it restarts.
+/// Determines whether a node is ready, that is, whether it has a working member in every cluster that expects a member
+/// on the node. A ready node normally stays ready until it restarts.
 ///
-/// An empty node can't know those clusters. So all nodes are asked for them, in rounds, while a client waits.
+/// A node that has lost its data cannot know which clusters those are. While a client waits for readiness, the node
+/// therefore asks all nodes for these clusters (its *duties*), in repeated rounds.
 package struct Readiness {
-    /// A server of this node.
+    /// The readiness-related state of a member on this node.
     package struct Member {
         var id: ServerID
         var uid: ServerUID
         package var appliesEntries: Bool
-        /// Whether it has its vote, or is not to get one now.
+        /// Whether the member has its intended role: it is a voter, or it is not currently due for promotion.
         var hasItsRole: Bool
 
         package init(id: ServerID, uid: ServerUID, appliesEntries: Bool, hasItsRole: Bool) {
@@ -28,22 +30,25 @@ package struct Readiness {
         var duties: Set<Duty> = []
     }
 
-    /// A question may be lost with its connection, so a round starts anew after this time.
+    /// How long to wait for all responses before starting a new round of queries. A query can be lost when its
+    /// connection closes.
     private static let roundPatience = Duration.seconds(10)
-    /// The pause after a round, for each cluster in it.
+    /// The delay between two rounds of queries, for each cluster that the last round reported.
     private static let pausePerDuty = Duration.milliseconds(1)
 
-    /// What is missing; `nil` once the node is ready.
+    /// The reason why the node is not ready, or `nil` once the node is ready.
     package private(set) var obstacle: String? = "the other nodes have not responded yet"
     package private(set) var roundNumber: UInt64 = 0
     private var round: Round?
     private var nextRound = Instant(nanoseconds: 0)
-    /// Whether a server has applied a commit index that it has fetched from its leader; `false` while it tries.
+    /// For each member, whether it has completed a linearizable read, which shows that it has caught up with its
+    /// leader. `false` while the read is in progress.
     private var hasCaughtUp: [ServerUID: Bool] = [:]
 
     package init() {}
 
-    /// Notes what is missing before any cluster counts. A node that joins a fleet is not ready any more.
+    /// Marks the node as not ready for a reason that does not concern a particular member, and cancels the current
+    /// round of queries. For example, a node that has just joined a fleet is no longer ready.
     package mutating func block(_ reason: String) {
         obstacle = reason
         round = nil
@@ -51,7 +56,8 @@ package struct Readiness {
 
     // MARK: Rounds
 
-    /// Those of the nodes that must be asked now.
+    /// Returns the nodes in `up` that have not yet been asked in this round which clusters expect a member on this
+    /// node. Starts a new round if one is due.
     package mutating func nodesToAsk(among up: [NodeID], at now: Instant) -> [NodeID] {
         if round?.deadline ?? nextRound <= now {
             round = Round(deadline: now + Self.roundPatience)
@@ -66,9 +72,9 @@ package struct Readiness {
         round?.duties.formUnion(duties)
     }
 
-    /// Ends the round if all these nodes have answered.
+    /// Ends the current round of queries if all nodes in `up` have responded.
     ///
-    /// - Returns: the clusters that count on this node.
+    /// - Returns: The clusters that expect a member on this node, or `nil` if the round is not complete.
     package mutating func finishRound(of up: [NodeID], at now: Instant) -> [Duty]? {
         guard let ended = round, ended.answered.isSuperset(of: up) else { return nil }
         round = nil
@@ -76,14 +82,16 @@ package struct Readiness {
         return ended.duties.sorted { ($0.cluster, $0.member ?? .none) < ($1.cluster, $1.member ?? .none) }
     }
 
-    /// Takes what is wrong with the members that a round has named.
+    /// Sets `obstacle` from the problems found with the members that this node is expected to host. The node is ready
+    /// if `troubles` is empty.
     package mutating func conclude(_ troubles: [String]) {
         obstacle = troubles.first.map { troubles.count > 1 ? "\($0) (and \(troubles.count - 1) more)" : $0 }
     }
 
     // MARK: Members
 
-    /// Whether the caller must begin a consistent read on a server.
+    /// Returns whether the caller must start a linearizable read on a member to check that it has caught up. Returns
+    /// `false` if such a read is in progress or has succeeded.
     package mutating func beginRead(on server: ServerUID) -> Bool {
         guard hasCaughtUp[server] == nil else { return false }
         hasCaughtUp[server] = false
@@ -94,7 +102,7 @@ package struct Readiness {
         hasCaughtUp[server] = succeeded ? true : nil
     }
 
-    /// Why a member is not sound; `nil` if it is.
+    /// Returns why a member prevents the node from being ready, or `nil` if the member is ready.
     package func trouble(of member: Member) -> String? {
         guard member.appliesEntries else { return "\(member.id) applies no entries" }
         guard member.hasItsRole else { return "\(member.id) has no vote yet" }

@@ -1,17 +1,20 @@
 import FlotillaConsensus
 import FlotillaWire
 
-/// The memory and the disk space that a node has promised to members which are still being copied to it.
+/// The memory and disk space that a node has reserved for members that are still being copied to it.
 ///
-/// Many leaders choose nodes at the same time from the same measurements. Without reservations, members that each fit
-/// would fill a node together.
+/// Many leaders choose target nodes at the same time from the same measurements. Without reservations, members that
+/// each fit individually could together exceed a node's capacity.
 package struct Reservations {
     private let patience: Duration
     private var promises: [ServerUID: (size: MemberSize, until: Instant)] = [:]
-    /// The part of the promised sizes that the node's measurements do not include yet.
+    /// The part of the reserved sizes that has not been copied yet, and is therefore missing from the node's measured
+    /// usage.
     package private(set) var outstanding = MemberSize.zero
 
-    /// - Parameter patience: how long a member without a leader keeps its reservation.
+    /// Creates an empty set of reservations.
+    ///
+    /// - Parameter patience: How long a member without a leader keeps its reservation.
     package init(patience: Duration) { self.patience = patience }
 
     package mutating func add(_ size: MemberSize, for member: ServerUID, at now: Instant) {
@@ -20,7 +23,10 @@ package struct Reservations {
         outstanding = outstanding + size
     }
 
-    /// - Parameter copy: returns the current state of a member, or `nil` if its copy has ended.
+    /// Recomputes `outstanding`, and removes the reservations of copies that have ended or have had no leader for too
+    /// long.
+    ///
+    /// - Parameter copy: Returns a member's current size and whether it has a leader, or `nil` if its copy has ended.
     package mutating func update(at now: Instant, copy: (ServerUID) -> (size: MemberSize, hasLeader: Bool)?) {
         outstanding = .zero
         for (member, promise) in promises {

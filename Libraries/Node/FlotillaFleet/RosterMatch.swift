@@ -1,11 +1,11 @@
 import FlotillaWire
 
 extension NodeAdmission.Side {
-    /// The rows of real nodes.
+    /// The roster's entries for real nodes, excluding placeholders.
     fileprivate var nodes: [Roster.Node] { roster.nodes.filter { !$0.id.isStandIn } }
 
-    /// Whether this side has no data and looks for a fleet. One with configured nodes belongs to those, and not to
-    /// whoever dials it.
+    /// Whether this node has no data and may join the other node's fleet. A node with configured `peers` joins only
+    /// through a connection that it has opened itself, and not through an incoming connection.
     fileprivate var wantsToJoin: Bool {
         roster.isUnused && (introduction.reason != .accepted || !introduction.hasPeers)
     }
@@ -14,15 +14,15 @@ extension NodeAdmission.Side {
     fileprivate var namesUp: Set<NodeName> { Set(introduction.up.compactMap { roster[$0]?.name }) }
 }
 
-/// Compares the rosters of two nodes to decide whether the nodes belong to the same fleet or may form a fleet. Nodes of
-/// release 0.3 use only this check.
+/// Compares the rosters (lists of known nodes) of two nodes to decide whether the nodes belong to the same fleet or may
+/// form a fleet. Nodes of release 0.3 use only this check.
 struct RosterMatch {
     let own: NodeAdmission.Side
     let other: NodeAdmission.Side
 
-    /// Why the two must not connect; `nil` if they may.
+    /// Returns the reason why the two nodes must not connect, or `nil` if they may connect.
     ///
-    /// - Parameter isClaimed: whether one side is empty and belongs to the fleet of the other side.
+    /// - Parameter isClaimed: Whether one node has no data and the other node's fleet lists a node with its name.
     func obstacle(isClaimed: Bool) -> String? {
         guard !own.nodes.contains(where: { other.roster[$0.id] != nil }) else { return nil }
         guard own.roster.nodes.count + other.roster.nodes.count <= Limits.rosterNodes else {

@@ -1,20 +1,21 @@
 import FlotillaConsensus
 import FlotillaWire
 
-/// Values that are derived from the whole roster, such as the current catalogue and the nodes that take part in a
-/// census.
+/// Values that are derived from the whole roster (the list of known nodes), such as the current catalogue and the nodes
+/// that take part in a census. A *census* collects the cluster names from all nodes to create a new catalogue.
 package struct RosterSummary {
-    /// The identities of the fleet, the lowest first; none before its first census.
+    /// The fleet IDs in the roster, in ascending order. Empty until the fleet has created its first catalogue.
     package let fleets: [FleetID]
-    /// The nodes that may have servers. All of them must take part in a census, and the first coordinates it.
+    /// The nodes that may host members. All of them must report their cluster names when a new catalogue is created (a
+    /// census), and the first node coordinates that process.
     package let electorate: [NodeID]
-    /// Equal on nodes with equal electorates, and never 0.
+    /// A hash of `electorate`, with which nodes check that they have the same list. Never 0.
     package let electorateHash: UInt64
     package let unforgotten: [NodeID]
     package let candidates: Set<NodeID>
-    /// The highest ballot that any node has promised.
+    /// The highest ballot that any node has promised to follow. A ballot identifies an attempt to create a catalogue.
     package let latest: Ballot
-    /// The catalogue in force; `nil` while a census is needed or under way.
+    /// The ID of the current catalogue, or `nil` while a new catalogue is needed or is being created.
     package let catalogue: ClusterID?
 
     package init(_ roster: Roster) {

@@ -1,11 +1,11 @@
 import FlotillaConsensus
 import FlotillaWire
 
-/// Decides what a leader does for members that lack the memory or the disk space to catch up.
+/// Decides how a leader helps *starved* members, which lack the memory or disk space to catch up.
 ///
-/// Such a member cannot apply the deletions that would free its resources. Once the cluster's data fits in place of the
-/// member, the leader takes a snapshot of that data, and then replaces the member with an empty member on the same node.
-/// Until then the member keeps its vote and its data.
+/// A starved member cannot apply the deletions that would free its resources. Once the cluster's current data would fit
+/// on the member's node in place of the member, the leader takes a snapshot, and then replaces the member with an empty
+/// member on the same node. Until then, the member keeps its vote and its data.
 package struct StarvedMembers: Sendable {
     package enum Step: Equatable, Sendable { case wait, takeSnapshot, replace }
 
@@ -26,15 +26,17 @@ package struct StarvedMembers: Sendable {
         let member: ServerUID
         let applied: LogIndex
         let since: Instant
-        /// The leader's applied index since which its data has fitted.
+        /// The leader's applied index at the time from which the cluster's data has been small enough for the member's
+        /// node, or `nil` if the data is too large.
         var fitsSince: LogIndex?
     }
 
-    /// How long a member must have applied nothing.
+    /// How long a member must have applied no entries before it may be replaced.
     private static let patience = Duration.seconds(10)
     /// How long a node may need to free the disk space of replaced members.
     private static let freeingTime = Duration.seconds(60)
-    /// Sizes are estimates, so a new member may starve too. It is replaced after this time, or after further deletions.
+    /// The minimum time before a replacement member is itself replaced, unless the cluster's data has shrunk by a
+    /// quarter. Sizes are estimates, so the replacement may run out of resources too.
     private static let backOff = Duration.seconds(600)
 
     private var stalls: [NodeID: Stall] = [:]
@@ -51,7 +53,8 @@ package struct StarvedMembers: Sendable {
         stall.fitsSince = fits ? stall.fitsSince ?? leader.applied : nil
         stalls[node] = report.applied < leader.applied ? stall : nil
         guard let index = stall.fitsSince, now - stall.since >= Self.patience else { return .wait }
-        // An older snapshot or the whole log would bring the deleted data back.
+        // Take a new snapshot first. Sending an older snapshot, or the whole log, would transfer the deleted data
+        // again.
         guard leader.snapshot >= index else { return .takeSnapshot }
         guard leader.size.diskBytes >= report.spareDiskBytes else { return .wait }
         let bytes = leader.size.memoryBytes + leader.size.diskBytes
@@ -62,7 +65,8 @@ package struct StarvedMembers: Sendable {
         return .replace
     }
 
-    /// Whether a node's lack of disk space is expected to end, because its starved member was just replaced.
+    /// Whether a node is expected to have free disk space soon, because the leader has just replaced the node's member
+    /// that had run out of resources.
     package func isFreeingSpace(on node: NodeID, at now: Instant) -> Bool {
         replaced[node].map { now - $0.at < Self.freeingTime } ?? false
     }
