@@ -10,7 +10,7 @@ import ServiceLifecycle
 
 /// The command line of `flotilla-etcd`.
 package struct EtcdCommand: AsyncParsableCommand {
-    /// What `--help` says.
+    /// The command's name, version and `--help` text.
     package static let configuration = CommandConfiguration(
         commandName: "flotilla-etcd",
         abstract: "Runs a gateway that lets etcd clients use a Flotilla cluster.",
@@ -106,10 +106,10 @@ package struct EtcdCommand: AsyncParsableCommand {
     var logLevel: String?
     @Option(help: "The log format: text or json (default text).") var logFormat: String?
 
-    /// For the argument parser.
+    /// Creates an empty command, as ArgumentParser requires.
     package init() {}
 
-    /// Serves until it is told to stop.
+    /// Runs the gateway until it is shut down.
     package func run() async throws {
         try await ServiceInput(of: .gateway, repeatable: ["--store"])
             .run(as: "flotilla.etcd", logLevel: logLevel, logFormat: logFormat, serve)
@@ -118,7 +118,7 @@ package struct EtcdCommand: AsyncParsableCommand {
     private func serve(_ source: ServiceSettings, _ logger: Logger) async throws {
         let settings = try GatewaySettings(self, source)
         flotilla_raise_open_files_limit()
-        // Otherwise page faults take 40 % of the time for a long answer.
+        // Make the allocator keep freed buffers. Otherwise page faults take 40% of the time for a large response.
         flotilla_keep_freed_buffers()
         let security = try await GatewaySecurity(settings, logger: logger)
         let manager = ServiceManager(logger: logger)

@@ -8,7 +8,7 @@ import NIOPosix
 import ServiceLifecycle
 import Synchronization
 
-/// Listens on the ports, and gives each connection its store.
+/// The service that listens on the client ports, and assigns each accepted connection to its store.
 final class Gateway: Service {
     private static let connectionsPerStore = 10_000
 
@@ -35,11 +35,12 @@ final class Gateway: Service {
         for port in settings.ports { sockets.append(try await listen(on: port)) }
         let ports = zip(settings.ports, sockets).map { $0.bound(to: $1.localAddress?.port) }
         for (port, socket) in zip(ports, sockets) {
-            // Such a store is always open, so that clients find this gateway in the list of members.
+            // Keep a store that has its own port open permanently, so that this gateway always appears in the store's
+            // etcd member list.
             if let cluster = port.cluster { _ = try tenants.open(cluster, at: port, for: socket) }
         }
         onReady(ports.map(\.url.description))
-        // A cancellation stops it in the same way.
+        // Ignore `CancellationError`, because cancellation stops the gateway in the same way as a graceful shutdown.
         try? await gracefulShutdown()
         for socket in sockets { socket.close(promise: nil) }
         let deadline = ContinuousClock.now + Duration(RequestLimits.time)
@@ -47,8 +48,8 @@ final class Gateway: Service {
         await tenants.closeAll(by: deadline)
     }
 
-    /// Whether all stores with a port of their own have been served, and none is gone. If certificates choose the stores, it is
-    /// enough that a node has answered once.
+    /// Returns whether every store with its own port has been reached, and has not been found deleted since. With
+    /// `store-by-certificate`, returns whether any node has ever responded.
     func isReady() async -> Bool {
         let stores = settings.ports.compactMap(\.cluster)
         guard stores.isEmpty else { return Set(tenants.all.filter(\.isReady).map(\.name)).isSuperset(of: stores) }
@@ -70,7 +71,8 @@ final class Gateway: Service {
                 "anyone who reaches \(port.address) can read and change all keys, since clients need no certificates")
         }
         let all = MultiThreadedEventLoopGroup.singleton
-        // The connections of a store share the thread of its client, if the port tells the store.
+        // If the port serves a single store, run its connections on one event loop, which the store's Flotilla client
+        // also uses.
         let bootstrap = ServerBootstrap(group: port.cluster == nil ? all : all.next())
             .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
             .serverChannelOption(.backlog, value: 1_024)
@@ -110,7 +112,8 @@ final class Gateway: Service {
         }
         let cluster = try port.cluster ?? cluster(of: name)
         let identity = name.flatMap { name in security.map { (name: name, security: $0) } }
-        // Whoever has no right must not use up a store's connections. Whoever can't read a store must not create it.
+        // Check permissions before opening the store. A client without permissions must not count against the store's
+        // connection limit, and a client that cannot read a store must not cause its creation.
         let right: Right = port.cluster == nil ? .read : .observe
         if let name, let refusal = security?.grants(to: name)?.refusal(of: right, to: cluster) {
             throw EtcdError(.permissionDenied, refusal)
@@ -134,14 +137,15 @@ final class Gateway: Service {
         return try ClusterName("\(settings.cluster)-\(client)")
     }
 
-    /// Running calls get their time.
+    /// Closes all connections gracefully, and gives running calls up to `RequestLimits.time` to finish.
     private func closeConnections() async {
         let open = connections.withLock { Array($0.values) }
         logger.info("the gateway stops, and closes \(open.count) connections once their calls have ended")
         for connection in open { connection.stop(within: Duration(RequestLimits.time)) }
-        // Clients have been told to go away by now, so they open their next streams at other gateways.
+        // Fail watches and lock waits only after the connections have begun to close, so that clients reopen their
+        // streams on other gateways.
         for tenant in tenants.all { tenant.endWaitingCalls() }
-        // This future never fails.
+        // The error can be ignored, because `closeFuture` never fails.
         for connection in open { try? await connection.channel.closeFuture.get() }
     }
 }

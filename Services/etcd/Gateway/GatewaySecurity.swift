@@ -7,28 +7,34 @@ import Logging
 import ServiceLifecycle
 import Synchronization
 
-/// The certificates and rights towards etcd's clients. Changed files take effect without a restart.
+/// Holds the TLS certificates and the access rules for etcd clients, and reloads their files on change without a
+/// restart.
 final class GatewaySecurity: Service {
     private enum Source {
         case fleet(WatchedFiles<CertificateFiles, Credentials>)
         case own(WatchedFiles<PortCredentials.Files, PortCredentials>)
     }
 
-    /// A proxy that offers both protocols forwards all requests in the chosen protocol, and gRPC needs HTTP/2.
+    /// The ALPN protocols in order of preference. HTTP/2 comes first, because a proxy that offers both protocols
+    /// forwards all requests in the chosen protocol, and gRPC needs HTTP/2.
     private static let protocols = ["h2", "http/1.1"]
 
     private let source: Source
     private let oldestVersion: PortTLS.Version
     private let accessFile: WatchedFiles<SecurityFile, AccessFile>?
     private let current: Mutex<PortTLS>
-    /// The grants are kept, because each call needs them, and the file may have a line for each of many tenants.
+    /// The access file, and a cache of each client's permissions. Every call checks permissions, and the file can have
+    /// a line for each of many tenants.
     private let rights: Mutex<(file: AccessFile?, grants: [CertifiedName: Grants])>
     private let logger: Logger
 
-    /// - Returns: `nil` for plain ports.
+    /// Loads the certificates and the access file that the settings name.
+    ///
+    /// - Returns: `nil` if the client ports do not use TLS.
     init?(_ settings: GatewaySettings, logger: Logger) async throws {
         var fleet: (files: WatchedFiles<CertificateFiles, Credentials>, first: Credentials)?
-        // The stores read these files only when they connect. A mistake in them should end the start.
+        // Load `certs-dir` even if the client ports do not use it, so that invalid files stop the startup. The stores
+        // would otherwise read the files only when they connect.
         if let directory = settings.certsDirectory {
             fleet = try await Self.reading("certs-dir") { try await WatchedFiles.certificates(in: directory) }
         }
@@ -61,7 +67,7 @@ final class GatewaySecurity: Service {
 
     var tls: PortTLS { current.withLock { $0 } }
 
-    /// `nil` without an access file.
+    /// Returns the permissions of the client with the given certificate name, or `nil` if there is no access file.
     func grants(to name: CertifiedName) -> Grants? {
         rights.withLock { rights in
             if let known = rights.grants[name] { return known }

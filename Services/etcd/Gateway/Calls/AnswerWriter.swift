@@ -2,15 +2,16 @@ import EtcdMessages
 import Flotilla
 import NIOCore
 
-/// Writes the tree's outcomes as etcd's responses, with the numbers of fields that `keys.proto` has.
+/// Encodes the outcomes of tree operations directly as etcd's protobuf responses, using the field numbers from
+/// `keys.proto`.
 ///
-/// The generated types would copy each key and value twice, and need allocations for them.
+/// The generated protobuf types are not used, because they would allocate and copy each key and value twice.
 struct AnswerWriter {
     private(set) var bytes = ByteBufferAllocator().buffer(capacity: 512)
 
-    /// Writes the response to a put, a delete, a transaction, or a read that is whole in its page.
+    /// Writes the response to a put, a delete, a transaction, or a range whose result fits into one page.
     ///
-    /// - Parameter header: it has the revision after the operation.
+    /// - Parameter header: The response header, which contains the revision after the operation.
     mutating func write(_ outcome: Tree.Outcome, header: ResponseHeader) throws {
         write(header)
         switch outcome {
@@ -28,7 +29,8 @@ struct AnswerWriter {
         }
     }
 
-    /// Each answer has the old revision until something is written.
+    /// Writes the responses of a transaction's executed branch. A response's header has the revision from before the
+    /// transaction until the first write, and the revision `made` from then on.
     private mutating func writeBranch(
         _ succeeded: Bool, _ outcomes: ArraySlice<Tree.Outcome>, at revision: inout Int64, making made: Int64
     ) throws {
@@ -61,7 +63,8 @@ struct AnswerWriter {
     mutating func writeInTransaction(range: ByteBuffer) { writeInTransaction(range, as: 1) }
 
     private mutating func writeInTransaction(_ response: ByteBuffer, as field: UInt8) {
-        // A response has a header, so it is never empty.
+        // `ProtobufFields.add` would omit empty bytes, but a response always contains a header and is therefore never
+        // empty.
         let length = ProtobufFields.size(ofLength: response.readableBytes)
         append(atMost: length) { fields in
             fields.begin(3, length: length)
@@ -69,7 +72,7 @@ struct AnswerWriter {
         }
     }
 
-    // MARK: Parts
+    // MARK: Parts of responses
 
     mutating func write(_ header: ResponseHeader) {
         let (cluster, member) = (Int64(bitPattern: header.clusterID), Int64(bitPattern: header.memberID))
@@ -84,7 +87,7 @@ struct AnswerWriter {
         }
     }
 
-    /// A buffer that grows is copied.
+    /// Reserves 2 MiB for a response of several pages, so that the buffer is not copied repeatedly as it grows.
     mutating func expectSeveralPages() { bytes.reserveCapacity(2 << 20) }
 
     mutating func write(pairs items: ArraySlice<Tree.Item>) {
@@ -93,7 +96,8 @@ struct AnswerWriter {
     }
 
     mutating func write(pairs count: Int, of reply: Tree.LazyReply) throws {
-        // A pair is usually shorter than its item. The rest is for the header.
+        // An encoded etcd key-value pair is usually shorter than the tree's encoding of the item. The extra 128 bytes
+        // are for the response header.
         bytes.reserveCapacity(minimumWritableBytes: reply.itemByteCount + 128)
         try reply.visitItems(first: count) { write($0, as: 2) }
     }
@@ -133,7 +137,9 @@ struct AnswerWriter {
 
     private mutating func write(_ number: Int64, as field: UInt8) { append(atMost: 0) { $0.add(number, as: field) } }
 
-    /// - Parameter length: without the tag and the varint of one field.
+    /// Reserves buffer space, and lets `write` encode fields into it.
+    ///
+    /// - Parameter length: The maximum number of bytes to write, excluding the tag and the varint of one field.
     private mutating func append(atMost length: Int, _ write: (inout ProtobufFields) -> Void) {
         bytes.writeInPlace(atMost: length + 11) { room in
             var fields = ProtobufFields(in: room)
@@ -144,7 +150,7 @@ struct AnswerWriter {
 }
 
 extension ResponseHeader {
-    /// The header of an answer within a transaction.
+    /// Returns the header of a response nested in a transaction's response, which contains only the revision.
     static func inner(_ revision: Int64) -> Self {
         var header = Self()
         header.revision = revision

@@ -3,7 +3,7 @@ import Flotilla
 import Foundation
 import SwiftProtobuf
 
-/// Leases.
+/// The calls of etcd's Lease service.
 extension Call {
     func grant(_ request: LeaseGrantRequest) async throws -> LeaseResponse {
         guard request.ttl <= Tree.Limits.leaseSeconds else { throw EtcdError.leaseTooLong }
@@ -20,7 +20,7 @@ extension Call {
         return .with { $0.header = link.header(at: reply.revision) }
     }
 
-    /// Requests that arrive together are one command.
+    /// Serves a `LeaseKeepAlive` stream. Renewal requests that arrive together are batched into one tree command.
     func keepAlive(_ stream: RequestStream, send: Method.Send) async throws {
         while await stream.signal.wait() {
             let (requests, isLast) = stream.popBatch()
@@ -34,7 +34,8 @@ extension Call {
         throw CancellationError()
     }
 
-    /// The reply lists the leases that exist, in the order of the IDs. The others get a TTL of 0.
+    /// Builds one response for each lease ID. `reply` lists only the leases that exist, in the order of `ids`, and a
+    /// missing lease gets a TTL of 0.
     private func responses(for ids: [Int64], in reply: Tree.Reply) throws -> [LeaseResponse] {
         var (states, header) = (try reply.leases()[...], link.header(at: reply.revision))
         return ids.map { id in

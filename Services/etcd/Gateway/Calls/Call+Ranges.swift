@@ -2,7 +2,8 @@ import EtcdMessages
 import Flotilla
 import NIOCore
 
-/// Ranges of any length. The first page fixes the revision, and the others read at it.
+/// Serves etcd's Range call for results of any size, by reading pages from the tree. All pages are read at the revision
+/// of the first page.
 extension Call {
     func range(_ request: RangeRequest) throws -> CallPlan {
         var read = try Tree.Read(request)
@@ -17,11 +18,14 @@ extension Call {
         }
     }
 
-    /// - Parameter header: `nil` for that of the first page.
+    /// Reads all pages of a range, and returns the encoded response.
+    ///
+    /// - Parameter header: The response header, or `nil` to use a header with the revision of the first page.
     func range(_ read: Tree.Read, mayBeStale: Bool, header: ResponseHeader? = nil) async throws -> ByteBuffer {
         func answer() async throws -> ByteBuffer {
             do { return try await collect(read, mayBeStale: mayBeStale, header, hasTurn: false) } catch is NeedsTurn {
-                // It starts again, so that it holds no page while it waits.
+                // The range needs several pages while the store's buffer is busy. Wait for a permit and start again, so
+                // that no page occupies memory during the wait.
                 return try await link.longRanges.withPermit {
                     try await collect(read, mayBeStale: mayBeStale, header, hasTurn: true)
                 }
@@ -30,7 +34,8 @@ extension Call {
         return try await read.revision > 0 ? answer() : restartingAfterCompaction(answer)
     }
 
-    /// A client that reads the present does not expect to hear of a compaction.
+    /// Runs a read of the current revision, and restarts the read if a compaction removes that revision between pages.
+    /// A client that reads the current revision does not expect a compaction error.
     func restartingAfterCompaction<Value>(_ read: () async throws -> Value) async throws -> Value {
         let deadline = NIODeadline.now() + RequestLimits.time
         repeat {
@@ -65,10 +70,12 @@ extension Call {
             reserved = pairs.byteCount
             if let start = page.next, next.content == .count || !pairs.isComplete {
                 next.range.start = start
-                // One more item shows whether the limit cuts something off.
+                // Request at least one item even if the limit is reached, because an extra item shows that the limit
+                // truncates the result.
                 if next.limit > 0 { next.limit = max(1, next.limit - answer.reply.itemCount) }
             } else if next.content != .count, pairs.isComplete || read.hasFilters {
-                // The pages have not shown every key.
+                // etcd reports the total key count, but the limit or the filters hid some keys. Use the concurrent
+                // count if it is available, and otherwise count the range now.
                 if let all = early?.keys(at: next.revision) { return pairs.finish(header: first, count: all) }
                 (next, count) = (Tree.Read(read.range, .count, at: next.revision), 0)
             } else {

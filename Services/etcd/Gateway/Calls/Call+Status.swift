@@ -4,17 +4,18 @@ import FlotillaAccess
 import NIOCore
 import SwiftProtobuf
 
-/// The release of etcd that the gateway answers as.
+/// The etcd versions that the gateway reports to clients.
 enum EtcdVersion {
     static let server = "3.6.6"
     static let cluster = "3.6.0"
 }
 
-/// What tools ask about members, status, alarms, authentication and health.
+/// The calls with which tools query members, status, alarms, authentication and health.
 extension Call {
     func members(_: EmptyRequest) async throws -> MemberListResponse {
         let port = caller.tenant.port
-        // A list from the settings is complete without the nodes, which add only the peer URLs.
+        // A member list that comes from the settings does not require a successful status query, which would add only
+        // the peer URLs.
         let status =
             port.members == .announced
             ? try await link.ask(.status, mayBeStale: true).answer.status() : await caller.tenant.recentStatus()?.status
@@ -31,7 +32,8 @@ extension Call {
     }
 
     func status(_: EmptyRequest) async throws -> StatusResponse {
-        // If no leader answers in time, any member does, and the status says so. The second query throws what lasts.
+        // If the leader does not respond within 2 seconds, ask any member, and report "no leader" in the status. A
+        // permanent error is thrown by the second query.
         let current = try? await link.ask(.status, timeout: .seconds(2))
         let result = if let current { current } else { try await link.ask(.status, mayBeStale: true) }
         let revision = try result.answer.revision
@@ -44,7 +46,7 @@ extension Call {
             ($0.version, $0.storageVersion, $0.downgradeInfo) = (
                 EtcdVersion.server, EtcdVersion.cluster, EmptyRequest()
             )
-            // etcdctl divides by the size.
+            // Report at least 1 byte, because etcdctl divides by the database size.
             $0.dbSize = Int64(max(1, status.byteCount))
             ($0.dbSizeInUse, $0.dbSizeQuota) = ($0.dbSize, Int64(status.limits?.maxBytes ?? 0))
             ($0.raftIndex, $0.raftAppliedIndex) = (result.source.index.rawValue, result.source.index.rawValue)
@@ -74,7 +76,8 @@ extension Call {
         return response
     }
 
-    /// A compaction frees its memory in steps, so this waits for it. etcdctl gives up after five seconds.
+    /// Waits until the tree is no longer full, and clears the NOSPACE alarm. The wait is needed because a compaction
+    /// frees memory gradually. It is limited to four seconds, because etcdctl times out after five.
     private func disarm() async throws {
         let deadline = ContinuousClock.now + .seconds(4)
         while try await link.ask(.status).answer.status().isFull {
@@ -87,7 +90,7 @@ extension Call {
                     """
                 )
             }
-            // The tree sends no event when it has room again.
+            // Poll, because the tree sends no event when it is no longer full.
             try await Task.sleep(for: .milliseconds(100))
         }
         link.alarm.disarm()
@@ -95,13 +98,14 @@ extension Call {
 
     // MARK: Authentication
 
-    /// The gateway never looks at a token, so it grants nothing.
+    /// Returns a dummy token to a client that has a certificate. The gateway never checks tokens, so the token grants
+    /// no permissions.
     func authenticate(_: EmptyRequest) throws -> AuthenticateResponse {
         guard caller.tenant.settings.clients.verifiesClients else { throw EtcdError.noAuthentication }
         return .with { ($0.header, $0.token) = (link.header(at: link.revision), "admittedByCertificate.1") }
     }
 
-    /// The answer says that users and roles are not enabled.
+    /// Reports that etcd's authentication with users and roles is disabled.
     func authenticationStatus(_: EmptyRequest) -> EmptyResponse { .with { $0.header = link.header(at: link.revision) } }
 
     // MARK: gRPC's health service
@@ -118,7 +122,8 @@ extension Call {
             let response = await health(request)
             try Task.checkCancellation()
             if exchange(&last, with: response) != response { try await send([response.encoded()]) }
-            // Only a query shows that the nodes have fallen silent. A thousand such streams send 200 a second.
+            // Poll, because only a query can detect that the nodes have stopped responding. At this interval, a
+            // thousand health streams cause 200 queries per second.
             try await Task.sleep(for: .seconds(5))
         }
     }

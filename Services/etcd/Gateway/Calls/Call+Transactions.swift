@@ -3,7 +3,7 @@ import Flotilla
 import NIOCore
 import SwiftProtobuf
 
-/// Puts, deletes and transactions.
+/// The Put, DeleteRange and Txn calls of etcd's KV service.
 extension Call {
     func put(_ request: PutRequest) throws -> CallPlan {
         try plan(.perform(.put(Tree.Put(request)))) { try $0.response(to: $1) }
@@ -25,8 +25,11 @@ extension Call {
         return .task { try await read(request, as: operation) }
     }
 
-    /// etcd refuses a range in a transaction if its revision is below the compacted revision, which is -1 before the first
-    /// compaction. Until then, revision -1 reads the current state. The tree refuses all negative revisions as compacted.
+    /// Replaces revision -1 in a transaction's ranges, to match etcd's behaviour.
+    ///
+    /// etcd rejects a range whose revision is below the compacted revision, which is -1 before the first compaction.
+    /// Until then, revision -1 therefore reads the current state. The tree instead rejects all negative revisions as
+    /// compacted.
     private func resolvingRevisions(in request: TxnRequest) async throws -> TxnRequest {
         let reply = try await link.ask(.revision, mayBeStale: request.isSerializable).answer
         return request.replacingRevision(-1, with: reply.compactedRevision > 0 ? -2 : 0)
@@ -47,7 +50,8 @@ extension Call {
         return writer.bytes
     }
 
-    /// Decides the compares first, and then reads each range at that revision.
+    /// Executes a read-only transaction whose result is too large for one reply. Evaluates the comparisons first, and
+    /// then reads each range in pages at the same revision.
     private func readInPages(_ request: TxnRequest, mayBeStale: Bool) async throws -> ByteBuffer {
         let compares = try Tree.Transaction(request, room: limits.operations, skipsRanges: true)
         let reply = try await link.ask(.perform(.transaction(compares)), mayBeStale: mayBeStale).answer
@@ -87,7 +91,8 @@ extension TxnRequest {
         return request
     }
 
-    /// The error has no type, because the optimizer of Swift 6.3 would crash in async callers.
+    /// Converts the request to a validated tree transaction. Does not use typed throws, because the Swift 6.3 optimizer
+    /// would crash in async callers.
     fileprivate func checkedOperation(within limits: RequestLimits) throws -> Tree.Operation {
         let operation = Tree.Operation.transaction(try Tree.Transaction(self, room: limits.operations))
         try operation.check()

@@ -3,7 +3,8 @@ import Flotilla
 import FlotillaAccess
 import SwiftProtobuf
 
-/// What a running call works with. Its client has the right that the method needs.
+/// The context of a running etcd call: the client, the request metadata, the store and the memory reservation. The
+/// client has already been checked for the permission that the method requires.
 struct Call: Sendable {
     let caller: EtcdClient
     let head: CallHead
@@ -12,15 +13,16 @@ struct Call: Sendable {
 
     var limits: RequestLimits { caller.tenant.settings.limits }
 
-    /// Sends a command, if the client may write.
+    /// Checks the client's write permission, sends a command to the store, and returns the reply.
     ///
-    /// - Throws: also the tree's refusal.
+    /// - Throws: `Tree.Refusal` if the tree rejects the command, in addition to permission and transport errors.
     func process(_ command: Tree.Command) async throws -> Tree.Reply {
         try caller.require(.write)
         return try await link.process(command)
     }
 
-    /// Plans a call that is one command, if the client may write.
+    /// Returns the plan for a call that consists of a single command, whose reply `finish` encodes. The client needs
+    /// write permission.
     func plan(_ command: Tree.Command, then finish: @escaping CallPlan.Finish) throws -> CallPlan {
         guard !command.mayScan else { return .task { try finish(self, await process(command)) } }
         try caller.require(.write)

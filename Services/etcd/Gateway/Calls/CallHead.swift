@@ -1,17 +1,19 @@
 import NIOCore
 
-/// What a client says about a call before its requests.
+/// The metadata of an etcd call, taken from the HTTP headers that precede the call's requests.
 final class CallHead: Sendable {
     let method: Method
     let start: NIODeadline
-    /// `distantFuture` if the client has set none.
+    /// The call's deadline, or `distantFuture` if the client has set no timeout.
     let deadline: NIODeadline
     /// Whether the client wants an error when the cluster has no leader.
     let needsLeader: Bool
-    /// The host and port that the client has dialled, as it says.
+    /// The host and port to which the client connected, according to its request headers.
     let authority: String
 
-    /// - Parameter timeout: the value of `grpc-timeout`.
+    /// Creates the metadata from the values of the request headers.
+    ///
+    /// - Parameter timeout: The value of the `grpc-timeout` header.
     init(
         _ method: Method, timeout: String?, needsLeader: Bool, authority: String, at start: NIODeadline = .now()
     ) throws {
@@ -38,10 +40,12 @@ final class CallHead: Sendable {
         return Int64(count) > (1 << 61) / unit.nanoseconds ? .distantFuture : start + unit * count
     }
 
-    /// The error that the metrics count, so that they show an outage however clients give up.
+    /// Returns the error under which the metrics count a failed call. A call that a client abandons after a long wait
+    /// counts as `deadlineExceeded`, so that the metrics show an outage.
     ///
-    /// A client cancels a call a moment before its deadline passes here, and some name no deadline. Watches and locks may wait for
-    /// ever, so their deadlines say nothing about the store.
+    /// The reclassification is needed because clients cancel a call just before its deadline passes on the gateway, and
+    /// some clients send no deadline. Watches and locks can wait indefinitely on a healthy store, so they always count
+    /// as `canceled`.
     func counted(_ error: EtcdError) -> EtcdError {
         guard error.code == .canceled || error.code == .deadlineExceeded else { return error }
         let patience = min(TimeAmount.seconds(1), TimeAmount.nanoseconds((deadline - start).nanoseconds / 4 * 3))

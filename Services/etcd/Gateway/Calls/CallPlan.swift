@@ -1,15 +1,16 @@
 import Flotilla
 import NIOCore
 
-/// How a call with one answer is served. A task would cost more than all the rest of a put, so the usual calls do without.
+/// How the gateway executes a unary call. Common calls run without a Swift task, because a task would cost more than
+/// all the rest of a put.
 enum CallPlan: Sendable {
     typealias Finish = @Sendable (Call, Tree.Reply) throws -> ByteBuffer
 
-    /// One request to the store, which is no scan.
+    /// A single request to the store that is not a scan of many keys, and the closure that encodes its reply.
     case request(StoreRequest, then: Finish)
     case task(@Sendable () async throws -> ByteBuffer)
 
-    /// Serves the call in the present task.
+    /// Executes the call in the current task, and returns the encoded response.
     func run(_ call: Call) async throws -> ByteBuffer {
         switch self {
         case .request(let request, let finish): try finish(call, call.link.accept(await request.outcome()))
@@ -18,7 +19,7 @@ enum CallPlan: Sendable {
     }
 }
 
-/// A call that has started.
+/// A handle for cancelling a call in progress.
 enum RunningCall {
     case request(StoreRequest)
     case task(Task<Void, Never>)

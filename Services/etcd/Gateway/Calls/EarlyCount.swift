@@ -1,15 +1,19 @@
 import Flotilla
 import Synchronization
 
-/// Counts the keys of a range beside its first page, which saves a round trip if the limit cuts the range.
+/// Counts the keys of a range concurrently with the read of the first page. etcd reports the total count, so this saves
+/// a round trip if a limit or a filter hides some keys.
 ///
-/// Nobody waits for it. If it fails, comes late or is of another revision, the keys are counted after the last page.
+/// The call does not wait for this count. If the count fails, arrives late or is for another revision, the keys are
+/// counted after the last page.
 final class EarlyCount: Sendable {
     private let read: Tree.Read
     private let pending = Mutex<StoreRequest?>(nil)
     private let counted = Mutex<(keys: Int, revision: Int64)?>(nil)
 
-    /// - Returns: `nil` if the pages of the read will show every key.
+    /// Prepares the count for a range read.
+    ///
+    /// - Returns: `nil` if the read returns every key of the range, so that no separate count is needed.
     init?(for read: Tree.Read) {
         guard read.content != .count, read.hasFilters || read.limit > 0 && read.order == nil else { return nil }
         self.read = Tree.Read(read.range, .count, at: read.revision)
@@ -20,7 +24,7 @@ final class EarlyCount: Sendable {
         pending.withLock { $0 = request }
         request.start { [self] outcome in
             pending.withLock { $0 = nil }
-            // After a failure the range counts its keys itself, and reports an error that lasts.
+            // Ignore a failure. The Range call then counts the keys itself, and reports the error if it persists.
             if let reply = try? link.accept(outcome) { note(reply) }
         }
     }

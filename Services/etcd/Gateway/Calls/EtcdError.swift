@@ -1,6 +1,7 @@
 import Flotilla
 
-/// A failed call, as gRPC reports it. Clients compare the texts that begin with `etcdserver: `.
+/// The gRPC status code and message of a failed call. Messages that begin with `etcdserver: ` must match etcd exactly,
+/// because clients compare them.
 struct EtcdError: Error, Equatable {
     enum Code: Int {
         case canceled = 1
@@ -62,7 +63,7 @@ struct EtcdError: Error, Equatable {
     static let futureRevision = Self(.outOfRange, etcd: "mvcc: required revision is a future revision")
     static let leaseTooLong = Self(.outOfRange, etcd: "too large lease TTL")
     static let noLeader = Self(.unavailable, etcd: "no leader")
-    /// A write that fails with this may have taken effect.
+    /// etcd's timeout error. A write that fails with this error may have taken effect.
     static let timedOut = Self(.unavailable, etcd: "request timed out")
     static let stopped = Self(.unavailable, etcd: "server stopped")
     static let unhealthy = Self(.unavailable, etcd: "unhealthy cluster")
@@ -71,7 +72,7 @@ struct EtcdError: Error, Equatable {
         Self(.invalidArgument, "\(field): \(number) is not a known value")
     }
 
-    /// Translates whatever a call has thrown.
+    /// Converts any error that a call has thrown to the error that etcd would return.
     init(_ error: any Error) {
         switch error {
         case let error as EtcdError: self = error

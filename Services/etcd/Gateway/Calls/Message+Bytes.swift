@@ -1,6 +1,7 @@
 import SwiftProtobuf
 
-/// A message as protobuf. Two of them, one after the other, are one message with the repeated fields of both.
+/// The bytes of a serialized protobuf message. Concatenating two serialized messages yields one message with the
+/// repeated fields of both.
 typealias Encoded = [UInt8]
 
 extension Message {

@@ -3,9 +3,10 @@ import FlotillaAccess
 import NIOCore
 import SwiftProtobuf
 
-/// One call of etcd's API. It takes and gives protobuf; JSON is converted on the way.
+/// One RPC method of etcd's API. Handlers receive and return protobuf, and the JSON transport converts to and from that
+/// format.
 final class Method: Sendable {
-    /// Sends answers of a stream. It returns when the connection has taken them.
+    /// Sends responses of a streaming call, and returns when the connection has accepted them.
     typealias Send = @Sendable ([Encoded]) async throws -> Void
 
     enum Handler {
@@ -13,16 +14,17 @@ final class Method: Sendable {
         case stream(@Sendable (Call, RequestStream, @escaping Send) async throws -> Void)
     }
 
-    /// Such as `KV/Range`. It begins with its package, unless that is `etcdserverpb`.
+    /// The method's name, such as `KV/Range`. The name includes the protobuf package, unless the package is
+    /// `etcdserverpb`.
     let name: String
     let request: any Message.Type
     let response: any Message.Type
     let handler: Handler
-    /// What a client needs to begin the call. Commands need `write` in any case.
+    /// The permission that a client needs to start the call. Sending a command additionally requires `write`.
     let right: Right
-    /// Whether the call may wait for other clients, without a limit.
+    /// Whether the call can wait indefinitely, as streams and lock acquisitions do.
     let mayWait: Bool
-    /// Its paths for JSON, below `/v3/`.
+    /// The method's URL paths in the JSON API, relative to `/v3/`.
     private let paths: [String]
 
     private init(
@@ -97,7 +99,8 @@ final class Method: Sendable {
     private static let byName = Dictionary(
         uniqueKeysWithValues: all.map { ($0.name.contains(".") ? "/\($0.name)" : "/etcdserverpb.\($0.name)", $0) })
 
-    /// What to use in place of the calls that are not served, by the beginning of their paths.
+    /// The advice that the error message gives for each group of unsupported etcd methods, by gRPC and JSON path
+    /// prefix.
     private static let replacements: [(grpc: String, json: String, advice: String)] = [
         (
             "/etcdserverpb.Auth/", "auth/",
@@ -118,7 +121,9 @@ final class Method: Sendable {
         throw missing(path, replacements.first { path.hasPrefix($0.grpc) }?.advice ?? "unknown method")
     }
 
-    /// - Returns: `nil` if etcd has no such path either.
+    /// Returns the method for a path of the JSON API, and throws for an etcd method that the gateway does not support.
+    ///
+    /// - Returns: `nil` if the path does not exist in etcd either.
     static func at(jsonPath path: String) throws -> Method? {
         guard let prefix = ["/v3/", "/v3beta/", "/v3alpha/"].first(where: path.hasPrefix) else { return nil }
         let rest = String(path.dropFirst(prefix.count))

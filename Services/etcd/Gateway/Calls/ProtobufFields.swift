@@ -1,20 +1,22 @@
-/// Writes fields of protobuf with numbers below 16. Zeros and empty bytes are left out, as proto3 has it.
+/// Encodes protobuf fields whose numbers are below 16 into a fixed buffer. Zero integers and empty byte strings are
+/// omitted, as in proto3.
 ///
-/// It traps rather than write past its room.
+/// Writing past the end of the buffer traps.
 struct ProtobufFields {
     private let room: UnsafeMutableRawBufferPointer
     private(set) var count = 0
 
     init(in room: UnsafeMutableRawBufferPointer) { self.room = room }
 
-    /// The bytes of a field that has this number as its value.
+    /// Returns the encoded size of a varint field with the value `number`, including the tag.
     static func size(of number: Int64) -> Int { number == 0 ? 0 : 1 + (70 - number.leadingZeroBitCount) / 7 }
 
     static func size(of numbers: (Int64, Int64, Int64, Int64)) -> Int {
         size(of: numbers.0) + size(of: numbers.1) + size(of: numbers.2) + size(of: numbers.3)
     }
 
-    /// The bytes of a field whose content has this length.
+    /// Returns the encoded size of a length-delimited field with `length` bytes of content, including the tag and the
+    /// length.
     static func size(ofLength length: Int) -> Int { size(of: Int64(length)) + length }
 
     mutating func add(_ number: Int64, as field: UInt8) {
@@ -31,7 +33,7 @@ struct ProtobufFields {
         count += bytes.count
     }
 
-    /// Begins a field whose content follows.
+    /// Writes the tag and the length of a length-delimited field. The caller must write the content next.
     mutating func begin(_ field: UInt8, length: Int) {
         put(field << 3 | 2)
         put(varint: UInt64(length))

@@ -2,19 +2,21 @@ import EtcdMessages
 import Flotilla
 import NIOCore
 
-/// Collects the pairs of a range from its pages. Unless they must be sorted, each page is encoded at once.
+/// Collects the key-value pairs of a Range response from the tree's pages. Each page is encoded immediately, unless the
+/// pairs must be sorted.
 struct RangePairs {
     private let read: Tree.Read
     private var writer = AnswerWriter()
     private var encodedCount = 0
     private var toSort: [Tree.Item] = []
     private var bytesToSort = 0
-    /// Whether the limit has cut something off.
+    /// Whether the request's limit has excluded at least one pair, which etcd reports as `more`.
     private var isCut = false
 
     init(for read: Tree.Read) { self.read = read }
 
-    /// The tree sorts only what fits one page, so the pages come by keys.
+    /// The read for the first page. The sort order and limit are removed from a sorted read, because the tree can sort
+    /// only within one page, so the gateway reads in key order and sorts the pairs itself.
     var firstRead: Tree.Read {
         guard let order = read.order else { return read }
         var plain = read
@@ -23,7 +25,7 @@ struct RangePairs {
     }
 
     var byteCount: Int { writer.bytes.readableBytes + bytesToSort }
-    /// Whether later pages can add nothing.
+    /// Whether the limit has been reached in key order, so that later pages cannot add pairs to the result.
     var isComplete: Bool { isCut && read.order == nil }
 
     mutating func add(_ reply: Tree.LazyReply) throws {
@@ -34,7 +36,7 @@ struct RangePairs {
         }
         guard let order = read.order else { return try writer.write(pairs: admit(reply.itemCount), of: reply) }
         for var item in try reply.whole().outcome.asPage().items {
-            // Otherwise the value would keep its whole page in memory.
+            // Copy the value, because a slice would keep its whole page in memory.
             item.value = item.value.withUnsafeReadableBytes { ByteBuffer(bytes: $0) }
             toSort.append(item)
             bytesToSort += item.byteCount
@@ -46,7 +48,9 @@ struct RangePairs {
         bytesToSort = toSort.reduce(0) { $0 + $1.byteCount }
     }
 
-    /// - Returns: how many of these pairs the limit allows.
+    /// Counts `count` more pairs against the request's limit.
+    ///
+    /// - Returns: How many of these pairs fit within the limit.
     private mutating func admit(_ count: Int) -> Int {
         let kept = read.limit > 0 ? min(count, read.limit - encodedCount) : count
         if kept < count { isCut = true }
@@ -54,7 +58,9 @@ struct RangePairs {
         return kept
     }
 
-    /// - Parameter count: all keys of the range.
+    /// Sorts the pairs if necessary, and returns the complete encoded response.
+    ///
+    /// - Parameter count: The total number of keys in the range, regardless of the limit and the filters.
     mutating func finish(header: ResponseHeader, count: Int) -> ByteBuffer {
         if let order = read.order {
             toSort.sort(by: order.areInOrder)

@@ -1,24 +1,26 @@
 import NIOCore
 
-/// The limits of a request.
+/// The limits on the size, complexity and duration of an etcd request.
 struct RequestLimits: Sendable {
     static let jsonMessages = 10_000
-    /// A parser takes a hundred times the memory for a value that its text may have.
+    /// The maximum number of names and values in a JSON body. A parsed value can need a hundred times as much memory as
+    /// its text.
     static let jsonValues = 200_000
     static let depth = 32
-    /// For each command or query.
+    /// The timeout of each command or query that the gateway sends to the store.
     static let time = TimeAmount.seconds(7)
 
     let bytes: Int
-    /// For each list of a transaction.
+    /// The maximum number of entries in each of a transaction's `compare`, `success` and `failure` lists.
     let operations: Int
 
-    /// The defaults are etcd's.
+    /// Creates the limits. A `nil` argument selects etcd's default.
     init(bytes: Int? = nil, operations: Int? = nil) {
         (self.bytes, self.operations) = (bytes ?? 1_536 << 10, operations ?? 128)
     }
 
-    /// Above this length, etcd refuses a request unread, and with another error.
+    /// The maximum size of a gRPC message. etcd rejects a larger request without reading it, and with a different error
+    /// than a request that only exceeds `bytes`.
     var messageBytes: Int { bytes + 512 << 10 }
     var jsonBytes: Int { 2 * messageBytes }
 
@@ -31,7 +33,9 @@ struct RequestLimits: Sendable {
         throw EtcdError(.resourceExhausted, "the body has more than \(jsonBytes) bytes")
     }
 
-    /// - Parameter byteCount: the length of a request as protobuf.
+    /// Throws the same error as etcd if a request is too large.
+    ///
+    /// - Parameter byteCount: The size of the request in protobuf encoding.
     func check(byteCount: Int) throws {
         guard byteCount > bytes else { return }
         guard byteCount > messageBytes else { throw EtcdError.requestTooLarge }

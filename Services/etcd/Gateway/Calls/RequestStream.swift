@@ -1,7 +1,7 @@
 import Flotilla
 import Synchronization
 
-/// The requests of a streaming call, on their way from the connection to the call's task.
+/// A queue that passes the requests of a streaming call from the connection to the call's task.
 final class RequestStream: Sendable {
     private struct State {
         var waiting: [Encoded] = []
@@ -23,7 +23,7 @@ final class RequestStream: Sendable {
         signal.raise()
     }
 
-    /// The client sends no more requests.
+    /// Records that the client will send no more requests, and wakes the call's task.
     func finish() {
         state.withLock { $0.isFinished = true }
         signal.raise()
@@ -41,7 +41,7 @@ final class RequestStream: Sendable {
         return (requests, isFinished && !hasMore)
     }
 
-    /// Waits for the request of a call in which only the answers are a stream.
+    /// Waits for the single request of a server-streaming call.
     func only() async throws -> Encoded {
         while await signal.wait() {
             let (requests, isLast) = popBatch()

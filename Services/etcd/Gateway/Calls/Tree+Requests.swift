@@ -3,7 +3,8 @@ import Flotilla
 import Foundation
 import NIOCore
 
-// Translates etcd's requests into the tree's operations. The checks run in etcd's order, so the same error wins.
+// Translates etcd's requests into tree operations. Validation follows etcd's order, so a request with several faults
+// gets the same error as from etcd.
 
 extension Tree.KeyRange {
     init(key: Data, end: Data) throws {
@@ -36,7 +37,8 @@ extension Tree.Read {
         }
     }
 
-    /// No key has revision 0, so that stands for an empty span.
+    /// Converts etcd's minimum and maximum revision filters to a range, where a maximum of 0 means no limit. An empty
+    /// range is represented as `0...0`, because no key has revision 0.
     private static func span(_ lowest: Int64, _ highest: Int64) -> ClosedRange<Int64> {
         let highest = highest == 0 ? .max : highest
         return lowest <= highest ? lowest...highest : 0...0
@@ -44,7 +46,7 @@ extension Tree.Read {
 
     var hasFilters: Bool { revisions != 0...Int64.max || createRevisions != 0...Int64.max }
 
-    /// Counts the keys of the same range, before limit and filters.
+    /// A read that counts all keys of the same range, ignoring the limit and the filters.
     var counting: Self { Self(range, .count, at: revision) }
 }
 
@@ -89,14 +91,15 @@ extension Tree.Condition {
 }
 
 extension Tree.Transaction {
-    /// A range has revision -1, whose meaning depends on whether the store was compacted.
+    /// Thrown if a range in a transaction has revision -1, whose meaning depends on whether the store has been
+    /// compacted.
     struct UnresolvedRevision: Error {}
 
-    /// A range becomes two operations: its count, and its items.
+    /// Converts an etcd transaction. Each range becomes two operations: a count of its keys, and a read of its items.
     ///
     /// - Parameters:
-    ///   - room: the longest list that it may have.
-    ///   - skipsRanges: whether ranges only have their revisions checked.
+    ///   - room: The maximum length of each of the transaction's lists.
+    ///   - skipsRanges: Whether to replace the ranges with empty ranges, so that only their revisions are checked.
     init(_ request: TxnRequest, room: Int, skipsRanges: Bool = false) throws {
         let left = room - max(request.compare.count, request.success.count, request.failure.count)
         guard left >= 0 else { throw EtcdError.tooManyOperations }

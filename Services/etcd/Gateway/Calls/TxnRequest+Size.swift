@@ -3,8 +3,8 @@ import Flotilla
 import SwiftProtobuf
 
 extension TxnRequest {
-    /// Decodes a transaction, unless it has far more operations than any tree takes. An empty one has two bytes in a request, and over a
-    /// hundred in memory.
+    /// Decodes a transaction, after checking that it does not have far more operations than any tree accepts. The check
+    /// limits memory use: an empty operation has two bytes on the wire, but over a hundred when decoded.
     init(bounded request: Encoded) throws {
         var room = 4 * Tree.Limits.operations
         if request.count > 2 * room { try Self.countEntries(in: request[...], depth: 0, room: &room) }
@@ -26,7 +26,8 @@ extension TxnRequest {
 }
 
 extension ArraySlice<UInt8> {
-    /// The next field of protobuf that has a length. The decoder reports what is malformed.
+    /// Removes and returns the next length-delimited protobuf field, skipping other fields. Malformed input is
+    /// tolerated here, because the real decoder reports it later.
     fileprivate mutating func popDelimitedField() -> (number: UInt64, content: Self)? {
         while !isEmpty {
             let tag = popVarint()

@@ -1,7 +1,8 @@
 import Flotilla
 import Synchronization
 
-/// A call that may wait for ever, such as a watch or a lock. Its store ends it when it must not go on.
+/// A call that can wait indefinitely, such as a watch or a lock. The call's `Tenant` fails it when the gateway stops,
+/// the client loses its permission, or a required leader is missing.
 final class WaitingCall: Sendable {
     let head: CallHead
     let caller: EtcdClient
@@ -10,7 +11,7 @@ final class WaitingCall: Sendable {
 
     init(_ head: CallHead, of caller: EtcdClient) { (self.head, self.caller) = (head, caller) }
 
-    /// Ends the call, whatever it is waiting for.
+    /// Interrupts the call, and makes it fail with `error`.
     func fail(with error: EtcdError) {
         failure.withLock { $0 = $0 ?? error }
         failed.raise()
@@ -27,7 +28,8 @@ final class WaitingCall: Sendable {
     }
 }
 
-/// Runs work, and cancels it if `interruption` returns first. Work that succeeds all the same counts: it may have taken a lock.
+/// Runs `work`, and cancels it if `interruption` returns an error first. If the work succeeds despite the cancellation,
+/// its result is returned, because the work may have acquired a lock.
 func race<Value: Sendable>(
     _ work: @escaping @Sendable () async throws -> Value, interruption: @escaping @Sendable () async throws -> EtcdError
 ) async throws -> Value {

@@ -1,7 +1,8 @@
-/// Ends an HTTP/2 connection without losing a call (RFC 9113, section 6.8).
+/// Shuts down an HTTP/2 connection without losing a call (RFC 9113, section 6.8).
 ///
-/// The first GOAWAY asks the client to start no more calls. The answer to a ping shows that all which it has started have arrived,
-/// and the second GOAWAY names the last of them. When they have ended, another ping shows that the client has read their answers.
+/// The first GOAWAY asks the client to start no more calls. The response to a ping then proves that all started calls
+/// have arrived, and a second GOAWAY names the last of their streams. When those calls have finished, another ping
+/// confirms that the client has read their responses.
 struct GracefulStop {
     private enum Phase { case serving, announced, draining, confirming, over }
 
@@ -29,7 +30,8 @@ struct GracefulStop {
         phase = .confirming
     }
 
-    /// Ends a connection without calls. Some clients read nothing while they are idle, so they answer no ping.
+    /// Finishes the shutdown of an idle connection without waiting for a ping response, because some clients do not
+    /// read while they are idle.
     mutating func endIdle(lastStream: StreamID, _ writer: inout HTTP2Writer) {
         if phase == .announced { writer.goAway(after: lastStream) }
         phase = .over

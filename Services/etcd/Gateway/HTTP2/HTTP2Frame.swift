@@ -2,12 +2,15 @@ import FlotillaWire
 import NIOCore
 import NIOHPACK
 
-/// A frame that a client has sent (RFC 9113, section 6).
+/// An HTTP/2 frame received from a client (RFC 9113, section 6).
 ///
-/// The gateway has its own framing. That of swift-nio-http2 takes longer than all the rest of a call, and ending a stream costs it
-/// a step for each younger one. The library still decodes the headers.
+/// The gateway implements HTTP/2 framing itself. In swift-nio-http2, framing takes longer than all the rest of a call,
+/// and closing a stream takes time proportional to the number of newer streams. The library is still used to decode
+/// headers.
 enum HTTP2Frame: Equatable {
-    /// - Parameter counted: the length with its padding, which counts towards the windows.
+    /// A DATA frame.
+    ///
+    /// - Parameter counted: The payload length including padding, which counts towards the flow-control windows.
     case data(StreamID, ByteBuffer, counted: Int, isLast: Bool)
     case headers(StreamID, HPACKHeaders, isLast: Bool)
     case reset(StreamID)
@@ -36,23 +39,24 @@ enum HTTP2Frame: Equatable {
     }
 }
 
-/// 0 stands for the connection.
+/// The ID of an HTTP/2 stream. The ID 0 refers to the connection as a whole.
 typealias StreamID = UInt32
 
 enum HTTP2Limits {
     static let headBytes = 9
-    /// The protocol's default, which the gateway keeps in both directions.
+    /// The maximum payload of a frame. This is HTTP/2's default, which the gateway uses in both directions.
     static let frameBytes = 16 << 10
     static let headerListBytes = 16 << 10
     static let streams = 16_384
     static let firstWindow = 65_535
-    /// The highest window, and the highest ID of a stream.
+    /// The largest valid flow-control window, which is also the highest valid stream ID.
     static let highest = Int(Int32.max)
-    /// The windows for requests. Reservations bound the memory, so a window is refilled as soon as half is used.
+    /// The size of the gateway's receive windows. Memory is limited by `Reservation` and not by flow control, so a
+    /// window is refilled as soon as half of it is used.
     static let window = 4 << 20
 }
 
-/// An error that ends a connection.
+/// An HTTP/2 connection error, after which the gateway closes the connection.
 struct HTTP2Error: Error, Equatable, CustomStringConvertible {
     enum Code: UInt32 {
         case noError = 0
@@ -84,7 +88,7 @@ extension ByteBuffer {
         }
     }
 
-    /// Writes a header that no table remembers (RFC 7541, section 6.2.2).
+    /// Writes an HPACK literal header field without indexing (RFC 7541, section 6.2.2).
     mutating func writeHeader(_ name: String, _ value: String) {
         writeInteger(UInt8(0))
         for text in [name, value] {

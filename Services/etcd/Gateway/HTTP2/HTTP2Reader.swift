@@ -1,15 +1,16 @@
 import NIOCore
 import NIOHPACK
 
-/// Turns the bytes of a client into frames, and checks all that does not depend on a stream's state.
+/// Parses the bytes from a client into HTTP/2 frames, and performs all protocol checks that do not depend on a stream's
+/// state.
 struct HTTP2Reader {
     private static let preface = ByteBuffer(staticString: "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
 
     private var rest = ByteBuffer()
     private var hasPreface = false
-    /// The highest stream that the client has opened.
+    /// The highest stream ID that the client has opened.
     private var lastStream: StreamID = 0
-    /// Headers whose last frame has not come yet.
+    /// An incomplete header block, whose last CONTINUATION frame has not arrived yet.
     private var block: (stream: StreamID, bytes: ByteBuffer, isLast: Bool)?
     private var decoder = HPACKDecoder(
         allocator: ByteBufferAllocator(), maxDynamicTableSize: HPACKDecoder.maxDynamicTableSize,
@@ -19,7 +20,9 @@ struct HTTP2Reader {
         if rest.readableBytes == 0 { rest = bytes } else { rest.writeImmutableBuffer(bytes) }
     }
 
-    /// - Returns: `nil` until a whole frame is there. Frames that need no reaction are skipped.
+    /// Parses the next frame, skipping frames that need no handling.
+    ///
+    /// - Returns: `nil` if no complete frame is buffered.
     mutating func next() throws -> HTTP2Frame? {
         if !hasPreface {
             guard let start = rest.readSlice(length: Self.preface.readableBytes) else { return nil }
@@ -39,7 +42,7 @@ struct HTTP2Reader {
             try check(kind, on: id, length: length)
             if let frame = try frame(kind, HTTP2Frame.Flags(rawValue: flags), on: id, payload) { return frame }
         }
-        // The connection can then use its buffer again.
+        // Copy the unread bytes out of the read buffer, so that the channel can reuse that buffer.
         if rest.readerIndex > 0 { rest = rest.readableBytes > 0 ? ByteBuffer(buffer: rest) : ByteBuffer() }
         return nil
     }
@@ -94,7 +97,7 @@ struct HTTP2Reader {
             let bytes = Int(payload.peekInteger(as: UInt32.self) ?? 0) & HTTP2Limits.highest
             guard bytes > 0 else { throw HTTP2Error(.protocolError, "an update adds nothing to its window") }
             return .windowUpdate(id, bytes)
-        // A client that goes away closes the connection itself, when its calls have ended.
+        // GOAWAY needs no handling, because the client closes the connection itself when its calls have finished.
         case .goAway, .priority, .pushPromise, nil: return nil
         }
     }

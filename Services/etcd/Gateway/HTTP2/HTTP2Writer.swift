@@ -1,9 +1,10 @@
 import FlotillaWire
 import NIOCore
 
-/// Collects the frames for a client until the next flush. Short ones share a buffer, since TLS would make a record of each.
+/// Buffers the outgoing HTTP/2 frames of a connection until the next flush. Short frames share one buffer, because TLS
+/// would otherwise create a record for each frame.
 struct HTTP2Writer {
-    /// Bytes for the socket, and what must live until that has taken them.
+    /// Bytes to write to the socket, and an optional object that must stay alive until the write has completed.
     typealias Part = (bytes: ByteBuffer, owner: AnyObject?)
 
     private var parts: [Part] = []
@@ -12,7 +13,7 @@ struct HTTP2Writer {
     private var lastTailBytes = 0
     private var owesTableSize = false
 
-    /// It begins with the gateway's settings.
+    /// Creates a writer that already contains the gateway's initial SETTINGS and WINDOW_UPDATE frames.
     init() {
         let settings: KeyValuePairs<HTTP2Frame.Setting, Int> = [
             .maxStreams: HTTP2Limits.streams, .streamWindow: HTTP2Limits.window,
@@ -33,25 +34,29 @@ struct HTTP2Writer {
 
     // MARK: Streams
 
-    /// - Parameter block: it must fit one frame.
+    /// Writes a HEADERS frame.
+    ///
+    /// - Parameter block: The encoded headers, which must fit into one frame.
     mutating func headers(_ block: ByteBuffer, on id: StreamID, isLast: Bool) {
         begin(
             .headers, isLast ? [.endHeaders, .endStream] : .endHeaders, on: id,
             length: block.readableBytes + (owesTableSize ? 1 : 0))
-        // The gateway uses no table, so it confirms any limit with a size of 0 (RFC 7541, section 4.2).
+        // After the client changes its header table size, acknowledge the change with a size update of 0, because the
+        // gateway uses no dynamic table (RFC 7541, section 4.2).
         if exchange(&owesTableSize, with: false) { tail.writeInteger(UInt8(0x20)) }
         tail.writeRaw(block)
     }
 
-    /// Writes one frame.
+    /// Writes one DATA frame.
     ///
-    /// - Parameter write: appends exactly `length` bytes.
+    /// - Parameter write: Must append exactly `length` bytes.
     mutating func data(on id: StreamID, length: Int, _ write: (inout ByteBuffer) -> Void) {
         begin(.data, on: id, length: length)
         write(&tail)
     }
 
-    /// Takes a number of whole frames from some bytes, and does not copy them.
+    /// Writes `frames` full-size DATA frames whose payloads are slices of `bytes`, without copying. `owner` stays alive
+    /// until the last frame is written.
     mutating func share(_ frames: Int, of bytes: inout ByteBuffer, on id: StreamID, owner: AnyObject) {
         seal()
         var head = ByteBuffer()
@@ -64,7 +69,7 @@ struct HTTP2Writer {
         }
     }
 
-    /// Ends a stream that has no trailers.
+    /// Writes an empty DATA frame with END_STREAM, to finish a stream that has no trailers.
     mutating func endData(on id: StreamID) { begin(.data, .endStream, on: id, length: 0) }
 
     mutating func reset(_ id: StreamID, _ code: HTTP2Error.Code) {

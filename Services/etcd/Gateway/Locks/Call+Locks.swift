@@ -4,7 +4,7 @@ import Foundation
 import NIOCore
 import SwiftProtobuf
 
-/// The lock and election services.
+/// The calls of etcd's Lock and Election services.
 extension Call {
     func lock(_ request: ClaimRequest) async throws -> LockResponse {
         let (claim, revision) = try await Claim.win(
@@ -37,7 +37,8 @@ extension Call {
         return .with { $0.header = link.header(at: reply.revision) }
     }
 
-    /// Changes the leader's key if it is still the one that was elected.
+    /// Applies `change` to the election leader's key, provided that the key still has the create revision that the
+    /// request names.
     private func asLeader(
         _ request: LeadershipRequest, _ change: (Tree.KeyRange) -> Tree.Operation
     ) async throws -> Tree.Reply {
@@ -61,7 +62,8 @@ extension Call {
         return writer.bytes
     }
 
-    /// Sends each leader and each of its proclamations. After a compaction it goes on with the present leader.
+    /// Streams each new leader of an election, and each value that the leader proclaims. After a compaction, continues
+    /// with the current leader.
     func observe(_ stream: RequestStream, send: Method.Send) async throws {
         let name = try ClaimRequest(request: await stream.only()).name
         try memory.add(4_096 + 8 * name.count)

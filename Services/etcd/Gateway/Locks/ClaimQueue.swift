@@ -9,9 +9,9 @@ struct ClaimQueue: Sendable {
 
     func key(of lease: Int64) -> Tree.Key { Tree.Key(range.start.bytes + String(lease, radix: 16).utf8) }
 
-    /// Reads the oldest key.
+    /// Returns a query for the oldest key, which belongs to the current lock holder or election leader.
     ///
-    /// - Parameter revision: 0 for the present.
+    /// - Parameter revision: The revision to read, or 0 for the current revision.
     func first(at revision: Int64) -> Tree.Query {
         var read = Tree.Read(range, at: revision, limit: 1)
         read.order = Tree.Order(by: .createRevision)

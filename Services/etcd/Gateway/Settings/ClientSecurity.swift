@@ -1,16 +1,16 @@
 import FlotillaSecurity
 import FlotillaServing
 
-/// The settings for TLS and rights on the ports of etcd's clients.
+/// The TLS and access control settings of the ports that serve etcd clients.
 struct ClientSecurity: Equatable, Sendable {
     enum Certificates: Equatable {
-        /// Those of `certs-dir`.
+        /// The client ports use the fleet's certificates from `certs-dir`.
         case ofFleet
-        /// Without authorities, clients need no certificate.
+        /// The client ports use separate certificate files. If `authorities` is `nil`, clients need no certificate.
         case own(certificate: String, key: String, authorities: String?)
     }
 
-    /// `nil` for plain ports.
+    /// The source of the client ports' certificates, or `nil` if the ports do not use TLS.
     let certificates: Certificates?
     let oldestVersion: PortTLS.Version
     let accessFile: String?

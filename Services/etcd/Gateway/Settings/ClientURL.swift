@@ -2,7 +2,7 @@ import Flotilla
 import FlotillaServing
 import FlotillaText
 
-/// Where clients reach a gateway.
+/// The URL at which etcd clients reach a gateway.
 struct ClientURL: Hashable, Sendable, CustomStringConvertible {
     let scheme: String
     let host: String
@@ -12,9 +12,11 @@ struct ClientURL: Hashable, Sendable, CustomStringConvertible {
         (self.scheme, host, port) = (scheme, address.host, Int(address.port))
     }
 
-    /// - Returns: `nil` unless the text is `HOST:PORT`.
+    /// Creates a URL from a scheme and an authority.
+    ///
+    /// - Returns: `nil` unless `authority` has the form `HOST:PORT`.
     init?(scheme: String, authority: String) {
-        // The callers say what is wrong, or have another URL to use.
+        // The parse error can be discarded, because the callers report their own error or fall back to another URL.
         guard !authority.contains(where: "/@#?=".contains), let address = try? TypedText.address(authority),
             address.port != 0
         else { return nil }

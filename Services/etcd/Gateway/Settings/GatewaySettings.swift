@@ -3,14 +3,15 @@ import FlotillaServing
 import FlotillaText
 import Foundation
 
-/// The checked settings of a gateway.
+/// The validated settings of a gateway.
 struct GatewaySettings: Sendable {
-    /// An address to listen on, and what is served there.
+    /// An address on which the gateway listens, and the store that it serves there.
     struct Port: Sendable {
         let address: NodeAddress
-        /// `nil` if the client's certificate tells.
+        /// The store's cluster, or `nil` if the client's certificate selects the store.
         let cluster: ClusterName?
-        /// Its port is 0 until the socket has chosen one.
+        /// The URL that the gateway advertises to clients. If the port is 0, `bound(to:)` replaces it with the port
+        /// that the system chose.
         var url: ClientURL
         let members: MemberSetting
 

@@ -1,17 +1,17 @@
 import FlotillaServing
 import FlotillaText
 
-/// Which gateways are in the member list.
+/// The `members` setting, which selects the gateways that appear in etcd's member list.
 enum MemberSetting: Equatable, Sendable {
     struct Member: Equatable {
-        /// `nil` if its URL is its name.
+        /// The gateway's name, or `nil` to use its URL as the name.
         let name: String?
         var url: ClientURL
     }
 
-    /// Those that run, and have announced themselves in the store.
+    /// List the running gateways that have announced themselves in the store.
     case announced
-    /// This gateway alone, under the address that the client has dialled.
+    /// List only this gateway, under the address to which the client connected.
     case dialled
     case listed([Member])
 
@@ -38,7 +38,8 @@ enum MemberSetting: Equatable, Sendable {
         self = .listed(members)
     }
 
-    /// This gateway's entry, by its name if it has one, and otherwise by its URL. `nil` without a list.
+    /// Returns this gateway's entry in the configured list, found by name if the gateway has a name, and otherwise by
+    /// URL. Returns `nil` if no list is configured.
     func own(named name: String?, at url: ClientURL) throws -> Member? {
         guard case .listed(let members) = self else { return nil }
         if let own = members.first(where: { name == nil ? $0.url == url : $0.name == name }) { return own }
@@ -47,7 +48,8 @@ enum MemberSetting: Equatable, Sendable {
             "this gateway, \(name ?? url.description), is not listed; set name or advertise-client-url to its entry")
     }
 
-    /// The same gateways, for a store that has this port on each of their hosts.
+    /// Returns the setting with the port of every listed gateway replaced by `port`, for a store that is served on its
+    /// own port.
     func moved(to port: Int) throws -> Self {
         guard case .listed(var members) = self else { return self }
         for position in members.indices { members[position].url.port = port }

@@ -1,10 +1,10 @@
 import Flotilla
 import Synchronization
 
-/// The unsent answers of the streams of one connection. Above a limit its watches pause, so that a client that does not
-/// read leaves the store's buffer to the others.
+/// Counts the unsent response bytes of one connection's streams. Above a limit, the connection's watches pause, so that
+/// a client that does not read cannot fill the store's buffer.
 final class Backlog: Sendable {
-    /// Tells the handlers of a connection that a watch has paused.
+    /// A channel pipeline event that tells the connection's handlers that a watch has paused.
     struct PauseEvent {}
 
     private struct State {
@@ -19,7 +19,9 @@ final class Backlog: Sendable {
 
     init(limit: Int, onPause: @escaping @Sendable () -> Void) { (self.limit, self.onPause) = (limit, onPause) }
 
-    /// - Parameter bytes: negative for what was sent.
+    /// Adjusts the number of unsent bytes, and resumes the paused watches if the total is within the limit.
+    ///
+    /// - Parameter bytes: Positive for newly queued bytes, and negative for bytes that were sent.
     func add(_ bytes: Int) {
         let woken = state.withLock { state in
             state.bytes += bytes
@@ -39,7 +41,9 @@ final class Backlog: Sendable {
         }
     }
 
-    /// - Returns: `nil` if there is room.
+    /// Registers a waiter, and returns its number and signal.
+    ///
+    /// - Returns: `nil` if the backlog is within its limit, so that there is no need to wait.
     private func join() -> (Int, Signal)? {
         state.withLock { state in
             guard state.bytes > limit else { return nil }

@@ -9,18 +9,20 @@ protocol WaitingCommand: Sendable {
     func send(_ complete: @escaping StoreRequest.Complete)
 }
 
-/// Sends a limited number of a store's commands at a time, in order. More would gain no speed, and renewals of leases would wait
-/// behind them.
+/// Limits the number of a store's commands in flight, and queues further commands in order. More concurrent commands
+/// would not increase throughput, and would delay lease renewals.
 ///
-/// Unchecked, because its state is used only on the event loop.
+/// `@unchecked Sendable` is safe because the state is accessed only on the event loop.
 final class CommandWindow<Command: WaitingCommand>: @unchecked Sendable {
     private let loop: any EventLoop
-    /// A command takes one to four places, by its length.
+    /// The remaining capacity of the window. Each command in flight uses one to four units, depending on its size.
     private var room = 1_024
     private var waiting = Deque<(request: Command, complete: StoreRequest.Complete, deadline: NIODeadline)>()
     private var isSending = false
 
-    /// - Parameter loop: that of the store's client.
+    /// Creates an empty window.
+    ///
+    /// - Parameter loop: The event loop of the store's Flotilla client.
     init(on loop: any EventLoop) { self.loop = loop }
 
     func add(_ request: Command, _ complete: @escaping StoreRequest.Complete) {
@@ -40,14 +42,16 @@ final class CommandWindow<Command: WaitingCommand>: @unchecked Sendable {
     }
 
     private func sendWaiting() {
-        // A client that has shut down completes each request at once, which must not deepen the stack.
+        // Prevent recursion. After the Flotilla client has shut down, each request completes synchronously and calls
+        // this method again.
         guard !exchange(&isSending, with: true) else { return }
         defer { isSending = false }
         while room > 0, let (request, complete, deadline) = waiting.popFirst() {
             if request.isCancelled {
                 complete(.failure(CancellationError()))
             } else if deadline < loop.now {
-                // Callers that repeat a command through an outage look for this code.
+                // Fail with `FlotillaError.timeout`, because callers that retry a command during an outage treat this
+                // error as temporary.
                 complete(.failure(FlotillaError(.timeout, "too many commands were waiting")))
             } else {
                 send(request, complete)

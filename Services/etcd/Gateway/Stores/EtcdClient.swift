@@ -2,14 +2,18 @@ import Flotilla
 import FlotillaAccess
 import NIOCore
 
-/// The client of one connection. Both transports run their calls through it.
+/// The gateway's state for the etcd client on one connection. Both the gRPC and the JSON transport run their calls
+/// through this class.
 final class EtcdClient: Sendable {
     let tenant: Tenant
     let backlog: Backlog
-    /// `nil` without a certificate that names the client.
+    /// The name in the client's certificate and the access rules to check it against, or `nil` if no certificate names
+    /// the client.
     private let identity: (name: CertifiedName, security: GatewaySecurity)?
 
-    /// - Parameter onPause: called when the backlog pauses a watch.
+    /// Creates the state for a new connection to a tenant's store.
+    ///
+    /// - Parameter onPause: Called when a watch pauses because the connection has too many unsent bytes.
     init(
         of tenant: Tenant, identity: (name: CertifiedName, security: GatewaySecurity)?,
         onPause: @escaping @Sendable () -> Void
@@ -25,9 +29,9 @@ final class EtcdClient: Sendable {
         throw EtcdError(.permissionDenied, refusal)
     }
 
-    /// Starts a call with one answer. The answer is part of `memory` afterwards.
+    /// Starts a unary call. The size of the response is added to the reservation `memory`.
     ///
-    /// - Parameter complete: called exactly once, on any thread, unless this throws.
+    /// - Parameter complete: Called exactly once, on any thread, unless this method throws.
     func start(
         _ request: Encoded, of head: CallHead, memory: Reservation, on executor: LoopExecutor,
         _ complete: @escaping @Sendable (Result<ByteBuffer, any Error>) -> Void
@@ -53,7 +57,7 @@ final class EtcdClient: Sendable {
         }
     }
 
-    /// Runs such a call in the present task.
+    /// Runs a unary call in the current task, and returns the encoded response.
     func answer(_ request: Encoded, to head: CallHead, memory: Reservation) async throws -> ByteBuffer {
         guard case .unary(let plan) = head.method.handler else { throw Tree.Outcome.unexpected }
         let work: @Sendable () async throws -> ByteBuffer = { [self] in
@@ -65,12 +69,13 @@ final class EtcdClient: Sendable {
 
     private static func reserve(_ answer: ByteBuffer, in memory: Reservation) throws -> ByteBuffer {
         guard answer.readableBytes > Reservation.callBytes else { return answer }
-        // A write has taken effect by now, so the error must not say that it was refused.
+        // If the response does not fit, report a timeout and not "too many requests", because a write has already taken
+        // effect.
         do { try memory.add(answer.readableBytes - Reservation.callBytes) } catch { throw EtcdError.timedOut }
         return answer
     }
 
-    /// Runs a streaming call to its end.
+    /// Runs a streaming call until it finishes or fails.
     func serve(
         _ stream: RequestStream, of head: CallHead, memory: Reservation, send: @escaping Method.Send
     ) async throws {

@@ -4,9 +4,11 @@ import FlotillaWire
 import ServiceLifecycle
 import Synchronization
 
-/// Shares `memory-max-bytes` among the buffers of all stores, and gives free memory back to the system.
+/// Enforces `memory-max-bytes` across the buffers of all stores, and periodically returns free heap memory to the
+/// operating system.
 final class GatewayMemory: Service {
-    /// The limit of all buffers together. While an answer is converted and sent, it takes up to five times its length.
+    /// The limit for the buffers of all stores together, which is a sixth of `memory-max-bytes`. A response needs up to
+    /// five times its size while it is converted and sent.
     let bufferLimit: Int
     private let limit: Int?
     private let used = Atomic(0)
@@ -16,11 +18,11 @@ final class GatewayMemory: Service {
         bufferLimit = limit.map { $0 / 6 } ?? .max
     }
 
-    /// Counts bytes, even if they don't fit. A 16th of the limit is reserved for stores that hold little, so that a busy
-    /// store can't block them.
+    /// Adds bytes to the total, even if they exceed the limit. A sixteenth of the limit is reserved for stores that use
+    /// little memory, so that a busy store cannot block them.
     ///
-    /// - Parameter held: what their store holds with them.
-    /// - Returns: whether they fit.
+    /// - Parameter held: The store's buffer usage, including `bytes`.
+    /// - Returns: Whether the total is within the limit. If not, the caller must call `remove`.
     func add(_ bytes: Int, toStoreHolding held: Int) -> Bool {
         let reserve = bufferLimit / 16
         return used.add(bytes, ordering: .relaxed).newValue <= bufferLimit - (held > reserve / 8 ? reserve : 0)

@@ -4,25 +4,31 @@ import Flotilla
 import Foundation
 import SwiftProtobuf
 
-/// The gateways of a store. To etcd's clients they are its members.
+/// The gateways that serve a store, which the gateway presents to etcd clients as the etcd cluster's members.
 struct MemberList: Sendable {
     let own: GatewayAnnouncement
     private let setting: MemberSetting
     private let inherited: Set<SessionID>
 
-    /// - Parameter inherited: the announcements without a cluster's ID that a restore has copied.
+    /// Creates the member list of the gateway that `own` describes.
+    ///
+    /// - Parameter inherited: The sessions of gateway announcements to ignore, because they have no cluster ID and were
+    ///   copied by a restore from backup.
     init(_ setting: MemberSetting, own: GatewayAnnouncement, inherited: Set<SessionID>) {
         (self.setting, self.own, self.inherited) = (setting, own, inherited)
     }
 
+    /// Returns the gateways to report in etcd's member list.
+    ///
     /// - Parameters:
-    ///   - announced: the announcements in the store, the oldest first.
-    ///   - dialled: the URL that the client has used, if it has told.
+    ///   - announced: The gateways that have announced themselves in the store, oldest first.
+    ///   - dialled: The URL to which the client connected, if its request says so.
     func gateways(announced: [AnnouncedGateway], dialled: ClientURL? = nil) -> [GatewayAnnouncement] {
         let ofStore = announced.filter {
             [0, own.clusterID].contains($0.gateway.clusterID) && !inherited.contains($0.session)
         }
-        // A gateway that has crashed and restarted has two announcements for a while. The newer one counts.
+        // Keep the newer announcement for each name, because a gateway that crashed and restarted has two announcements
+        // until its old session expires.
         let running = Dictionary((ofStore.map(\.gateway) + [own]).map { ($0.name, $0) }) { _, newer in newer }
         func gateway(named name: String, at url: String) -> GatewayAnnouncement {
             var gateway = running[name] ?? GatewayAnnouncement()
@@ -42,7 +48,8 @@ typealias AnnouncedGateway = (session: SessionID, gateway: GatewayAnnouncement)
 extension Tree.Status {
     var gateways: [AnnouncedGateway] {
         announcements.compactMap { announcement in
-            // Other programs may announce other things.
+            // Skip announcements that do not describe a gateway, because other applications can store their own
+            // announcements in the tree.
             guard let gateway = try? GatewayAnnouncement(serializedBytes: announcement.content), !gateway.name.isEmpty
             else { return nil }
             return (announcement.session, gateway)
@@ -51,6 +58,7 @@ extension Tree.Status {
 }
 
 extension GatewayAnnouncement {
-    /// It is never 0, which means "none" to clients.
+    /// The gateway's etcd member ID, derived from its name. The ID is never 0, which etcd clients interpret as "no
+    /// member".
     var memberID: UInt64 { max(1, SHA256.hash(data: Data(name.utf8)).prefix(8).reduce(0) { $0 << 8 | UInt64($1) }) }
 }

@@ -1,15 +1,17 @@
 import Synchronization
 
-/// The bytes that one call holds of its store's `buffer-max-bytes`, and of the gateway's memory.
-/// They are returned when it is released.
+/// The memory that one call has reserved from its store's `buffer-max-bytes` and from the gateway's overall limit.
+/// Releasing the object frees the reservation.
 final class Reservation: Sendable {
-    /// What a call counts by itself, with a short answer.
+    /// The initial reservation of a call, which also covers a short response.
     static let callBytes = 4 << 10
 
     private let meter: StoreMeter
     private let bytes = Atomic(0)
 
-    /// - Throws: `tooManyRequests` if there is no room for a call.
+    /// Reserves `bytes` for a new call.
+    ///
+    /// - Throws: `tooManyRequests` if the store or the gateway is at its memory limit.
     init(of meter: StoreMeter, bytes: Int = callBytes) throws {
         self.meter = meter
         try add(bytes)
@@ -17,7 +19,9 @@ final class Reservation: Sendable {
 
     deinit { remove(bytes.load(ordering: .relaxed)) }
 
-    /// - Throws: `tooManyRequests`; nothing is added then.
+    /// Increases the reservation by `count` bytes.
+    ///
+    /// - Throws: `tooManyRequests` if a memory limit would be exceeded. The reservation is unchanged in that case.
     func add(_ count: Int) throws {
         bytes.add(count, ordering: .relaxed)
         let held = meter.bufferBytes.add(count, ordering: .relaxed).newValue
@@ -26,7 +30,9 @@ final class Reservation: Sendable {
         throw EtcdError.tooManyRequests
     }
 
-    /// - Throws: `tooManyRequests` if an answer of this length does not fit.
+    /// Checks that a response of `count` bytes would fit within the memory limits, without keeping the memory reserved.
+    ///
+    /// - Throws: `tooManyRequests` if the response does not fit.
     func checkCapacity(for count: Int) throws {
         guard count > Self.callBytes else { return }
         try add(count)

@@ -3,9 +3,11 @@ import Flotilla
 import NIOCore
 import Synchronization
 
-/// One cluster, and the newest state that this gateway has shown of it. A restored cluster gets a new link.
+/// The gateway's access to one store's cluster. Tracks the newest revision and log index that the gateway has seen, so
+/// that later reads are never older. A restored cluster gets a new link.
 final class StoreLink: Sendable {
-    /// A reply of the tree, and the state that it is from. The values of a page share the memory of all of it.
+    /// A reply from the tree, with the log index and term at which it was produced. The values in a page are slices
+    /// that keep the whole page in memory.
     struct Answer {
         let reply: Tree.LazyReply
         let source: RawResult
@@ -25,20 +27,25 @@ final class StoreLink: Sendable {
     let members: MemberList
     let alarm = SpaceAlarm()
     let events = EventCache()
-    /// In a busy store, long answers are collected one after the other. Side by side they would fill the buffer before any is whole.
-    /// These turns pass on after a second, so a slow client can't keep them.
+    /// Limits the multi-page ranges that a busy store collects concurrently, because they could otherwise fill the
+    /// buffer before any response is complete. `longRevisions` does the same for large revisions in watches. A permit
+    /// passes on after one second, so a slow client cannot keep it.
     let longRanges: AsyncSemaphore
     let longRevisions: AsyncSemaphore
-    /// A scan may have a long answer, and the store's other requests wait behind it.
+    /// Limits concurrent scans, which are requests that may read many keys. A scan can have a large response, which
+    /// delays the store's other requests.
     private let scans: AsyncSemaphore
-    /// Scans that need no leader must not wait behind those that wait for one.
+    /// Limits concurrent serializable scans. They have their own semaphore, so that they do not queue behind scans that
+    /// are waiting for a leader.
     private let staleScans: AsyncSemaphore
     let commands: CommandWindow<StoreRequest>
     private let clusterID: UInt64
     let memberID: UInt64
     private let seen = Mutex(Seen())
 
-    /// - Parameter tree: it must be pinned.
+    /// Creates a link to a store's cluster.
+    ///
+    /// - Parameter tree: A handle that `pinned()` has bound to the cluster's ID.
     init(to tree: ClusterClient<Tree>, _ members: MemberList) {
         (self.tree, self.members, memberID, clusterID) = (tree, members, members.own.memberID, members.own.clusterID)
         let loop = tree.client.eventLoop
@@ -63,7 +70,9 @@ final class StoreLink: Sendable {
         return header
     }
 
-    /// - Throws: also the tree's refusal.
+    /// Sends a command to the store, and returns the reply.
+    ///
+    /// - Throws: `Tree.Refusal` if the tree rejects the command, or the Flotilla client's error.
     func process(_ command: Tree.Command) async throws -> Tree.Reply {
         try accept(
             await (command.mayScan ? scans : nil).withPermit(within: RequestLimits.time) {
@@ -71,9 +80,12 @@ final class StoreLink: Sendable {
             })
     }
 
-    /// - Parameter mayBeStale: whether any member may answer that has all that this gateway has shown.
-    /// - Parameter count: it goes to the leader right before the query, in the same turn.
-    /// - Throws: also the tree's refusal.
+    /// Runs a query on the store. The query is linearizable unless `mayBeStale` is set.
+    ///
+    /// - Parameter mayBeStale: Whether any member may run the query, provided that the member has applied everything
+    ///   that this gateway has seen.
+    /// - Parameter count: A key count to send to the leader immediately before the query, under the same scan permit.
+    /// - Throws: `Tree.Refusal` if the tree rejects the query, or the Flotilla client's error.
     func ask(
         _ query: Tree.Query, mayBeStale: Bool = false, timeout: TimeAmount = RequestLimits.time,
         beside count: EarlyCount? = nil
@@ -93,7 +105,8 @@ final class StoreLink: Sendable {
         return try note(Answer(result))
     }
 
-    /// Reads at a revision that this gateway has seen. The past is the same everywhere, so the leader need not confirm that it leads.
+    /// Reads a page at a revision that this gateway has already seen. Past revisions are identical on all members, so
+    /// the leader does not need to confirm its leadership with a quorum.
     func readPast(_ read: Tree.Read) async throws -> Answer {
         let entry = AppliedEntry(index: seen.withLock { $0.index })
         let result = try await scans.withPermit(within: Duration(RequestLimits.time)) {
@@ -102,7 +115,10 @@ final class StoreLink: Sendable {
         return try note(Answer(result))
     }
 
-    /// - Returns: `nil` if the member is behind or silent. The leader is asked then.
+    /// Runs a local query on any member, and accepts the result only if it is at least as new as everything that this
+    /// gateway has seen.
+    ///
+    /// - Returns: `nil` if the member is lagging or does not respond. The caller then asks the leader.
     private func askAnyMember(_ query: Tree.Query) async -> Answer? {
         let seen = seen.withLock { $0 }
         do {
@@ -113,14 +129,14 @@ final class StoreLink: Sendable {
             return answer.reply.withoutItems.revision >= seen.revision ? answer : nil
         } catch {
             if (error as? FlotillaError)?.code == .timeout { tree.avoidLaggingMember() }
-            // An error that lasts comes again from the leader.
+            // The error can be ignored. The caller asks the leader next, which fails again if the error is permanent.
             return nil
         }
     }
 
-    /// Reads what has come of a request, and notes the state that it shows.
+    /// Decodes the result of a `StoreRequest`, and records its revision and log index as seen.
     ///
-    /// - Throws: also the tree's refusal.
+    /// - Throws: The request's error, or `Tree.Refusal` if the tree rejected the request.
     func accept(_ outcome: Result<RawResult, any Error>) throws -> Tree.Reply {
         if case .failure(let error as FlotillaError) = outcome, error.code == .noRoom { alarm.noteRefusalOfNodes() }
         return try note(Answer(outcome.get())).answer
@@ -130,7 +146,8 @@ final class StoreLink: Sendable {
         let (reply, index, term) = (answer.reply.withoutItems, answer.source.index, answer.source.term)
         seen.withLock { seen in
             seen.revision = max(seen.revision, reply.revision)
-            // After a shrink, a later term may have a lower index.
+            // Compare the term first, because a later term can have a lower index after a recovery with `server
+            // shrink`.
             guard (term, index) > (seen.term, seen.index) else { return }
             seen.term = term
             seen.index = index

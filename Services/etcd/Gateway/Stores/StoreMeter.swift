@@ -4,17 +4,18 @@ import FlotillaServing
 import NIOCore
 import Synchronization
 
-/// What the gateway counts for one store.
+/// The gateway's metrics and buffer usage for one store.
 final class StoreMeter: Sendable {
     private struct Counts {
-        /// By gRPC code.
+        /// The number of finished calls, indexed by gRPC status code.
         var calls = [UInt64](repeating: 0, count: 17)
         var durations = [UInt64](repeating: 0, count: bounds.count + 1)
         var seconds = 0.0
     }
 
     private static let bounds = [0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.025, 0.1, 0.25, 1, 5]
-    /// These are shown from the start, so that Prometheus sees their first rise.
+    /// The gRPC status codes whose counters are exported even while they are zero, so that Prometheus sees their first
+    /// increase.
     private static let usualCodes = [0, 4, 8, 13, 14]
 
     let memory: GatewayMemory
@@ -30,10 +31,12 @@ final class StoreMeter: Sendable {
         self.bufferLimit = min(bufferLimit, memory.bufferLimit)
     }
 
-    /// Whether long answers can be collected side by side.
+    /// Whether the store's buffer usage is so low that multi-page ranges can run concurrently without a permit.
     var isNearlyEmpty: Bool { bufferBytes.load(ordering: .relaxed) < min(bufferLimit / 16, 16 << 20) }
 
-    /// - Parameter head: `nil` for a request that has named no call.
+    /// Records the status code and the duration of a finished call.
+    ///
+    /// - Parameter head: The call's metadata, or `nil` if the request failed before a call was identified.
     func noteEnd(of head: CallHead?, with error: EtcdError?) {
         let code = error.map { head?.counted($0) ?? $0 }?.code.rawValue ?? 0
         let seconds = head.flatMap {
@@ -47,10 +50,10 @@ final class StoreMeter: Sendable {
         }
     }
 
-    /// The page `/metrics`.
+    /// Returns the text of the `/metrics` page for the given stores.
     static func text(of tenants: [Tenant], as format: MetricsText.Format) -> String {
         var text = MetricsText(format)
-        // A system without /proc has no such metric.
+        // Omit the metric if the resident size is unknown, as on a system without /proc.
         if case let resident = flotilla_resident_bytes(), resident > 0 {
             text.add("process_resident_memory_bytes", .gauge, "Memory of the gateway.", [], Double(resident))
         }

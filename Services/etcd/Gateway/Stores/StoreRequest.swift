@@ -2,20 +2,22 @@ import Flotilla
 import NIOCore
 import Synchronization
 
-/// A command or a query on its way to a store. It needs no task, and can be cancelled from any thread.
+/// A single command or query from the gateway to a store. The request can run without a Swift task, and can be
+/// cancelled from any thread.
 final class StoreRequest: WaitingCommand {
     typealias Complete = @Sendable (Result<RawResult, any Error>) -> Void
 
     private static let cancelled = UInt64.max
 
     private let item: ByteBuffer
-    /// `nil` for a command.
+    /// The consistency of a query, or `nil` for a command.
     private let consistency: QueryConsistency?
     private let timeout: TimeAmount
     private let link: StoreLink
-    /// Whether it needs a place in the store's `CommandWindow`.
+    /// Whether the request is a command that must pass through the store's `CommandWindow`.
     private let needsPlace: Bool
-    /// The client's number for it; 0 until it is sent.
+    /// The ticket with which the Flotilla client can cancel the request. The value is 0 until the request is sent, and
+    /// `cancelled` after a cancellation.
     private let ticket = Atomic<UInt64>(0)
 
     init(_ command: Tree.Command, to link: StoreLink) {
@@ -36,7 +38,9 @@ final class StoreRequest: WaitingCommand {
     var byteCount: Int { item.readableBytes }
     var isCancelled: Bool { ticket.load(ordering: .relaxed) == Self.cancelled }
 
-    /// - Parameter complete: called exactly once, on any thread.
+    /// Sends the request, or queues it if the store's `CommandWindow` is full.
+    ///
+    /// - Parameter complete: Called exactly once, on any thread.
     func start(_ complete: @escaping Complete) {
         if needsPlace { link.commands.add(self, complete) } else { send(complete) }
     }

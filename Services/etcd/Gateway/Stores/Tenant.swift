@@ -6,7 +6,7 @@ import NIOCore
 import SwiftProtobuf
 import Synchronization
 
-/// A store that the gateway serves. It has its own client, so that it shares no queue with other stores.
+/// A store that the gateway serves. Each store has its own Flotilla client, so that stores do not share request queues.
 final class Tenant: Sendable {
     private struct State {
         var link: StoreLink?
@@ -14,7 +14,7 @@ final class Tenant: Sendable {
         var waiting: [ObjectIdentifier: WaitingCall] = [:]
         var leader = LeaderRecord()
         var isStopping = false
-        /// Whether the store was linked, and has not turned out to be gone since.
+        /// Whether the gateway has reached the store's cluster, and has not found it missing or deleted since.
         var isReady = false
     }
 
@@ -42,7 +42,8 @@ final class Tenant: Sendable {
         meter = StoreMeter(bufferLimit: settings.bufferBytes, in: memory)
     }
 
-    /// Serves until its task is cancelled.
+    /// Maintains the link to the store's cluster and supervises waiting calls until the task is cancelled, and then
+    /// shuts down the Flotilla client.
     func run() async {
         async let supervision: Void = superviseWaitingCalls()
         await stayLinked()
@@ -53,12 +54,14 @@ final class Tenant: Sendable {
 
     // MARK: The cluster
 
-    /// `nil` if a call would have to wait for the cluster, or for a probe of its leader.
+    /// Returns the link to the store, or `nil` if a call would first have to wait for the cluster or for a probe of its
+    /// leader.
     func readyLink(needsLeader: Bool) -> StoreLink? {
         state.withLock { !needsLeader || $0.leader.hasLeader(at: .now()) == true ? $0.link : nil }
     }
 
-    /// Calls wait here only until the cluster has answered for the first time.
+    /// Returns the link to the store. Waits up to `time` if the cluster has never responded, and returns immediately
+    /// after that first contact.
     func link(within time: Duration = Duration(RequestLimits.time)) async throws -> StoreLink {
         let pause = Duration.milliseconds(20)
         var left = time
@@ -70,24 +73,25 @@ final class Tenant: Sendable {
         throw state.withLock { $0.failure }
     }
 
-    /// Whether a leader answers within a second. Any error counts as no answer.
+    /// Probes the store with a linearizable query, and returns whether a leader responded within one second. Any error
+    /// counts as no leader.
     func hasLeader() async -> Bool {
         let hasAnswered = (try? await link(within: .seconds(1)).ask(.revision, timeout: .seconds(1))) != nil
         if !Task.isCancelled { state.withLock { $0.leader.note(hasAnswered: hasAnswered, at: .now()) } }
         return hasAnswered
     }
 
-    /// Throws at once if the leader is known to be silent.
+    /// Throws `noLeader` unless the store has a leader. Sends a probe query only if there is no recent probe result.
     func requireLeader() async throws {
         let known = state.withLock { $0.leader.hasLeader(at: .now()) }
         let hasLeader = if let known { known } else { await hasLeader() }
         if !hasLeader { throw EtcdError.noLeader }
     }
 
-    /// The tree's status from any member that answers in time; `nil` if none does, whatever the error is.
+    /// Returns the tree's status from any member that responds in time, or `nil` after any error.
     func recentStatus() async -> (status: Tree.Status, link: StoreLink)? {
         guard let link = try? await link(within: .seconds(1)),
-            // Any error counts as no answer.
+            // Any error counts as an unavailable store.
             let status = try? await link.ask(.status, mayBeStale: true, timeout: .seconds(1)).answer.status()
         else { return nil }
         return (status, link)
@@ -113,7 +117,8 @@ final class Tenant: Sendable {
                     state.failure = failure
                     if isGone { state.isReady = false }
                 }
-                // Clients get one error for all reasons why a store is missing, but the operator needs each of them.
+                // Log each distinct reason once. Clients get the same error for all reasons why a store is missing, but
+                // the operator needs the specific reason.
                 if logged.insert(isGone || isUnreachable ? "\(error)" : "\(failure)").inserted, !Task.isCancelled {
                     logger.warning("the cluster can't be used; retrying: \(error)\(isGone ? cure : "")")
                 }
@@ -123,8 +128,8 @@ final class Tenant: Sendable {
 
     private func findCluster() async throws -> StoreLink {
         let known = state.withLock { $0.link }
-        // A cluster that was deleted is not started again. It may be about to be restored, and an empty store would tell
-        // clients that all their keys are gone.
+        // Create the cluster only on first contact, and never recreate a deleted cluster. It may be about to be
+        // restored, and an empty store would tell clients that all their keys were deleted.
         let named =
             known == nil && !settings.neverCreates
             ? try await findOrCreateCluster() : try client.tree("\(name)")
@@ -144,13 +149,15 @@ final class Tenant: Sendable {
         }
         let link = StoreLink(
             to: tree, MemberList(port.members, own: own, inherited: try await inheritedAnnouncements(in: tree)))
-        // No read may be older than what this gateway has answered before a restart.
+        // Read the current revision before serving, so that no serializable read is older than a response that this
+        // gateway sent before a restart.
         _ = try await link.ask(.revision)
         state.withLock { $0.link = link }
         return link
     }
 
-    /// Creates no store while a silent endpoint may have its data.
+    /// Returns the store's cluster, and creates the cluster if necessary. Throws instead if an unreachable endpoint may
+    /// host the store's data.
     private func findOrCreateCluster() async throws -> ClusterClient<Tree> {
         let silent = try await client.silentEndpoints(thatMayHave: name)
         guard silent.isEmpty else {
@@ -167,21 +174,24 @@ final class Tenant: Sendable {
         return try await client.create("\(name)", of: Tree.self)
     }
 
-    /// Throws unless another cluster of the store's name continues the one that clients have seen.
+    /// Throws unless a new cluster with the store's name is an acceptable replacement for the cluster that clients have
+    /// seen.
     private func checkSuccessor(_ tree: ClusterClient<Tree>, at revision: Int64, of known: StoreLink) async throws {
         guard revision >= known.revision else {
             throw FlotillaError(
                 .unknownCluster, "another cluster has the name, and its revision is below \(known.revision)")
         }
         let server = try await leader(of: tree)
-        // Any program may have created a managed cluster. For a pinned one, an operator has named the nodes.
+        // Accept a cluster that was restored from an archive, or that an operator created on explicitly named nodes.
+        // Any application could have created a managed cluster by accident.
         guard server?.isRestored == true || server?.intent?.isManaged != true else {
             throw FlotillaError(
                 .unknownCluster, "another cluster has the name, and it was not restored from an archive")
         }
     }
 
-    /// Announcements of 0.3 don't name their cluster. In a restored store they may be those of its source.
+    /// Returns the sessions of gateway announcements that a restore may have copied from the source store.
+    /// Announcements from release 0.3 contain no cluster ID, so they cannot be filtered by ID.
     private func inheritedAnnouncements(in tree: ClusterClient<Tree>) async throws -> Set<SessionID> {
         let unmarked = try await tree.query(.status).status().gateways.prefix {
             $0.gateway.clusterID != tree.identity?.high
@@ -221,7 +231,8 @@ final class Tenant: Sendable {
 
     private var waiting: [WaitingCall] { state.withLock { Array($0.waiting.values) } }
 
-    /// Ends calls whose clients have lost their rights, or need a leader that has been silent for long.
+    /// Once per second, fails the waiting calls whose clients have lost their permission, and the calls that require a
+    /// leader if the store has had none for a while.
     private func superviseWaitingCalls() async {
         var next = ContinuousClock.now
         while (try? await Task.sleep(until: next)) != nil {

@@ -3,7 +3,8 @@ import Logging
 import NIOCore
 import Synchronization
 
-/// The open stores. A store closes a while after its last user has left.
+/// The stores that the gateway currently serves. A store is closed 30 seconds after its last connection or listening
+/// socket has closed.
 final class Tenants: Sendable {
     private struct Entry {
         let tenant: Tenant
@@ -27,7 +28,8 @@ final class Tenants: Sendable {
 
     var withOwnPort: [Tenant] { all.filter { $0.port.cluster != nil } }
 
-    /// Opens a store if needed, and keeps it open as long as a connection or a listening socket is.
+    /// Returns the store with the given name, and opens it if necessary. The store stays open while `user`, a
+    /// connection or a listening socket, is open.
     func open(_ name: ClusterName, at port: GatewaySettings.Port, for user: any Channel) throws -> Tenant {
         let loop = user.eventLoop
         let tenant = try entries.withLock { entries in
@@ -54,10 +56,11 @@ final class Tenants: Sendable {
         }
     }
 
-    /// Waits first until no call holds memory. Waiters for locks still delete their keys after their connections have ended.
+    /// Closes all stores. First waits until no call holds a memory reservation, or until the deadline, because
+    /// cancelled lock waiters still delete their keys after their connections have closed.
     func closeAll(by deadline: ContinuousClock.Instant) async {
         func isBusy(_ tenant: Tenant) -> Bool { tenant.meter.bufferBytes.load(ordering: .relaxed) > 0 }
-        // Sleeping fails only if the gateway must end at once.
+        // The sleep fails only if the task is cancelled, in which case the gateway must exit immediately.
         while all.contains(where: isBusy), .now < deadline, (try? await Task.sleep(for: .milliseconds(10))) != nil {}
         for tenant in all.filter(isBusy) {
             tenant.logger.warning(

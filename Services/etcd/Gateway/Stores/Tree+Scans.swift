@@ -1,6 +1,7 @@
 import Flotilla
 
-// A scan is a request that may look at thousands of records, or return several long values.
+// Classifies requests as scans. A *scan* is a request that may examine thousands of records, or return several large
+// values.
 
 extension Tree.Query {
     var mayScan: Bool {
@@ -19,7 +20,8 @@ extension Tree.Command {
 }
 
 extension Tree.Operation {
-    /// The most values that it returns, and records that its ranges look at.
+    /// An estimate of the operation's cost: the maximum number of values that it returns, plus the records that its
+    /// ranges may examine.
     fileprivate var reach: Int {
         switch self {
         case .read(let read): read.range.reach + (read.content == .count ? 0 : 1)

@@ -5,7 +5,7 @@ import Logging
 import NIOCore
 import Synchronization
 
-/// The connection of a client. When it has ended, the first reason that was given is logged.
+/// A connection from an etcd client. When the connection closes, the first recorded reason is logged.
 final class AcceptedConnection: Sendable {
     let channel: any Channel
     /// The client's address, for the log.
@@ -33,15 +33,17 @@ final class AcceptedConnection: Sendable {
         channel.close(promise: nil)
     }
 
-    /// Keeps an error as the reason, where another handler closes the connection.
+    /// Records an error as the reason for closing, without closing the connection. Used when another handler closes the
+    /// connection.
     func note(_ error: any Error) {
-        // Port probes and clients that exit do this all day.
+        // Log an abrupt disconnect only at debug level, because port probes and exiting clients cause such errors
+        // constantly.
         let hasHungUp =
             [ECONNRESET, EPIPE].contains((error as? IOError)?.errnoCode) || (error as? TLSFailure)?.isHangUp == true
         reason.withLock { $0 = $0 ?? ((error as? EtcdError)?.message ?? "\(error)", hasHungUp ? .debug : .warning) }
     }
 
-    /// Closes it once its calls have ended.
+    /// Closes the connection when its calls have finished, or after `time` at the latest.
     func stop(within time: Duration) {
         isStopping.store(true, ordering: .relaxed)
         channel.pipeline.fireUserInboundEventTriggered(ChannelShouldQuiesceEvent())

@@ -7,7 +7,7 @@ extension Channel {
     ///
     /// `TCP_USER_TIMEOUT` stays unset, because it would also disconnect a live client that has paused reading.
     func enableKeepAlive() {
-        // Some sandboxes lack these options. The connection works without them.
+        // Ignore failures, because some sandboxes lack these socket options and the connection works without them.
         _ = setOption(.socketOption(.so_keepalive), value: 1)
         #if os(Linux)
             for (name, value) in [(TCP_KEEPIDLE, 15), (TCP_KEEPINTVL, 10), (TCP_KEEPCNT, 3)] {

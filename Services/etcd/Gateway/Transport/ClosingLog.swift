@@ -2,7 +2,8 @@ import Logging
 import NIOCore
 import Synchronization
 
-/// Logs why connections have ended. Anybody can cause such warnings, so those beyond a limit are counted and logged at `debug`.
+/// Logs why connections were closed. Any remote host can cause such warnings, so warnings beyond 10 per second are only
+/// counted and logged at `debug`.
 final class ClosingLog: Sendable {
     private static let warningsPerSecond = 10
 

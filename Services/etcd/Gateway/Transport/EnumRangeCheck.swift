@@ -1,9 +1,10 @@
 import Foundation
 import SwiftProtobuf
 
-/// Refuses numbers of enums that don't fit 32 bits.
+/// A protobuf visitor that rejects enum values that do not fit into 32 bits.
 ///
-/// swift-protobuf 1.39 takes them from JSON. Its encoder then reserves room for 32 bits and writes 64, past the end of its buffer.
+/// swift-protobuf 1.39 accepts such values from JSON. Its binary encoder then reserves space for 32 bits but writes 64,
+/// past the end of its buffer.
 struct EnumRangeCheck: Visitor {
     func visitSingularEnumField<Value: Enum>(value: Value, fieldNumber: Int) throws {
         if Int32(exactly: value.rawValue) == nil { throw JSONDecodingError.numberRange }
@@ -21,7 +22,7 @@ struct EnumRangeCheck: Visitor {
     func visitSingularBytesField(value: Data, fieldNumber: Int) {}
     func visitUnknown(bytes: Data) {}
 
-    // etcd's requests have no maps.
+    // Map fields need no check, because etcd's requests contain no maps.
 
     func visitMapField<Key, Value: MapValueType>(
         fieldType: _ProtobufMap<Key, Value>.Type, value: _ProtobufMap<Key, Value>.BaseType, fieldNumber: Int

@@ -3,12 +3,13 @@ import Logging
 import NIOCore
 import NIOHPACK
 
-/// Serves gRPC, JSON calls and pages on one HTTP/2 connection.
+/// Serves gRPC calls, JSON calls and HTTP pages such as `/metrics` on one HTTP/2 connection.
 final class GRPCConnection: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
-    /// Refusals and acknowledgements don't wait for the socket. A client that asks for more of them without reading is disconnected.
+    /// The maximum number of bytes that may be queued while the socket is not writable. Rejections and acknowledgements
+    /// bypass backpressure, so a client that keeps provoking them without reading is disconnected.
     private static let unreadBytesMax = 4 << 20
 
     private let connection: AcceptedConnection
@@ -22,13 +23,14 @@ final class GRPCConnection: ChannelInboundHandler {
     private var lastStream: StreamID = 0
     private var lastStoppedUpload: StreamID = 0
     private var bytesSinceWindowUpdate = 0
-    /// What was written since the socket is full.
+    /// The number of bytes written to the channel since the socket stopped being writable.
     private var unreadBytes = 0
     private var isFlushPlanned = false
     private var lastFlush = NIODeadline.distantPast
-    /// One timer serves the deadlines of all calls.
+    /// A single timer for the earliest deadline among the connection's calls.
     private var timer: (time: NIODeadline, task: Scheduled<Void>)?
-    /// Set only while the backlog pauses watches.
+    /// The timer for the next check for streams whose client has stopped reading. Set only while watches are paused by
+    /// backpressure.
     private var frozenCheck: Scheduled<Void>?
 
     init(_ connection: AcceptedConnection, for caller: EtcdClient) {
@@ -58,7 +60,8 @@ final class GRPCConnection: ChannelInboundHandler {
         guard event is ChannelShouldQuiesceEvent else { return }
         stop.begin(&streams.writer)
         planFlush()
-        // A recent answer may still be on its way. If the client sent a frame after the close, the reset would drop it.
+        // Close an idle connection only some seconds after the last write. A recent response may still be in transit,
+        // and a frame that the client sends after the close would cause a TCP reset that discards the response.
         let idleAt = max(loop.now + .seconds(1), lastFlush + .seconds(6))
         loop.assumeIsolated().scheduleTask(deadline: idleAt) {
             [self, wasIdle = streams.open.isEmpty, last = lastStream] in
@@ -88,7 +91,7 @@ final class GRPCConnection: ChannelInboundHandler {
     private func handle(_ frame: HTTP2Frame) throws {
         switch frame {
         case .headers(let id, let headers, let isLast):
-            // After the last GOAWAY, the client knows that new calls are not served.
+            // Ignore new streams after the final GOAWAY, which has told the client that they will not be served.
             if id > lastStream, stop.takesCalls { open(id, headers) }
             if isLast { receive(ByteBuffer(), counted: 0, isLast: true, id) }
         case .data(let id, let bytes, let counted, let isLast):
@@ -105,8 +108,8 @@ final class GRPCConnection: ChannelInboundHandler {
         }
     }
 
-    /// Tells a client that has its answer to send no more (RFC 9113, section 8.1). A short request gets no such reset, because curl 7
-    /// would drop the answer.
+    /// Resets a stream whose response is complete, so that the client stops sending its request (RFC 9113, section
+    /// 8.1). A request that ends with the current frame gets no reset, because curl 7 would discard the response.
     private func stopUploadIfEnded(_ id: StreamID) {
         guard id <= lastStream, streams.open[id] == nil, exchange(&lastStoppedUpload, with: id) != id else { return }
         streams.writer.reset(id, .noError)
@@ -146,7 +149,8 @@ final class GRPCConnection: ChannelInboundHandler {
             var failure: EtcdError?
             do {
                 try await caller.serve(requests, of: head, memory: memory) { answers in
-                    // If the stream has ended, this task is cancelled.
+                    // If the stream has already closed, `sent` is never raised, but this task is cancelled, which ends
+                    // the wait.
                     connection.value.answer(id) { $0.add(answers, sent: sent) }
                     guard await sent.wait() else { throw CancellationError() }
                 }
@@ -156,7 +160,8 @@ final class GRPCConnection: ChannelInboundHandler {
         stream.running = .task(task)
     }
 
-    /// Frames may cross the end of their stream, so those of an unknown one are no error.
+    /// Handles request data on a stream. Data for an unknown stream is ignored, because the client may have sent it
+    /// before learning that the stream was closed.
     private func receive(_ bytes: ByteBuffer, counted: Int, isLast: Bool, _ id: StreamID) {
         guard let stream = streams.open[id] else { return }
         guard !exchange(&stream.isReceived, with: isLast) else { return reset(id, .streamClosed) }
@@ -168,7 +173,8 @@ final class GRPCConnection: ChannelInboundHandler {
             guard isLast, let request = try stream.receiveEnd() else { return }
             let connection = NIOLoopBound(self, eventLoop: loop)
             stream.running = try caller.start(request, of: head, memory: stream.memory, on: executor) { result in
-                // If certificates choose the stores, a store's client may be on another event loop.
+                // Hop to the connection's event loop if necessary. With `store-by-certificate`, the store's Flotilla
+                // client can run on another event loop.
                 guard !connection.eventLoop.inEventLoop else { return connection.value.finish(id, with: result) }
                 connection.eventLoop.execute { connection.value.finish(id, with: result) }
             }
@@ -209,7 +215,7 @@ final class GRPCConnection: ChannelInboundHandler {
         }
     }
 
-    // MARK: Frozen streams
+    // MARK: Streams that are not being read
 
     private func planFrozenCheck() {
         guard frozenCheck == nil else { return }
@@ -221,7 +227,8 @@ final class GRPCConnection: ChannelInboundHandler {
         }
     }
 
-    /// Behind a proxy, the streams of a connection belong to different clients.
+    /// Fails the streams whose clients have stopped reading, so that the connection's other watches can resume. Behind
+    /// a proxy, the streams of one connection belong to different clients.
     private func endFrozenStreams() {
         let frozen = streams.checkForFrozenStreams()
         guard !frozen.isEmpty else { return }
@@ -230,12 +237,13 @@ final class GRPCConnection: ChannelInboundHandler {
             metadata: ["streams": "\(frozen.count)", "client": "\(connection.origin)"])
         for stream in frozen {
             stream.discardUnsent()
-            // A JSON stream has its errors in the body, which the closed window blocks.
+            // Reset a JSON stream instead of sending an error, because its errors go in the body, which the exhausted
+            // flow-control window blocks.
             if stream.web == nil { abort(stream.id, with: .frozen) } else { reset(stream.id, .internalError) }
         }
     }
 
-    // MARK: Ends of calls
+    // MARK: Finishing calls
 
     private func checkDeadlines(at time: NIODeadline) {
         guard time < timer?.time ?? .distantFuture else { return }
@@ -255,7 +263,7 @@ final class GRPCConnection: ChannelInboundHandler {
                 next = min(next, deadline)
             }
         }
-        // Each check looks at all streams.
+        // Leave at least 20 ms until the next check, because each check scans all streams.
         checkDeadlines(at: max(next, now + .milliseconds(20)))
     }
 
@@ -286,7 +294,7 @@ final class GRPCConnection: ChannelInboundHandler {
     private func forget(_ id: StreamID) {
         guard let stream = streams.remove(id), !stream.isAnswered else { return }
         stream.running?.cancel()
-        // `JSONResponder` counts web requests.
+        // Count only gRPC calls here, because `JSONResponder` counts the other requests.
         if let head = stream.head { caller.tenant.meter.noteEnd(of: head, with: .canceled) }
     }
 
@@ -299,7 +307,8 @@ final class GRPCConnection: ChannelInboundHandler {
         planFlush()
     }
 
-    /// The answers of one batch of commands leave in one write.
+    /// Schedules a flush for later in the event loop's current tick, so that the responses to one batch of commands are
+    /// sent in a single write.
     private func planFlush() {
         guard streams.writer.byteCount > 0 || streams.canWrite || !stop.takesCalls,
             !exchange(&isFlushPlanned, with: true)
@@ -312,7 +321,7 @@ final class GRPCConnection: ChannelInboundHandler {
         guard let context else { return }
         streams.writeWaiting()
         if streams.open.isEmpty { stop.noteNoCalls(&streams.writer) }
-        // Each buffer takes at least 256 bytes.
+        // Count at least 256 bytes for each flush, because each queued buffer occupies that much memory.
         if streams.isSocketFull, streams.writer.byteCount > 0 { unreadBytes += max(256, streams.writer.byteCount) }
         for (bytes, owner) in streams.writer.drain() {
             let written = owner == nil ? nil : loop.makePromise(of: Void.self)

@@ -1,7 +1,7 @@
 import NIOCore
 import NIOHPACK
 
-/// gRPC's messages in an HTTP/2 stream: each has a flag for compression and its length before it.
+/// gRPC message framing within an HTTP/2 stream. Each message is prefixed with a compression flag and its length.
 extension ByteBuffer {
     static let grpcPrefixBytes = 5
 
@@ -13,7 +13,10 @@ extension ByteBuffer {
         }
     }
 
-    /// - Returns: `nil` until a whole message is there. One that is far too long is refused by its prefix.
+    /// Reads one length-prefixed gRPC message. A message that exceeds `limits.messageBytes` is rejected as soon as its
+    /// prefix has arrived.
+    ///
+    /// - Returns: `nil` if the message is not complete yet.
     mutating func readGRPCMessage(within limits: RequestLimits) throws -> Encoded? {
         guard let (flag, length) = peekMultipleIntegers(as: (UInt8, UInt32).self) else { return nil }
         guard flag == 0 else { throw EtcdError(.unimplemented, "grpc-encoding: messages must not be compressed") }
@@ -24,7 +27,7 @@ extension ByteBuffer {
     }
 }
 
-/// The header blocks of answers.
+/// The HPACK-encoded header blocks of gRPC responses.
 extension ByteBuffer {
     static let grpcHead = Self(headers: [":status": "200", "content-type": "application/grpc"])
     private static let grpcSuccess = Self(headers: ["grpc-status": "0"])
@@ -34,13 +37,16 @@ extension ByteBuffer {
         for (name, value) in headers { writeHeader(name, value) }
     }
 
-    /// - Parameter withHead: for a call without a message.
+    /// Encodes the trailers that carry a call's gRPC status.
+    ///
+    /// - Parameter withHead: Whether to include the response headers too, for a trailers-only response without a
+    ///   message.
     static func grpcTrailers(for error: EtcdError?, withHead: Bool) -> Self {
         if error == nil, !withHead { return grpcSuccess }
         var block = withHead ? grpcHead : ByteBuffer()
         block.writeHeader("grpc-status", "\(error?.code.rawValue ?? 0)")
         guard let error else { return block }
-        // Many clients take no more than 8 KiB of headers.
+        // Truncate the message before percent-encoding it, because many clients accept at most 8 KiB of headers.
         let text = error.message.utf8.prefix(2_000).map { byte in
             let isPlain = (0x20...0x7e).contains(byte) && byte != UInt8(ascii: "%")
             return isPlain
@@ -52,7 +58,7 @@ extension ByteBuffer {
     }
 }
 
-/// The headers of a request that the gateway reads. HTTP/2 has their names in lower case.
+/// The request headers that the gateway uses. HTTP/2 header names are always lowercase.
 struct GRPCRequestFields {
     private var path = ""
     private var authority = ""
@@ -80,7 +86,7 @@ struct GRPCRequestFields {
         }
     }
 
-    /// The HTTP status that refuses a gRPC request.
+    /// The HTTP status with which to reject the gRPC request, or `nil` if the request is acceptable.
     var refusingStatus: String? { isOfWebPage ? "403" : isPost ? nil : "405" }
 
     func head() throws -> CallHead {

@@ -1,24 +1,27 @@
 import Flotilla
 import NIOCore
 
-/// One gRPC call or web request on an HTTP/2 connection, until all of its answer is sent.
+/// The state of one gRPC call or plain HTTP request on an HTTP/2 connection, until its response has been sent
+/// completely.
 final class GRPCStream {
     let id: StreamID
-    /// Set for a gRPC call.
+    /// The call's metadata if the stream is a gRPC call, and `nil` otherwise.
     let head: CallHead?
-    /// Set for any other request.
+    /// The request if the stream is a JSON call or a page request, and `nil` for a gRPC call.
     let web: WebRequest?
     let memory: Reservation
-    /// Set for a streaming call.
+    /// The queue of incoming requests if the stream is a streaming gRPC call, and `nil` otherwise.
     let requests: RequestStream?
     var running: RunningCall?
     var bytesSinceWindowUpdate = 0
-    /// Whether the client has closed its side.
+    /// Whether the client has finished sending on this stream (END_STREAM).
     var isReceived = false
-    /// What the client has added to the stream's window, less what was sent.
+    /// The sum of the client's window updates for this stream, minus the bytes sent. Adding the initial window size
+    /// gives the stream's send window.
     var credit = 0
     var isQueued = false
-    /// How many checks have found the stream's window closed since the client last widened the window.
+    /// The number of consecutive checks that found the stream's send window exhausted since the client's last window
+    /// update.
     var stalledChecks = 0
     private(set) var isAnswered = false
     private var request: Encoded?
@@ -26,10 +29,11 @@ final class GRPCStream {
     private var webHead: (block: ByteBuffer, isStreaming: Bool)?
     private var hasSentHeaders = false
     private var unsent: ByteBuffer?
-    /// How much of the prefix must still be sent before `unsent`.
+    /// The number of bytes of the 5-byte gRPC message prefix that must still be sent before `unsent`.
     private var prefixBytes = 0
     private var sent: Signal?
-    /// Set when the answer is complete. A web response has empty trailers, which are not sent.
+    /// The encoded trailers, set when the response is complete. A plain HTTP response has empty trailers, which are not
+    /// sent.
     private var trailers: ByteBuffer?
 
     init(_ id: StreamID, _ head: CallHead, memory: Reservation) {
@@ -59,11 +63,14 @@ final class GRPCStream {
             }
         }
         guard rest.readableBytes > 0 else { return }
-        // A slice of the frame would keep the connection's whole buffer in memory.
+        // Copy an incomplete message out of the frame, because a slice would keep the connection's whole read buffer in
+        // memory.
         partial = rest.readableBytes <= bytes.readableBytes ? ByteBuffer(buffer: rest) : rest
     }
 
-    /// - Returns: the request, unless this is a streaming call.
+    /// Handles the end of the client's side of the stream.
+    ///
+    /// - Returns: The request of a unary call, or `nil` for a streaming call.
     func receiveEnd() throws -> Encoded? {
         guard partial == nil else { throw EtcdError(.invalidArgument, "the request is truncated") }
         guard requests != nil || request != nil else { throw EtcdError.noRequest }
@@ -71,26 +78,27 @@ final class GRPCStream {
         return request.take()
     }
 
-    // MARK: Answers
+    // MARK: Responses
 
     var hasUnsent: Bool { unsent != nil || trailers != nil }
-    /// Whether the stream has unsent answers that count towards the connection's backlog.
+    /// Whether the stream has unsent streaming responses, which count towards the connection's `Backlog`.
     var holdsBacklog: Bool { unsent != nil && !isAnswered && (requests != nil || webHead?.isStreaming == true) }
 
-    /// Takes the only answer of a call.
+    /// Queues the response of a unary call.
     func add(_ message: ByteBuffer) { (unsent, prefixBytes) = (message, ByteBuffer.grpcPrefixBytes) }
 
-    /// Takes answers of a streaming call. The next may follow when the signal is raised.
+    /// Queues responses of a streaming call. The caller may queue the next responses after `sent` is raised.
     func add(_ messages: [Encoded], sent: Signal) { (unsent, self.sent) = (ByteBuffer(grpcMessages: messages), sent) }
 
     func beginWebResponse(_ block: ByteBuffer, isStreaming: Bool) { webHead = (block, isStreaming) }
 
-    /// Takes a part of a web response's body. The next part may follow when the signal is raised.
+    /// Queues a part of a plain HTTP response's body. The caller may queue the next part after `sent` is raised.
     func add(body: ByteBuffer, sent: Signal) { (unsent, self.sent) = (body, sent) }
 
     func endWebResponse() { (isAnswered, running, trailers) = (true, nil, ByteBuffer()) }
 
-    /// Lets the stream end although its window is closed. The client may receive an incomplete last message.
+    /// Discards the unsent data, so that the stream can finish although its send window is exhausted. The client may
+    /// receive an incomplete last message.
     func discardUnsent() { (unsent, sent) = (nil, nil) }
 
     func end(with error: EtcdError?) {
@@ -98,14 +106,17 @@ final class GRPCStream {
         trailers = .grpcTrailers(for: error, withHead: !hasSentHeaders && unsent == nil)
     }
 
-    /// - Returns: the bytes that count towards the windows.
+    /// Writes up to `room` bytes of the unsent response as DATA frames, preceded by the response headers if necessary.
+    ///
+    /// - Returns: The number of bytes that count towards the flow-control windows.
     func writeMessages(atMost room: Int, to writer: inout HTTP2Writer) -> Int {
         guard var rest = unsent.take() else { return 0 }
         if !exchange(&hasSentHeaders, with: true) { writer.headers(webHead?.block ?? .grpcHead, on: id, isLast: false) }
         let total = min(room, prefixBytes + rest.readableBytes)
         var left = total
         while left > 0 {
-            // The reservation of a streaming call shrinks with its signal, so its answers must be copied.
+            // Send without copying only for unary calls. A streaming call releases its memory reservation when `sent`
+            // is raised, so its bytes must be copied before then.
             if left >= HTTP2Limits.frameBytes, prefixBytes == 0, sent == nil {
                 writer.share(left / HTTP2Limits.frameBytes, of: &rest, on: id, owner: memory)
                 left %= HTTP2Limits.frameBytes
@@ -122,7 +133,8 @@ final class GRPCStream {
 
     private func copy(_ length: Int, from rest: inout ByteBuffer, to frame: inout ByteBuffer) {
         let ofPrefix = min(length, prefixBytes)
-        // The prefix is the message's length in five bytes, since its flag is 0.
+        // The gRPC prefix equals the low five bytes of the big-endian message length, because the compression flag is
+        // 0.
         withUnsafeBytes(of: UInt64(rest.readableBytes).bigEndian) {
             frame.writeRaw(UnsafeRawBufferPointer(rebasing: $0.suffix(prefixBytes).prefix(ofPrefix)))
         }
@@ -131,7 +143,9 @@ final class GRPCStream {
         rest.moveReaderIndex(forwardBy: length - ofPrefix)
     }
 
-    /// - Returns: whether the stream has ended.
+    /// Writes the stream's final frame, if the response is complete and all its data has been written.
+    ///
+    /// - Returns: Whether the final frame was written.
     func writeEnd(to writer: inout HTTP2Writer) -> Bool {
         guard unsent == nil, let block = trailers.take() else { return false }
         if web != nil, hasSentHeaders {

@@ -1,26 +1,29 @@
 import DequeModule
 import NIOCore
 
-/// The open streams of a connection. It writes their answers in turns, as far as the client's windows and the socket allow.
-/// An answer that must wait stays in its stream, so a cancellation frees it.
+/// The open streams of an HTTP/2 connection. Writes their responses round-robin, as far as the flow-control windows and
+/// the socket allow. An unsent response stays in its stream, so cancelling the stream frees the response.
 struct GRPCStreams {
-    /// The most that is written between two flushes, and in one turn of a stream.
+    /// The maximum number of bytes that are written between two flushes, and for one stream before the next stream is
+    /// served.
     private static let batchBytes = 256 << 10
-    /// A stream is frozen if its window has stayed closed for this time.
+    /// A stream is considered *frozen*, and may be aborted, if its send window has been exhausted for this many
+    /// seconds.
     static let frozenSeconds = 5
 
     var writer = HTTP2Writer()
     var isSocketFull = false
     private(set) var open: [StreamID: GRPCStream] = [:]
     private var connectionWindow = HTTP2Limits.firstWindow
-    /// The window with which each stream begins. The client may change it at any time.
+    /// The initial send window of each stream. The client can change this setting at any time.
     private var streamWindow = HTTP2Limits.firstWindow
-    /// The streams that wait for their turn, and those that wait for the connection's window. Some may have ended.
+    /// The streams that have data to write, in round-robin order. `starved` holds the streams that are waiting for the
+    /// connection's send window. Both queues can contain closed streams.
     private var ready = Deque<StreamID>()
     private var starved = Deque<StreamID>()
 
     private var hasCapacity: Bool { !isSocketFull && writer.byteCount < Self.batchBytes }
-    /// Whether `writeWaiting` has work.
+    /// Whether `writeWaiting` can write anything now.
     var canWrite: Bool { hasCapacity && hasWaiting }
     private var hasWaiting: Bool { !ready.isEmpty || connectionWindow > 0 && !starved.isEmpty }
 
@@ -34,7 +37,8 @@ struct GRPCStreams {
         return open.removeValue(forKey: id)
     }
 
-    /// Writes what a stream has to send, now or in its turn. The stream is removed with its last frame.
+    /// Writes a stream's unsent data now, or queues the stream behind other waiting streams. The stream is removed
+    /// after its last frame is written.
     mutating func send(_ stream: GRPCStream) {
         guard !stream.isQueued, stream.hasUnsent else { return }
         if hasCapacity, !hasWaiting { return write(stream) }
@@ -57,7 +61,7 @@ struct GRPCStreams {
         if connectionWindow > 0 { ready.append(stream.id) } else { starved.append(stream.id) }
     }
 
-    // MARK: Windows
+    // MARK: Flow control
 
     mutating func widen(_ id: StreamID, by bytes: Int) throws {
         if id == 0 {

@@ -3,7 +3,7 @@ import SwiftProtobuf
 
 /// Converts requests from JSON to protobuf.
 enum JSONRequest {
-    /// The objects of a body, which may have several. An empty body is one empty object.
+    /// Splits a request body into its top-level JSON objects. An empty body yields one empty object.
     static func split(_ body: [UInt8]) throws -> [[UInt8]] {
         var objects: [[UInt8]] = []
         var (start, depth, isInString, isEscaped) = (0, 0, false, false)
@@ -40,8 +40,10 @@ enum JSONRequest {
         return objects.isEmpty ? [Array("{}".utf8)] : objects
     }
 
-    /// Unknown fields are ignored. The parser would then ignore unknown names of enums too, and compare for `EQUAL` where
-    /// a client has written `GRAETER`. So it runs strictly first.
+    /// Converts one JSON request to protobuf, ignoring unknown fields.
+    ///
+    /// The request is first parsed strictly. The parser's option to ignore unknown fields also ignores unknown enum
+    /// names, which would turn a misspelt `GRAETER` into a comparison for `EQUAL`.
     static func encode(_ text: [UInt8], as type: any Message.Type) throws -> Encoded {
         let json = text.contains(UInt8(ascii: "\\")) ? withPlainBase64(text) : text
         if let message = try? type.init(checkedJSON: json) { return try message.encoded() }
@@ -58,8 +60,8 @@ enum JSONRequest {
         }
     }
 
-    /// The parser reads base64 from the raw text. So this resolves the escapes of its characters, such as Gson's for `=`. Line breaks
-    /// become spaces, which the parser skips.
+    /// Resolves JSON escapes of base64 characters, such as Gson's escape for `=`, because the protobuf parser decodes
+    /// base64 from the raw text. Escaped line breaks become spaces, which the parser skips.
     private static func withPlainBase64(_ json: [UInt8]) -> [UInt8] {
         var (plain, rest, isInString) = ([UInt8](), json[...], false)
         plain.reserveCapacity(json.count)
@@ -74,7 +76,8 @@ enum JSONRequest {
             if code != nil { rest = rest.dropFirst(4) }
             switch (Unicode.Scalar(kind), code.map(Unicode.Scalar.init)) {
             case ("n", _), ("r", _), (_, "\n"), (_, "\r"):
-                // The parser refuses base64 that has nothing but spaces.
+                // Drop a line break at the start of a string, because the parser rejects base64 that consists only of
+                // spaces.
                 if plain.last != UInt8(ascii: "\"") { plain.append(UInt8(ascii: " ")) }
             case (_, let sign?) where ("+"..."z").contains(sign) && sign != "\\": plain.append(UInt8(ascii: sign))
             default: plain += [byte, kind] + (code == nil ? [] : digits)
@@ -84,12 +87,15 @@ enum JSONRequest {
     }
 }
 
-/// Finds the field that the parser refuses, since its errors name none. It parses each part of the request alone.
+/// Finds the field that makes a JSON request invalid, by parsing each part of the request separately. The parser's own
+/// errors do not name the field.
 private struct FaultSearch {
     let type: any Message.Type
     var triesLeft = 10_000
 
-    /// - Parameter enclose: makes a request that has nothing but a value at this path.
+    /// Throws an error that names the first invalid field within `value`. Unknown fields are ignored.
+    ///
+    /// - Parameter enclose: Builds a request that contains only the given value at `path`.
     mutating func check(_ value: Any, at path: String, enclose: (Any) -> Any) throws {
         triesLeft -= 1
         guard triesLeft >= 0 else {

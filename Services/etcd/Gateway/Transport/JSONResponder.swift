@@ -9,7 +9,7 @@ import NIOCore
 import NIOHTTP1
 import SwiftProtobuf
 
-/// Serves JSON calls and etcd's pages to one connection, in any version of HTTP.
+/// Serves etcd's JSON API and HTTP pages such as `/health` on one connection, over HTTP/1 or HTTP/2.
 struct JSONResponder: Sendable {
     private static let json = "application/json"
     let caller: EtcdClient
@@ -26,7 +26,8 @@ struct JSONResponder: Sendable {
             let connection: HTTP1Channel.Value
             do { connection = try result.get() } catch { return accepted.close(after: error) }
             let task = Task { await server.handle(value: connection, logger: logger) }
-            // Otherwise a quiet watch would outlive its client.
+            // Cancel the task when the connection closes. An idle watch would otherwise never notice that its client
+            // has disconnected.
             channel.closeFuture.whenComplete { _ in task.cancel() }
         }
     }
@@ -46,7 +47,8 @@ struct JSONResponder: Sendable {
             head = read
             return try await call(read, request.body)
         } catch {
-            // The parser's errors about a body are the client's fault, and end its connection.
+            // Count HTTP parser and I/O errors as cancellations, because they are caused by the client and close its
+            // connection.
             let error = Task.isCancelled || error is HTTPParserError || error is IOError ? .canceled : EtcdError(error)
             return fail(head, with: error)
         }
@@ -96,7 +98,8 @@ struct JSONResponder: Sendable {
             })
         caller.tenant.meter.noteEnd(of: head, with: nil)
         return response(length: text.count) { writer in
-            // In pieces, so that the reservation lasts until the client has read most of it.
+            // Write the response in 64 KiB chunks, so that the memory reservation lasts until the client has read most
+            // of the response.
             for start in stride(from: 0, to: text.count, by: 64 << 10) {
                 try await writer.write(ByteBuffer(bytes: text[start...].prefix(64 << 10)))
             }
@@ -114,11 +117,13 @@ struct JSONResponder: Sendable {
         return Response(status: .ok, headers: [.contentType: Self.json], body: body)
     }
 
-    /// Each answer is one chunk, since some clients parse chunk by chunk.
+    /// Serves a streaming call as newline-delimited JSON. Each response is written as one HTTP chunk, because some
+    /// clients parse each chunk separately.
     private func serve(
         _ stream: RequestStream, of head: CallHead, memory: Reservation, to writer: inout any ResponseBodyWriter
     ) async throws {
-        // The writer can't leave this task, so the call hands over one batch at a time.
+        // The `inout` writer cannot be used from another task, so the call runs in a child task and passes one batch of
+        // responses at a time to this task.
         let (batches, source) = AsyncStream.makeStream(of: [Encoded].self)
         let sent = Signal()
         async let failure: EtcdError? = {
@@ -186,7 +191,7 @@ extension Method {
 extension EtcdError {
     fileprivate var status: HTTPResponse.Status { HTTPResponse.Status(code: code.httpStatus) }
 
-    /// Encoding a string can't fail.
+    /// The error message as a JSON string literal. The fallback is never used, because encoding a string cannot fail.
     private var quoted: String { (try? Google_Protobuf_StringValue(message).jsonString()) ?? "null" }
 
     fileprivate var json: String { #"{"error":\#(quoted),"message":\#(quoted),"code":\#(code.rawValue)}"# }

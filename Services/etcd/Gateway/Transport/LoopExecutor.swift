@@ -1,6 +1,7 @@
 import NIOCore
 
-/// Runs tasks on an event loop. A call then goes from its connection to the cluster and back without a change of threads.
+/// A task executor that runs tasks on an event loop, so that a call travels from its connection to the store and back
+/// without a thread switch.
 final class LoopExecutor: TaskExecutor {
     private let loop: any EventLoop
 

@@ -3,13 +3,13 @@ import FlotillaServing
 import HTTPTypes
 import HummingbirdCore
 
-/// A request for one of etcd's pages `/health`, `/livez` and `/readyz`.
+/// A request to one of etcd's health endpoints: `/health`, `/livez` or `/readyz`.
 struct Probe {
     private enum Check: String {
         case space = "NOSPACE"
         case serializableRead = "serializable_read"
         case linearizableRead = "linearizable_read"
-        /// These always pass. A gateway has no data, and is no learner.
+        /// This check and `nonLearner` always pass, because a gateway stores no data and is never a learner.
         case dataCorruption = "data_corruption"
         case nonLearner = "non_learner"
     }
@@ -18,7 +18,9 @@ struct Probe {
     private let isJSON: Bool
     private let isVerbose: Bool
 
-    /// - Returns: `nil` for any other page.
+    /// Parses the checks that a URI requests.
+    ///
+    /// - Returns: `nil` if the URI is not a health endpoint.
     init?(_ uri: URI) {
         let (path, query) = (uri.path.split(separator: "/"), uri.queryParameters)
         (isJSON, isVerbose) = (path == ["health"], query["verbose"] != nil)
@@ -34,7 +36,7 @@ struct Probe {
         checks.removeAll { query[values: "exclude"].contains($0.rawValue[...]) }
     }
 
-    /// A check fails if it does so for any of the stores.
+    /// Runs the checks on all given stores, and returns the HTTP response. A check fails if it fails for any store.
     func respond(for tenants: [Tenant]) async -> Response {
         guard !tenants.isEmpty else { return .text("no store has a port of its own; use /readyz\n", status: .notFound) }
         let failures = await withTaskGroup(of: [Check: String].self) { group in
@@ -60,7 +62,7 @@ struct Probe {
         if let (status, link) = await tenant.recentStatus() {
             if link.alarm.isOn(treeIsFull: status.isFull) { failures[.space] = "ALARM NOSPACE" }
         } else {
-            // Without an answer, nothing shows that the store has room.
+            // Also fail the NOSPACE check, because the store's free space is unknown if no member responds.
             for check in [Check.serializableRead, .space] { failures[check] = "no member of the store answers" }
         }
         if await lacksLeader { failures[.linearizableRead] = "RAFT NO LEADER" }

@@ -1,6 +1,7 @@
 import NIOCore
 
-/// Tells HTTP/2 from HTTP/1.1 by the first bytes of a connection, and then leaves the pipeline.
+/// Detects from a connection's first bytes whether the client uses HTTP/2 or HTTP/1.1, installs the matching handlers,
+/// and removes itself from the pipeline.
 final class ProtocolSwitch: ChannelInboundHandler, RemovableChannelHandler {
     typealias InboundIn = ByteBuffer
     typealias InboundOut = ByteBuffer
@@ -10,7 +11,10 @@ final class ProtocolSwitch: ChannelInboundHandler, RemovableChannelHandler {
     private var received = ByteBuffer()
     private var timer: Scheduled<Void>?
 
-    /// - Parameter addHandlers: if it throws, the connection is closed.
+    /// Creates the handler for a newly accepted connection.
+    ///
+    /// - Parameter addHandlers: Installs the handlers for the detected protocol. If it throws, the connection is
+    ///   closed.
     init(on connection: AcceptedConnection, addHandlers: @escaping (_ isHTTP2: Bool) throws -> Void) {
         (self.connection, self.addHandlers) = (connection, addHandlers)
     }

@@ -1,7 +1,8 @@
 import FlotillaSecurity
 
 extension TLSFailure {
-    /// BoringSSL checks these requirements before the gateway sees a certificate, and reports only a code.
+    /// Explanations for BoringSSL's handshake error codes. BoringSSL checks these requirements before the gateway sees
+    /// a certificate, and reports only the code.
     private static let requirements: KeyValuePairs = [
         "KEY_USAGE_BIT_INCORRECT":
             "the keyUsage of the client's certificate lacks digitalSignature; reissue the certificate with that usage",

@@ -4,20 +4,23 @@ import HummingbirdCore
 import NIOCore
 import NIOHPACK
 
-/// An HTTP/2 request for a page or a JSON call. It collects the body, and converts the response for the stream.
+/// An HTTP/2 request that is not gRPC: a JSON call, or a page such as `/metrics`. Collects the request body, and splits
+/// the response into parts for the stream.
 final class WebRequest {
     enum ResponsePart: Sendable {
-        /// - Parameter isStreaming: whether the body consists of the answers of a streaming call.
+        /// The encoded response headers.
+        ///
+        /// - Parameter isStreaming: Whether the body consists of the responses of a streaming call.
         case head(ByteBuffer, isStreaming: Bool)
-        /// The next part follows when the signal is raised.
+        /// A part of the response body. The next part is sent after `sent` is raised.
         case body(ByteBuffer, sent: Signal)
         case end
         /// The response cannot be completed.
         case failure
     }
 
-    /// The first streams of a connection reserve no memory for their headers, so that probes and metrics remain
-    /// available while the store's buffer is full.
+    /// The number of concurrent streams per connection that reserve no memory for their headers, so that health probes
+    /// and metrics remain available while the store's buffer is full.
     private static let freeStreams = 8
 
     let memory: Reservation
@@ -25,7 +28,9 @@ final class WebRequest {
     private var body = ByteBuffer()
     private var refusal: EtcdError?
 
-    /// - Parameter openStreams: the number of other streams on the connection.
+    /// Parses the request headers, and reserves memory for them.
+    ///
+    /// - Parameter openStreams: The number of other streams on the connection.
     init(_ headers: HPACKHeaders, meter: StoreMeter, openStreams: Int) throws {
         head = try HTTPRequest(headers)
         let bytes = headers.reduce(Reservation.callBytes) { $0 + $1.name.utf8.count + $1.value.utf8.count }
@@ -34,7 +39,8 @@ final class WebRequest {
 
     var expectsContinue: Bool { head.expectsContinue }
 
-    /// The rest of a refused body is discarded, because many clients read a response only after sending the whole body.
+    /// Appends bytes to the request body. After a limit is exceeded, the rest of the body is read and discarded,
+    /// because many clients read the response only after sending the whole body.
     func receive(_ bytes: ByteBuffer, within limits: RequestLimits) {
         guard refusal == nil else { return }
         do {
@@ -58,7 +64,8 @@ final class WebRequest {
             send(.head(ByteBuffer(response.head), isStreaming: isStreaming))
             guard request.method != .head else { return send(.end) }
             do {
-                // The head is sent with the first data, and a streaming call may have no data for a long time.
+                // Write an empty part to send the headers now. Headers go out with the first body part, and a streaming
+                // call may have no data for a long time.
                 if isStreaming { try await writer.write(ByteBuffer()) }
                 try await response.body.write(writer)
             } catch { send(.failure) }

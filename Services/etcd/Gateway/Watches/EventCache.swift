@@ -2,7 +2,7 @@ import Flotilla
 import NIOCore
 import Synchronization
 
-/// The latest events of a store, so that each is encoded once for all its watches.
+/// Caches the encoded form of a store's recent watch events, so that each event is encoded only once for all watches.
 final class EventCache: Sendable {
     private struct Key: Hashable {
         let revision: Int64
@@ -13,9 +13,11 @@ final class EventCache: Sendable {
     private static let byteLimit = 512 << 10
     private let state = Mutex<(events: [Key: Encoded], bytes: Int)>(([:], 0))
 
-    /// A `WatchResponse` that has nothing but this event.
+    /// Returns a serialized `WatchResponse` that contains only the event for `change`, so that it can be appended to
+    /// another serialized response.
     func encode(_ change: Tree.Change, withPrevious: Bool) -> Encoded {
-        // A key that one transaction deletes and puts again counts as new.
+        // Omit `prev_kv` for a key that this revision created, including a key that one transaction deleted and put
+        // again.
         let previous = withPrevious && change.new?.createRevision != change.revision ? change.beforeRevision : nil
         let key = Key(revision: change.revision, place: change.position.place, hasPrevious: previous != nil)
         if let known = state.withLock({ $0.events[key] }) { return known }

@@ -2,7 +2,8 @@ import EtcdMessages
 import Flotilla
 import SwiftProtobuf
 
-/// Turns the pages of one watch into messages with whole revisions.
+/// Converts the pages of changes for one watch into etcd `WatchResponse` messages. Events are held back until their
+/// revision is complete.
 struct WatchMessageBuilder {
     private static let fragmentBytes = 2 << 20
 
@@ -10,7 +11,7 @@ struct WatchMessageBuilder {
     private let wantsPuts: Bool
     private let wantsDeletes: Bool
     private let wantsFragments: Bool
-    /// Only later events have `prev_kv`.
+    /// Only events with a revision above this value include `prev_kv`.
     private let previousAfter: Int64
     private var waiting: [(revision: Int64, event: Encoded)] = []
     /// The size of the events that wait for the rest of their revision.
@@ -23,7 +24,9 @@ struct WatchMessageBuilder {
         previousAfter = request.prevKv ? compactedRevision : .max
     }
 
-    /// - Returns: the messages that are complete with this page.
+    /// Adds the changes of a page.
+    ///
+    /// - Returns: The messages for all revisions that are now complete.
     mutating func add(_ page: Tree.ChangePage, cache: EventCache, header: (Int64) -> ResponseHeader) throws -> [Encoded]
     {
         for change in page.changes where change.cause == .put ? wantsPuts : wantsDeletes {
@@ -37,7 +40,7 @@ struct WatchMessageBuilder {
         var (fragments, message) = ([Encoded](), head)
         message.reserveCapacity(head.count + min(waitingBytes, Self.fragmentBytes))
         for (_, event) in whole {
-            // The flag of a fragment takes two bytes.
+            // Add two bytes to the size, for the encoded `fragment` flag.
             if wantsFragments, message.count > head.count, message.count + event.count + 2 >= Self.fragmentBytes {
                 fragments.append(message + (try WatchResponse.with { $0.fragment = true }.encoded()))
                 message = head

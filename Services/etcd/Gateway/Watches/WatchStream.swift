@@ -5,8 +5,8 @@ import NIOCore
 import SwiftProtobuf
 import Synchronization
 
-/// The watches of one stream, served by one task. While the client does not read, the task waits in `send`, and its watches
-/// are only positions in the history.
+/// Serves all watches of one etcd Watch stream in a single task. While the client is not reading, the task waits in
+/// `send`, and the watches hold only their positions in the history instead of buffering events.
 final class WatchStream {
     private final class Watch {
         let cursor: FeedSubscription
@@ -25,14 +25,14 @@ final class WatchStream {
         }
     }
 
-    /// What other threads have for the task.
+    /// The flags that other threads set to give the stream's task work.
     private final class News: Sendable {
         /// The IDs of the watches that may have changes.
         let ready = Mutex<Set<Int64>>([])
         let areNoticesDue = Atomic(false)
     }
 
-    /// The ID in answers that are about no single watch.
+    /// The watch ID of responses that do not refer to a specific watch.
     private static let noID: Int64 = -1
     private static let batchBytes = 256 << 10
 
@@ -42,9 +42,10 @@ final class WatchStream {
     private let news = News()
     private var watches: [Int64: Watch] = [:]
     private var nextID: Int64 = 0
-    /// The lowest revision that answers the open request for progress.
+    /// The lowest revision that may be reported in response to the pending progress request, or `nil` if no such
+    /// request is pending.
     private var wantedProgress: Int64?
-    /// The watch that wakes the task whenever the dispatcher moves, while that request is open.
+    /// The watch that wakes the task at every new revision while a progress request is pending.
     private weak var lookout: Watch?
     private var noticeTimer: Scheduled<Void>?
     private var unsent: [Encoded] = []
@@ -56,7 +57,8 @@ final class WatchStream {
 
     private var meter: StoreMeter { call.caller.tenant.meter }
 
-    /// Serves until it is cancelled, also after the client's last request.
+    /// Serves the stream until the task is cancelled. The watches continue after the client has finished sending
+    /// requests.
     func run() async throws {
         defer { meter.watches.subtract(watches.count, ordering: .relaxed) }
         defer { noticeTimer?.cancel() }
@@ -77,7 +79,7 @@ final class WatchStream {
 
     private func handle(_ batch: [WatchRequest]) async throws {
         guard !batch.isEmpty else { return }
-        // Other gateways write too, so only the leader knows which revision is the present.
+        // Ask the leader for the current revision, because other gateways also write to the store.
         let origin = WatchOrigin(of: call.link.tree, at: try await ask(.revision))
         for request in batch {
             switch request.request {
@@ -85,7 +87,7 @@ final class WatchStream {
             case .cancelRequest(let cancel)?:
                 if end(cancel.watchID) { try answer(cancel.watchID, at: origin.revision) { $0.canceled = true } }
             case .progressRequest?: wantedProgress = wantedProgress ?? origin.revision
-            // A newer client may know more kinds of requests. It expects its watches to go on.
+            // Ignore an unknown request type, which a newer client may send while expecting its watches to continue.
             case nil: break
             }
         }
@@ -134,7 +136,9 @@ final class WatchStream {
         return nextID
     }
 
-    /// - Returns: whether there was such a watch.
+    /// Removes a watch, and releases its memory.
+    ///
+    /// - Returns: Whether the watch existed.
     private func end(_ id: Int64) -> Bool {
         guard let watch = watches.removeValue(forKey: id) else { return false }
         call.memory.remove(watch.byteCount + watch.events.waitingBytes)
@@ -150,7 +154,8 @@ final class WatchStream {
         }
     }
 
-    /// Takes one page, or the rest of a long revision, so that the other watches are served too.
+    /// Delivers the next page of changes for one watch, or the rest of a large revision. The limit keeps one watch from
+    /// starving the stream's other watches.
     private func advance(_ id: Int64) async throws {
         guard let watch = watches[id] else { return }
         try await call.caller.backlog.waitForCapacity()
@@ -161,7 +166,8 @@ final class WatchStream {
             case .page(let buffered): page = buffered
             case .fetch(let request):
                 let reply = try await ask(.changes(request))
-                // Other streams may have fetched at the same time. This one then asks again when there is room.
+                // Other streams may have filled the connection's backlog during the fetch. In that case, drop the
+                // reply, and fetch again when the backlog has capacity.
                 guard call.caller.backlog.hasCapacity else { return waker(of: id)() }
                 page = try watch.cursor.move(past: reply)
             }
@@ -203,7 +209,8 @@ final class WatchStream {
 
     // MARK: Progress
 
-    /// Clients resume all watches of the stream after this revision. So none may be behind it, and none ahead.
+    /// Responds to the pending progress request once all watches of the stream have reached exactly the same revision.
+    /// Clients resume all their watches after the reported revision, so no watch may be before or beyond it.
     private func answerProgressRequest() throws {
         guard let wanted = wantedProgress else { return }
         lookout = lookout ?? watches.values.first
