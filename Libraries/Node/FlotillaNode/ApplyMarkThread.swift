@@ -1,8 +1,9 @@
 import FlotillaStorage
 
-/// Writes the file of an `ApplyMark`, so that the event loop never waits for that disk.
+/// A thread that writes an `ApplyMark` to its file, so that the event loop never waits for the disk. The mark records
+/// which log entries are being applied, so that a restarted node can identify a command that crashed it.
 package final class ApplyMarkThread: Sendable {
-    /// Reports the first failure only.
+    /// Passes the first write error to a callback, and ignores later errors.
     private struct FailureReport: Sendable {
         let tell: @Sendable (FileSystemError) -> Void
         var isSent = false
@@ -13,17 +14,19 @@ package final class ApplyMarkThread: Sendable {
         }
     }
 
-    /// The pause between two checks while the mark changes, in nanoseconds.
+    /// The interval between two checks of the mark while entries are being applied, in nanoseconds.
     private static let busyPause: UInt64 = 20_000_000
-    /// The pause while it does not change, in nanoseconds. Longer, so that an idle node stays idle.
+    /// The interval between two checks while the mark is not changing, in nanoseconds. It is longer, so that an idle
+    /// node uses almost no CPU.
     private static let idlePause: UInt64 = 100_000_000
 
     private let isStopping: Monitor<Bool>
     private let thread: DedicatedThread
 
-    /// Starts the thread. With `atTraps`, a state machine that traps leaves its mark in the file.
+    /// Starts the thread. If `atTraps` is set, the mark is also written to the file when a state machine traps.
     ///
-    /// - Parameter failed: called once, if the file can't be written. The thread goes on, and writes what it can later.
+    /// - Parameter failed: Called once, for the first failure to write the file. The thread keeps running and retries
+    ///   later.
     package init(_ file: ApplyMarkFile, atTraps: Bool = true, failed: @escaping @Sendable (FileSystemError) -> Void) {
         let isStopping = Monitor(false)
         self.isStopping = isStopping
@@ -34,8 +37,10 @@ package final class ApplyMarkThread: Sendable {
         }
     }
 
-    /// Closes the file and ends the thread. Blocks, but waits for the disk only if the file does not say yet that
-    /// nothing is being applied. Call it once, when nothing is applied any more.
+    /// Closes the file, and blocks until the thread has exited. Waits for a disk write only if the file does not yet
+    /// record that no entry is being applied.
+    ///
+    /// Call this method once, after the node has stopped applying entries.
     package func stop() {
         isStopping.withLock { $0 = true }
         thread.join()

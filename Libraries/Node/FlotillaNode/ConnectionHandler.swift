@@ -4,33 +4,35 @@ import FlotillaSecurity
 import FlotillaWire
 import NIOCore
 
-/// A connection. Passes incoming frames to the kernel, and sends what the kernel has written to the link. Everything
-/// happens on the node's event loop.
+/// The channel handler of one connection to a client or another node. It passes incoming frames to the kernel, and
+/// sends the frames that the kernel has queued on the connection's `Link`. All methods run on the node's event loop.
 final class ConnectionHandler: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
     private let runtime: NodeRuntime
     private let dial: Kernel.Dial?
-    /// Shows who is at the other end; `nil` if the connection is not encrypted.
+    /// Provides the name in the remote side's TLS certificate. `nil` if the connection is not encrypted.
     private let boundary: TLSBoundary?
     private var link: Link?
     private var context: ChannelHandlerContext?
     /// The beginning of a frame that has not arrived completely.
     private var unfinished: ByteBuffer?
     private var closeReason = "the other side closed the connection"
-    /// Whether the connection is one of a client, and there is room for it.
+    /// Whether the connection has been identified as a client's and checked against the connection limit.
     private var isAdmitted = false
 
-    /// Whether the client is not read from, because it does not read its responses.
+    /// Whether reading from the client is paused because the client is not reading its responses (backpressure).
     private var isPaused = false { didSet { updateReading() } }
-    /// The length of the unfinished frame, if it needs the node's `UploadBudget`, and whether it still waits for that.
+    /// The length of the partially received frame if that frame needs a reservation in the node's `UploadBudget`, and
+    /// otherwise 0. `waitsForUpload` is `true` until the reservation is granted.
     private var uploadBytes = 0
     private var waitsForUpload = false
     private var uploadTimer: Scheduled<Void>?
-    /// A client is paused above this many unsent bytes.
+    /// The node stops reading from a client when more than this many bytes of responses are waiting to be sent to it.
     private static let pausingBytes = 8 << 20
-    /// With a memory limit, further clients read 64 KiB at a time and not 1 MiB, since a channel keeps its buffers.
+    /// The number of connections above which a node with a memory limit reads from new clients 64 KiB at a time instead
+    /// of 1 MiB. A channel retains its read buffers, so large reads use too much memory with many clients.
     private static let fewConnections = 32
     private var isFlushing = false
     private var backlogTimer: Scheduled<Void>?
@@ -62,18 +64,20 @@ final class ConnectionHandler: ChannelInboundHandler {
                 reserveUpload(Int(buffer.peekInteger(endianness: .little, as: UInt32.self) ?? 0))
             }
         } catch {
-            // The other side breaks the protocol. What a client has asked for before that is answered.
+            // The remote side has violated the protocol. Send a client the responses to its earlier requests before
+            // closing the connection.
             if link.isFromClient { flush(link) }
             return refuse(FlotillaError(.refused, error.description), context: context)
         }
         if !isAdmitted, link.isFromClient { admit(context: context) }
     }
 
-    /// Takes a client that has just said that it is one, or refuses it if the room is needed for nodes.
+    /// Accepts a connection that has just identified itself as a client, or closes it if the remaining connections are
+    /// reserved for other nodes.
     private func admit(context: ChannelHandlerContext) {
         isAdmitted = true
         if runtime.uploads != nil, runtime.connectionCount > Self.fewConnections {
-            // A channel that is closing needs no option.
+            // Ignore errors: setting an option fails only on a channel that is closing.
             try? context.channel.syncOptions?.setOption(.maxMessagesPerRead, value: 1)
             try? context.channel.syncOptions?.setOption(.recvAllocator, value: AdaptiveRecvByteBufferAllocator())
         }
@@ -92,8 +96,9 @@ final class ConnectionHandler: ChannelInboundHandler {
 
     private func keep(_ rest: ByteBuffer) {
         guard rest.readableBytes > 0 else { return }
-        // A long frame arrives in many parts. Once it fills half of its memory, it gets room for all of it, so that it
-        // is not copied with each part. It also leaves a buffer with earlier frames, which would be copied with it.
+        // A long frame arrives in many reads. Once the frame fills half of its buffer, allocate its full length, so
+        // that it is not copied on every read. Also move it out of a buffer that contains earlier frames, which would
+        // be copied along with it.
         let expected = Kernel.expectedLength(of: rest) ?? 0
         guard rest.readerIndex > 0 || expected > rest.capacity && 2 * rest.readableBytes > rest.capacity else {
             unfinished = rest
@@ -105,7 +110,7 @@ final class ConnectionHandler: ChannelInboundHandler {
     }
 
     private func updateReading() {
-        // A channel that is closing needs no option.
+        // Ignore errors: setting an option fails only on a channel that is closing.
         try? context?.channel.syncOptions?.setOption(.autoRead, value: !isPaused && !waitsForUpload)
     }
 
@@ -123,7 +128,8 @@ final class ConnectionHandler: ChannelInboundHandler {
         updateReading()
     }
 
-    /// Closes the connection if its frame stalls while others wait for the room.
+    /// Closes the connection if no more of its partially received frame arrives for two seconds while other connections
+    /// are waiting for the frame's reserved memory.
     private func watchUpload() {
         let arrived = unfinished?.readableBytes
         uploadTimer = context?.eventLoop.assumeIsolated().scheduleTask(in: .seconds(2)) { [self] in
@@ -135,7 +141,7 @@ final class ConnectionHandler: ChannelInboundHandler {
         }
     }
 
-    /// Tells the other side why, and closes the connection.
+    /// Sends the error to the remote side, and closes the connection.
     private func refuse(_ error: FlotillaError, context: ChannelHandlerContext) {
         closeReason = error.message
         var buffer = context.channel.allocator.buffer(capacity: 256)
@@ -175,23 +181,23 @@ final class ConnectionHandler: ChannelInboundHandler {
         runtime.scheduleTurn()
     }
 
-    /// Tells the kernel what the socket has not taken. Asking the channel is slow, so a backlog below its high water mark
-    /// counts as none.
+    /// Reports to the kernel how many bytes are buffered in the channel because the socket has not accepted them.
+    /// Querying the channel is slow, so the backlog of a writable channel is reported as zero.
     private func reportBacklog() {
         guard let link, let channel = context?.channel else { return }
-        // Options fail only on a channel that is closing.
+        // Ignore errors: reading an option fails only on a channel that is closing.
         let bytes = channel.isWritable ? 0 : (try? channel.syncOptions?.getOption(.bufferedWritableBytes)) ?? 0
         runtime.kernel.socketHolds(bytes, of: link)
         if link.isFromClient, isPaused != (bytes > Self.pausingBytes) { isPaused.toggle() }
         guard bytes > 0, backlogTimer == nil else { return }
-        // The channel does not report progress above its low water mark.
+        // Poll the backlog, because the channel reports no progress until the backlog falls below its low water mark.
         backlogTimer = channel.eventLoop.assumeIsolated().scheduleTask(in: .milliseconds(250)) {
             self.backlogTimer = nil
             self.checkBacklog()
         }
     }
 
-    /// Sends everything that the link has.
+    /// Writes all frames that are queued on `link` to the socket.
     func flush(_ link: Link) {
         guard let context else { return link.drain { _ in } }
         let hadBacklog = !context.channel.isWritable
@@ -200,15 +206,17 @@ final class ConnectionHandler: ChannelInboundHandler {
         context.flush()
         isFlushing = false
         reportBacklog()
-        // What has waited for room in the socket can go on now.
+        // The socket has accepted the backlog, so let the kernel send the data that it was holding back.
         if hadBacklog, context.channel.isWritable { runtime.scheduleTurn() }
         if link.closesAfterFlush { close() }
     }
 
-    /// Closes the connection at once. What the socket does not take is lost, perhaps from the middle of a frame.
+    /// Closes the connection immediately. Data that the socket does not accept is discarded, possibly in the middle of
+    /// a frame.
     ///
-    /// A client that reads slowly may therefore miss replies to commands that were applied. Waiting for it would not
-    /// spare clients anything: other commands are open when a node stops, and their outcome is unknown as well.
+    /// A client that reads slowly may therefore miss replies to commands that were applied. Waiting for that client
+    /// would not help, because a stopping node also has commands in progress, and clients must already handle their
+    /// unknown outcome.
     func close() {
         context?.writeAndFlush(wrapOutboundOut(ByteBuffer()), promise: nil)
         context?.close(promise: nil)

@@ -4,9 +4,10 @@ import FlotillaConsensus
 /// Limits the connections of a node. Each connection takes memory and a file descriptor, and a node exits if it has no file
 /// descriptor for its log or a snapshot.
 struct ConnectionLimit {
-    /// How many files are left to the node beside its open segments. Together they get half of all if there are few.
+    /// The number of file descriptors reserved for the node's own files, in addition to `segments`. Together, the two
+    /// reservations take at most half of the process's limit.
     private static let ownFiles = 64
-    /// How many connections are left to other nodes.
+    /// The number of connections reserved for other nodes, which clients cannot use.
     private static let nodes = 64
     /// The memory of an idle connection, which is mostly its read buffer.
     private static let connectionBytes = 64 << 10
@@ -23,9 +24,11 @@ struct ConnectionLimit {
     let cause: String
     private var lastWarning: Instant?
 
+    /// Computes the limits from the available file descriptors and memory.
+    ///
     /// - Parameters:
-    ///   - openFiles: how many files the process may have open.
-    ///   - memoryBytes: the memory for all connections; `nil` for no limit.
+    ///   - openFiles: The maximum number of files that the process may have open.
+    ///   - memoryBytes: The memory available for all connections, or `nil` for no limit.
     init(openFiles: UInt64 = flotilla_open_files_limit(), memoryBytes: Int? = nil, isEncrypted: Bool = false) {
         let files = Int(clamping: openFiles)
         segments = min(max(files / 16, 64), 1_024)
@@ -35,13 +38,14 @@ struct ConnectionLimit {
         mostWithClients = most - min(Self.nodes, most / 8)
     }
 
-    /// How many of them may be connections of which nobody knows yet whose they are.
+    /// The maximum number of accepted connections that have not yet completed their handshake.
     var unknown: Int { min(512, max(1, most / 8)) }
 
-    /// Whether a node with this many connections may have them.
+    /// Whether `count` connections are within the limit. A lower limit applies when the newest connection is a
+    /// client's.
     func allows(_ count: Int, withNewClient: Bool) -> Bool { count <= (withNewClient ? mostWithClients : most) }
 
-    /// Whether to warn of a refused connection: once a minute.
+    /// Returns whether to log a warning about a refused connection. Returns `true` at most once a minute.
     mutating func isWarningDue(_ now: Instant) -> Bool {
         if let lastWarning, now < lastWarning + Self.warningInterval { return false }
         lastWarning = now
@@ -50,6 +54,7 @@ struct ConnectionLimit {
 }
 
 extension FlotillaNode {
-    /// Lets the process have as many files open as the system allows. For programs that are nothing but a node.
+    /// Raises the process's limit on open files to the maximum that the system allows. Intended for executables that
+    /// run only a node, and not for applications that embed a node.
     package static func raiseOpenFilesLimit() { flotilla_raise_open_files_limit() }
 }

@@ -8,9 +8,10 @@ import CFlotilla
     import Darwin
 #endif
 
-/// A thread for work that blocks in system calls, which must not run on the shared thread pool.
+/// A thread for work that blocks in system calls, and so must not run on the shared thread pool.
 ///
-/// It is unchecked because `pthread_t` is a pointer on macOS. Only the system follows that pointer.
+/// The `Sendable` conformance is unchecked because `pthread_t` is a pointer on macOS. Only the system dereferences that
+/// pointer.
 final class DedicatedThread: @unchecked Sendable {
     /// The name and the work of a new thread.
     private final class Start: Sendable {

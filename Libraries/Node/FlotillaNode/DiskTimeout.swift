@@ -1,25 +1,27 @@
 import FlotillaKernel
 import FlotillaStorage
 
-/// Waits for work that blocks in file operations while a node stops, but not for ever if the disk hangs.
+/// Waits for blocking file operations during a node's shutdown, but stops waiting if the disk hangs.
 struct DiskTimeout: Sendable {
     private static let checkInterval = Duration.milliseconds(100)
 
-    /// How long the disk may complete nothing before it counts as hung.
+    /// How long the disk may go without completing an operation before it is considered hung.
     let limit: Duration
 
-    /// Runs the work on a thread of its own, and waits until it has ended.
+    /// Runs `work` on a dedicated thread, and waits until it has finished.
     ///
     /// - Parameters:
-    ///   - place: what is on the disk, to begin the error with.
-    ///   - progress: a number that changes with each completed operation; `nil` while nothing waits for the disk.
-    /// - Throws: `hung` if the disk hangs. The thread is left behind then.
+    ///   - place: A description of the affected directory, with which the error message begins.
+    ///   - progress: Returns a number that changes with each completed operation, or `nil` while no operation is
+    ///     waiting for the disk.
+    /// - Throws: `hung` if the disk hangs. The blocked thread is then abandoned.
     func run(
         on place: String, _ work: @escaping @Sendable () -> Void, progress: @escaping @Sendable () -> UInt64?
     ) async throws(StorageError) {
         var thread: DedicatedThread?
         let hasEnded = await withCheckedContinuation { (continuation: CheckedContinuation<Bool, Never>) in
-            // The work and the watch race for it.
+            // The worker thread and the timeout task race to resume the continuation. The box ensures that it is
+            // resumed only once.
             let waiting = OneTimeBox(continuation)
             let watch = Task { if await isHung(progress) { waiting.remove()?.resume(returning: false) } }
             thread = DedicatedThread(name: "flotilla-stop") {
@@ -36,10 +38,12 @@ struct DiskTimeout: Sendable {
         thread?.join()
     }
 
-    /// Watches the progress until the disk hangs or the task is cancelled.
+    /// Polls `progress`. Returns `true` once the disk has completed no operation for `limit`, or `false` if the task is
+    /// cancelled.
     private func isHung(_ progress: @Sendable () -> UInt64?) async -> Bool {
         var last = progress()
-        // The sum of the intervals and not a time, since the process may be suspended in between.
+        // Add up the polling intervals instead of reading a clock, so that time in which the process was suspended does
+        // not count as a hang.
         var idle = Duration.zero
         while idle < limit {
             do { try await Task.sleep(for: Self.checkInterval) } catch { return false }

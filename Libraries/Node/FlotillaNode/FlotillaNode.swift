@@ -26,7 +26,7 @@ public final class FlotillaNode: Service {
     private let machines: MachineRegistry
     private let handlers: [String: MachineHandler]
     private let onReady: @Sendable (NodeAddress) -> Void
-    /// The running node, for calls from the same process.
+    /// Gives callers in the same process access to the node while it is running.
     let handle = NodeHandle()
 
     /// Creates a node, which starts when you call `run()`.
@@ -206,7 +206,7 @@ public final class FlotillaNode: Service {
                 .serverChannelOption(.backlog, value: 256)
                 .serverChannelOption(.autoRead, value: false)
                 .childChannelOption(.tcpOption(.tcp_nodelay), value: 1)
-                // Detects clients whose host has disappeared without closing the connection.
+                // TCP keep-alive detects clients whose host has disappeared without closing the connection.
                 .childChannelOption(.socketOption(.so_keepalive), value: 1)
                 .childChannelOption(.recvAllocator, value: NodeRuntime.receiveAllocator)
                 .childChannelOption(.writeBufferWaterMark, value: NodeRuntime.waterMark)
@@ -342,7 +342,7 @@ extension Error {
 extension Channel {
     /// Pauses or resumes accepting connections on a listening channel.
     fileprivate func pauseAccepting(_ isPaused: Bool) {
-        // This fails only on a listener that is closing.
+        // Ignore errors: setting the option fails only on a listener that is closing.
         try? syncOptions?.setOption(.autoRead, value: !isPaused)
         if !isPaused { read() }
     }

@@ -10,7 +10,7 @@ import Logging
 /// it cancels the running call and discards the waiting calls.
 public typealias MachineHandler = @Sendable (HandlerCall) async throws -> Void
 
-/// Calls the handlers of a node.
+/// Runs the `MachineHandler` functions that state machines call, with one task and one queue for each handler.
 final class HandlerRunner: Sendable {
     /// The maximum number of queued calls for each handler. The node drops further calls and logs a warning.
     private static let waitingMax = 65_536
@@ -52,7 +52,7 @@ final class HandlerRunner: Sendable {
         return "a call of handler '\(call.handler)', which already has \(Self.waitingMax) calls waiting"
     }
 
-    /// Drops the waiting calls, and cancels and awaits the running ones.
+    /// Discards the queued calls, cancels the running calls, and waits for them to finish.
     func stop() async {
         for inbox in inboxes.values { inbox.finish() }
         for task in tasks { task.cancel() }

@@ -1,12 +1,13 @@
 import FlotillaStorage
 import Synchronization
 
-/// The threads for file operations that block. Reads have their own, since clients wait for them.
+/// The threads that perform blocking file operations. Reads have a separate thread, because clients are waiting for
+/// them.
 final class JobThreads: Sendable {
-    /// For everything except reads.
+    /// The thread for all storage jobs except urgent reads.
     let background = BackgroundThread(name: "flotilla-io")
-    /// Creates and removes files of the write-ahead log. The whole node waits for these, so they must not wait for a
-    /// snapshot.
+    /// The thread that creates and removes files of the write-ahead log. The whole node depends on these operations, so
+    /// they must not queue behind a snapshot.
     let logFiles = BackgroundThread(name: "flotilla-files")
     private let reading = BackgroundThread(name: "flotilla-read")
     private let running = Monitor(0)
@@ -22,8 +23,8 @@ final class JobThreads: Sendable {
         }
     }
 
-    /// Finds the identity of this process's program (`ProgramIdentity`), and passes it to `then` on a background
-    /// thread; `nil` if the system does not reveal it.
+    /// Computes the identity of this process's executable (`ProgramIdentity`) on a background thread, and passes it to
+    /// `then` on that thread. The identity is `nil` if the executable cannot be read.
     func identifyProgram(then: @escaping @Sendable (UInt64?) -> Void) {
         running.withLock { $0 += 1 }
         let task = Task(executorPreference: background.executor) { [running] in
@@ -33,18 +34,18 @@ final class JobThreads: Sendable {
         identification.withLock { $0 = task }
     }
 
-    /// Runs a short piece of work that may block.
+    /// Runs a short, possibly blocking closure on a background thread.
     func runSoon(_ work: @escaping @Sendable () -> Void) {
         running.withLock { $0 += 1 }
-        // The other threads may be busy with one file for seconds.
+        // Use the reading thread, because the other threads can be busy with a single file for seconds.
         Task(executorPreference: reading.executor) { [running] in
             work()
             running.withLock { $0 -= 1 }
         }
     }
 
-    /// Waits for all jobs, including suspended ones, which are in no queue, and ends the threads. Blocks. Call it once,
-    /// when no more jobs are started.
+    /// Blocks until all jobs have finished, including suspended jobs that are in no thread's queue, and then stops the
+    /// threads. Call this method once, after the last job has been started.
     func stop() {
         identification.withLock { $0?.cancel() }
         running.wait(until: { $0 == 0 }, then: { _ in })

@@ -2,11 +2,11 @@ import FlotillaConsensus
 import FlotillaKernel
 import FlotillaStorage
 
-/// The limits of the kernel's settings. Settings with a command line option have the same or narrower limits there, so
-/// only a program that embeds a node can exceed these.
+/// Validates the kernel's settings. Command line options have the same or narrower limits, so these checks can fail
+/// only in an application that embeds a node.
 extension KernelConfiguration {
-    /// Throws for a number with which the node would trap or be of no use. The write-ahead log and the segments check
-    /// their own settings.
+    /// Throws if a setting has a value that would make the node trap or be unusable. The write-ahead log and the
+    /// segments validate their own settings.
     func validate() throws(StorageError) {
         try validateCounts()
         try validateTimes()
@@ -46,7 +46,8 @@ extension KernelConfiguration {
         try Self.check("discardedDays", discardedDays)
     }
 
-    /// The other durations may be zero, which a negative one counts as.
+    /// Throws if a duration is out of range. The durations that are not checked here may be zero, and a negative value
+    /// is treated as zero.
     private func validateTimes() throws(StorageError) {
         try Self.check("raft.electionTimeout", raft.electionTimeout)
         try Self.check("helloPatience", helloPatience)

@@ -3,24 +3,26 @@ import FlotillaKernel
 import FlotillaWire
 import Logging
 
-/// Decides what the log says about new leaders and about clusters without a leader. A report has a few lines, however many
-/// clusters are affected.
+/// Produces the log messages about new leaders and about clusters without a leader. Each report has only a few lines,
+/// however many clusters are affected.
 struct LeadershipReports {
     typealias Line = (level: Logger.Level, text: String)
 
     private static let interval = Duration.seconds(1)
-    /// An ordinary election, or the start of a node, ends within this time.
+    /// How long a cluster may be without a leader before a warning is logged. A normal election or node startup
+    /// finishes within this time.
     private static let patience = Duration.seconds(3)
     private static let reminderInterval = Duration.seconds(60)
-    /// More new leaders than this are summarised.
+    /// The maximum number of new leaders that are logged individually. A larger number is summarised in one line.
     private static let singleLinesMax = 5
 
     private var leaders: [ClusterName: (leader: ServerID, term: Term)] = [:]
     private var leaderlessSince: [ClusterName: Instant] = [:]
-    /// The clusters whose outage was logged, and whether the node then reached a quorum.
+    /// The clusters that have been logged as having no leader. Each value is whether this node could reach a quorum of
+    /// the cluster's voters at the last report.
     private var reported: [ClusterName: Bool] = [:]
     private var nextReminder = Instant(nanoseconds: 0)
-    /// `nil` while all clusters have leaders and nothing changes.
+    /// The time of the next report, or `nil` while all clusters have leaders and no change is expected.
     private var nextReport: Instant? = Instant(nanoseconds: 0)
 
     func isDue(at now: Instant) -> Bool { nextReport.map { $0 <= now } ?? false }
@@ -35,12 +37,16 @@ struct LeadershipReports {
         leaders[cluster] = (leader, term)
     }
 
-    /// - Parameter leaderless: the clusters without a known leader, and whether the node reaches a quorum of their voters.
+    /// Returns the messages to log about new leaders and about clusters that have been without a leader for too long.
+    ///
+    /// - Parameter leaderless: The clusters without a known leader, and whether this node can reach a quorum of each
+    ///   cluster's voters.
     mutating func report(leaderless: [ClusterName: Bool], at now: Instant) -> [Line] {
         nextReport = leaderless.isEmpty ? nil : now + Self.interval
         leaderlessSince = leaderless.keys.reduce(into: [:]) { $0[$1] = leaderlessSince[$1] ?? now }
         let lasting = leaderless.filter { now - (leaderlessSince[$0.key] ?? now) >= Self.patience }
-        // A restored quorum causes no new warning, because an election follows.
+        // Between reminders, warn only about new outages and newly lost quorums. A restored quorum needs no warning,
+        // because an election follows.
         let news =
             nextReminder <= now
             ? lasting : lasting.filter { reported[$0.key] == nil || reported[$0.key] == true && !$0.value }

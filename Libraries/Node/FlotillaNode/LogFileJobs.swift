@@ -2,7 +2,7 @@ import CFlotilla
 import FlotillaStorage
 import FlotillaWire
 
-/// Creates and removes files of the write-ahead log on a background thread, at once or after a delay.
+/// Creates and removes files of the write-ahead log on a background thread, immediately or after a delay.
 final class LogFileJobs {
     private let preparer: WALFilePreparer
     private let remover: WALFileRemover

@@ -1,17 +1,20 @@
 import NIOCore
 
-/// Notices an event loop that stands still. It belongs to that loop, and watches until the loop shuts down.
+/// Detects a blocked event loop. The watchdog runs until that event loop shuts down.
 final class LoopWatchdog {
-    /// The watchdog counts pauses instead of reading a clock, so a suspended process does not look stuck.
+    /// The number of check intervals without a heartbeat after which the event loop is considered blocked. Counting
+    /// intervals instead of reading a clock prevents a suspended process from appearing blocked.
     private static let pauses: Int64 = 20
 
     private let loop: any EventLoop
     private let pause: TimeAmount
-    /// The pauses since the last sign of life; `nil` once the loop has shut down.
+    /// The number of check intervals since the event loop's last heartbeat, or `nil` once the loop has shut down.
     private let silence = Monitor<Int64?>(0)
     private let thread: DedicatedThread
 
-    /// - Parameter stuck: called once, on another thread, when the loop has done nothing for `patience`.
+    /// Starts watching `loop`.
+    ///
+    /// - Parameter stuck: Called once, on another thread, when the loop has been blocked for `patience`.
     static func watch(_ loop: any EventLoop, patience: TimeAmount, stuck: @escaping @Sendable () -> Void) {
         LoopWatchdog(loop, pause: .nanoseconds(patience.nanoseconds / pauses), stuck).beat()
     }
@@ -32,7 +35,8 @@ final class LoopWatchdog {
         thread.join()
     }
 
-    /// Only the scheduled task keeps the watchdog alive.
+    /// Records a heartbeat of the event loop, and schedules the next heartbeat. The scheduled task holds the only
+    /// reference to the watchdog, so the watchdog is released when the loop shuts down.
     private func beat() {
         silence.withLock { $0 = 0 }
         loop.assumeIsolated().scheduleTask(in: pause) { self.beat() }

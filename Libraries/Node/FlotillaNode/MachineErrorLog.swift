@@ -9,7 +9,7 @@ struct DroppedEffectLog {
     private var reports = RefusalReports()
 
     mutating func log(_ reason: String, of server: ServerID, machine: String?, to logger: Logger) {
-        // Reasons with the same cause differ in the member's name and in sizes.
+        // Remove the member's name and all digits, so that messages with the same cause share one rate limit.
         let cause = reason.replacing(server.description, with: "").filter { !$0.isNumber }.prefix(200)
         guard let count = reports.refused("\(machine ?? ""): \(cause)", at: .now) else { return }
         let others = count == 0 ? "" : " (\(count) more were dropped since the last report)"
@@ -18,7 +18,8 @@ struct DroppedEffectLog {
 }
 
 extension MachineRegistry {
-    /// Returns a registry that logs a state machine's ignored declarations once, when its first member starts.
+    /// Returns a registry that logs, once per state machine, any declarations in the state machine's code that Flotilla
+    /// ignores. The message is logged when the first member with that state machine starts.
     func loggingIgnoredDeclarations(to logger: Logger) -> MachineRegistry {
         let logged = Mutex<Set<String>>([])
         return reportingIgnoredDeclarations { message in

@@ -6,10 +6,11 @@
     import Darwin
 #endif
 
-/// A value that several threads share, and for whose changes one of them can wait.
+/// A mutex-protected value with a condition variable. Several threads can share the value, and one thread can wait for
+/// it to change.
 ///
-/// Unchecked, because the value is used only inside `withLock` and `wait`, which hold the mutex. The mutex and the
-/// condition are made for several threads, and never move.
+/// The unchecked `Sendable` conformance is safe because the value is accessed only inside `withLock` and `wait`, which
+/// hold the mutex. The mutex and the condition variable are thread-safe, and never move in memory.
 final class Monitor<State>: @unchecked Sendable {
     private let mutex = UnsafeMutablePointer<pthread_mutex_t>.allocate(capacity: 1)
     private let condition = UnsafeMutablePointer<pthread_cond_t>.allocate(capacity: 1)
@@ -41,13 +42,13 @@ final class Monitor<State>: @unchecked Sendable {
         let value = body(&state)
         let wake = waiting
         pthread_mutex_unlock(mutex)
-        // On some systems, a signal costs a system call even if nobody waits for it.
+        // Signal only if a thread is waiting, because on some systems every signal costs a system call.
         if wake { pthread_cond_signal(condition) }
         return value
     }
 
-    /// Waits until `ready` returns `true` or the time is over, and then returns the result of `body`. Only one thread
-    /// may wait.
+    /// Waits until `ready` returns `true` or the timeout expires, and then returns the result of `body`. Only one
+    /// thread may wait at a time.
     func wait<Value>(
         nanoseconds: UInt64? = nil, until ready: (State) -> Bool, then body: (inout State) -> Value
     ) -> Value {

@@ -4,7 +4,7 @@ import FlotillaStorage
 import FlotillaWire
 
 extension NodeConfiguration {
-    /// The settings of the write-ahead log in a directory.
+    /// Returns the settings for a write-ahead log that is stored in `directory`.
     func walSettings(in directory: String) -> WALSettings {
         var settings = WALSettings(directory: directory)
         settings.fileBytes = UInt64(clamping: walFileBytes)
@@ -18,20 +18,22 @@ extension NodeConfiguration {
         return settings
     }
 
-    /// The largest segment size, unless a cluster has its own.
+    /// The default size limits of a segment, which apply unless a cluster's settings override them.
     var segmentLimits: SegmentLimits { segmentLimits(ClusterSettings()) }
 
-    /// The largest segment size for clusters with these settings.
+    /// Returns the size limits of a segment for clusters with the given settings.
     func segmentLimits(_ settings: ClusterSettings) -> SegmentLimits {
         SegmentLimits(
             maxBytes: settings.segmentMaxBytes ?? segmentMaxBytes,
             maxEntries: settings.segmentMaxEntries ?? segmentMaxEntries)
     }
 
-    /// The kernel's configuration, with the fields that overviews show.
+    /// Returns the kernel's configuration, adjusted to the node's other settings and completed with the storage
+    /// settings that the node's overview reports.
     func kernelConfiguration(for log: WALSettings) -> KernelConfiguration {
         var kernel = kernel
-        // The receiver refuses longer frames. The difference leaves room for the fields around the entries.
+        // Keep each message within the maximum frame size that receivers accept. The 4 KiB margin is for the message's
+        // other fields.
         kernel.raft.appendBytes = min(kernel.raft.appendBytes, Limits.frameBytes - 4_096)
         kernel.dataDirectory = dataDirectory
         kernel.logFileBytes = walFileBytes
@@ -43,7 +45,8 @@ extension NodeConfiguration {
         }
         kernel.segmentMaxBytes = segmentMaxBytes
         kernel.segmentMaxEntries = segmentMaxEntries
-        // No fleet knows a port that the system has just chosen.
+        // Do not wait for an existing fleet to connect if the system has just chosen the port, because no fleet can
+        // know that port.
         if reservedPort != nil || listen.port == 0 && advertise == nil { kernel.awaitsFleet = false }
         return kernel
     }

@@ -21,7 +21,7 @@ public struct NodeConfiguration: Sendable {
     public var name: NodeName
     /// The address to listen on. With port 0, the operating system chooses a free port.
     public var listen: NodeAddress
-    /// A socket that is bound to `listen` already.
+    /// A socket that is already bound to the `listen` address, or `nil` if the node binds its own socket.
     package var reservedPort: ReservedPort?
     /// The address at which other nodes and clients connect to this node.
     ///

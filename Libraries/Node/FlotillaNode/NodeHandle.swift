@@ -4,7 +4,7 @@ import Synchronization
 
 /// Gives other code in the process access to a running node.
 final class NodeHandle: Sendable {
-    /// What that code needs.
+    /// The address, event loop and runtime of a running node.
     struct Running: Sendable {
         var address: NodeAddress
         var loop: any EventLoop
@@ -12,31 +12,32 @@ final class NodeHandle: Sendable {
     }
 
     private enum Phase: Sendable {
-        /// The node does not serve yet.
+        /// The node is not accepting requests yet.
         case starting
         case running(Running)
-        /// The node has ended, for this reason.
+        /// The node has stopped or failed with this error.
         case ended(any Error)
     }
 
     private struct State: Sendable {
         var phase = Phase.starting
-        /// The callers of `address()` that wait until the node serves.
+        /// The callers of `address()` that are waiting for the node to start.
         var waiters: [UInt64: CheckedContinuation<NodeAddress, any Error>] = [:]
         var lastWaiter: UInt64 = 0
     }
 
     private let state = Mutex(State())
 
-    /// The node serves from now on.
+    /// Records that the node is running, and resumes the callers that are waiting for its address.
     func setRunning(_ running: Running) {
         for waiter in change(to: .running(running)) { waiter.resume(returning: running.address) }
     }
 
-    /// The node is being started, perhaps again. Callers wait from now on.
+    /// Records that the node is starting or restarting, so that `address()` waits instead of throwing.
     func setStarting() { state.withLock { $0.phase = .starting } }
 
-    /// The node accepts no more closures. Must be called before the event loop ends.
+    /// Records that the node has stopped, so that `execute` and `address()` fail with `reason`. Must be called before
+    /// the event loop shuts down.
     func setEnded(_ reason: any Error) {
         for waiter in change(to: .ended(reason)) { waiter.resume(throwing: reason) }
     }
@@ -49,9 +50,9 @@ final class NodeHandle: Sendable {
         }
     }
 
-    /// The address that the node listens on. Waits until it serves.
+    /// Waits until the node is running, and returns the address that it listens on.
     ///
-    /// - Throws: why the node has ended; `CancellationError`.
+    /// - Throws: The error with which the node stopped, or `CancellationError`.
     func address() async throws -> NodeAddress {
         let number = state.withLock { state in
             state.lastWaiter += 1
@@ -86,11 +87,12 @@ final class NodeHandle: Sendable {
         state.withLock { $0.waiters.removeValue(forKey: number) }?.resume(throwing: CancellationError())
     }
 
-    /// Runs a closure on the node's event loop.
+    /// Schedules a closure on the node's event loop.
     ///
-    /// - Returns: why it is not run; `nil` if it is.
+    /// - Returns: `nil` if the closure was scheduled, or an error if the node is not running.
     func execute(_ body: @escaping @Sendable (NodeRuntime) -> Void) -> (any Error)? {
-        // Inside the lock, so that the loop can't end in between: `setEnded` is called before that.
+        // Schedule the closure while holding the lock, so that the event loop cannot shut down after the check.
+        // `setEnded` takes the same lock before the loop shuts down.
         state.withLock { state in
             switch state.phase {
             case .running(let running):

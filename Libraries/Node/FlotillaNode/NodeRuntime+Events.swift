@@ -17,7 +17,7 @@ extension NodeRuntime {
             guard let count = refusals.refused(reason, at: .now) else { return }
             let others = count == 0 ? "" : ", as \(count) others were since this was last logged"
             logger.warning("a connection was refused\(others): \(reason)")
-        // The audit records have these requests with their outcomes.
+        // Do not log this event, because the audit records already contain these requests with their outcomes.
         case .changeRequested: break
         case .requestForbidden(let caller, let reason, let isDone):
             logger.notice(
@@ -166,7 +166,7 @@ extension NodeRuntime {
         }
     }
 
-    /// Logs what to do about nodes that came back with empty data directories.
+    /// Logs instructions for the operator about nodes that have restarted with empty data directories.
     private func log(empty nodes: [NodeName], members: Int, _ patience: Duration?) {
         let names = nodes.map(\.description).joined(separator: ", ")
         guard let node = nodes.first else {

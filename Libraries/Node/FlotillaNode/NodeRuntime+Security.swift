@@ -11,19 +11,22 @@ import NIOCore
     import Foundation
 #endif
 
-/// How a node with certificates takes connections. It belongs to the node's event loop.
+/// The TLS state of a node that has certificates. Must be used only on the node's event loop.
 final class NodeSecurity {
     let mode: TLSMode
-    /// For new connections.
+    /// The TLS settings for new connections.
     var settings: TLSSettings
-    /// The connections that nobody knows yet.
+    /// The accepted connections that have not yet completed their handshake.
     let handshakes: HandshakeQueue
-    /// Connections from others that have failed before it was known who is there.
+    /// Limits the rate of log messages about incoming connections that failed during their handshake.
     var failures = LogRateLimiter()
-    /// Who has connections without encryption, as far as the log has named them: hosts, and nodes that were dialled.
+    /// The remote hosts and node names whose unencrypted connections have already been logged.
     private var plainPlaces: Set<String> = []
 
-    /// - Parameter pause: called when no more connections should be accepted for now, and when they should be again.
+    /// Creates the TLS state of a node.
+    ///
+    /// - Parameter pause: Called with `true` when the node should stop accepting connections, and with `false` when it
+    ///   should resume.
     init(
         _ settings: TLSSettings, mode: TLSMode, limit: ConnectionLimit, on loop: any EventLoop,
         pause: @escaping (Bool) -> Void
@@ -35,18 +38,20 @@ final class NodeSecurity {
         handshakes = HandshakeQueue(on: loop, limits: limits, pause: pause)
     }
 
-    /// Notes who has a connection without encryption.
+    /// Records an unencrypted connection with the host or node `place`.
     ///
-    /// - Returns: whether the log is to name them.
+    /// - Returns: Whether to log the connection, which is the case only once for each of the first 1,000 places.
     func isNews(ofPlain place: String) -> Bool { plainPlaces.count < 1_000 && plainPlaces.insert(place).inserted }
 }
 
 extension NodeRuntime {
-    /// Has a connection that was accepted find out who is there.
+    /// Sets up the pipeline of an accepted connection. On a node with certificates, the connection first goes through a
+    /// handler that detects TLS and performs the handshake.
     func accept(_ channel: any Channel) throws {
         let pipeline = channel.pipeline.syncOperations
         guard let security else { return try pipeline.addHandler(ConnectionHandler(runtime: self, dial: nil)) }
-        // Otherwise those of whom nothing is known would keep out others.
+        // At the connection limit, try to evict a connection that is still in its handshake. Otherwise unauthenticated
+        // connections could lock out legitimate clients and nodes.
         guard hasCapacity(forClient: false) || security.handshakes.makeRoom() else {
             throw ChannelError.ioOnClosedChannel
         }
@@ -66,10 +71,11 @@ extension NodeRuntime {
 
     // MARK: Plain connections
 
-    /// Whether a node is to be dialled again without encryption.
+    /// Returns whether to reconnect to a node without encryption after a TLS failure. This is allowed only in the mode
+    /// `accept`.
     ///
-    /// A node that takes plain connections too is as safe with one of its own, and a wrong certificate must not cut a node off
-    /// while its fleet changes to encrypted connections.
+    /// In that mode, this node already accepts unencrypted connections, so opening one does not reduce security. A
+    /// wrong certificate must not disconnect a node while its fleet is migrating to TLS.
     func mayDialPlain(_ dial: Kernel.Dial, after failure: TLSFailure) -> Bool {
         guard let security, security.mode == .accept, failure.isFinal else { return false }
         let level: Logger.Level = security.isNews(ofPlain: "\(dial.name)") ? .notice : .debug
@@ -77,7 +83,7 @@ extension NodeRuntime {
         return true
     }
 
-    /// Names whoever still needs certificates, once for each host.
+    /// Logs that a host has connected without encryption and so still needs a certificate. Each host is logged once.
     private func notePlain(_ address: NodeAddress?) {
         guard let host = address?.host, security?.isNews(ofPlain: host) == true else { return }
         logger.notice("\(host) connects without encryption: it will be refused when tls=accept is left out here")
@@ -103,15 +109,16 @@ extension NodeRuntime {
         }
     }
 
-    /// Has the rights of an access file hold from now on.
+    /// Applies the permissions of an access file to all further requests.
     func enforce(_ file: AccessFile) {
-        // Plain connections may do everything, so the file would be no obstacle while there are any.
+        // Enforce the permissions only if TLS is required. Otherwise any client could bypass them with an unencrypted
+        // connection, which has full access.
         let isEnforced = security?.mode == .require
         kernel.setAccess(AccessRules(file: file, isEnforced: isEnforced, bindIdentity: { $0.bound(to: $1) }))
         scheduleTurn()
     }
 
-    /// Says in the log and in the metrics how well the node is protected.
+    /// Logs warnings about missing TLS protection and about certificate problems, and updates the security metrics.
     func showSecurity() {
         let isOpen = security?.mode != .require && !listening.isLoopback
         if isOpen {
@@ -128,12 +135,13 @@ extension NodeRuntime {
         ]
     }
 
-    /// Logs that a node which was dialled refuses this one. In TLS 1.3 it says so when the connection is open here.
+    /// Logs that a node to which this node connected has rejected the TLS handshake. In TLS 1.3, the rejection arrives
+    /// only after the connection appears established on this side.
     func noteRefusal(_ failure: TLSFailure, by dial: Kernel.Dial) {
         log(.peerRefused(reason: "refused by node \(dial.name): \(failure)"))
     }
 
-    /// Logs why nobody knows who has connected.
+    /// Logs an incoming connection that failed during its handshake, subject to a rate limit.
     private func noteFailure(_ text: String) {
         guard let security else { return }
         let unlogged = security.failures.resetUnloggedCount(at: Self.now)

@@ -10,12 +10,13 @@ import Logging
 import NIOCore
 import NIOPosix
 
-/// Runs a kernel on an event loop: reports events to it, ends its turns and carries out its output.
+/// Runs a `Kernel` on an event loop: passes events to the kernel, and performs the I/O that the kernel requests.
 ///
-/// The first event of a turn schedules the end of the turn, after everything else that the loop has queued. So a turn
-/// includes all that was readable, and one system call serves many commands without any timer.
+/// Events are processed in batches called *turns*. The first event of a turn schedules the end of the turn after all
+/// other work that the loop has queued. A turn therefore includes all data that was readable, and one system call
+/// serves many commands without a batching timer.
 ///
-/// Not thread-safe: it belongs to its event loop.
+/// This class is not thread-safe, and must be used only on its event loop.
 final class NodeRuntime {
     let kernel: Kernel
     private let loop: any EventLoop
@@ -32,26 +33,30 @@ final class NodeRuntime {
     var droppedEffects = DroppedEffectLog()
     /// The address that the node listens on.
     let listening: NodeAddress
-    /// `nil` for a node whose connections are not encrypted.
+    /// The node's TLS state, or `nil` if the node does not use TLS.
     let security: NodeSecurity?
-    /// The metrics that the kernel does not count itself.
+    /// The security metrics. Together with `resourceValues`, these are the metrics that the kernel reports but does not
+    /// measure itself.
     var securityValues: [NamedValue] = [] { didSet { kernel.hostValues = securityValues + resourceValues } }
     var resourceValues: [NamedValue] = [] { didSet { kernel.hostValues = securityValues + resourceValues } }
     var resources: ResourceWatch?
-    /// `nil` without a memory limit.
+    /// The memory budget for partially received client frames, or `nil` if the node has no memory limit.
     var uploads: UploadBudget<ConnectionHandler>?
     private var connections: [LinkID: ConnectionHandler] = [:]
     private(set) var connectionLimit: ConnectionLimit
     private var isTurnScheduled = false
-    /// Whether the next turn waits for the next wake-up.
+    /// Whether the next turn (batch of kernel work) is postponed until the wake-up timer fires, so that the event loop
+    /// can read its sockets first.
     private var isPausing = false
     private var wakeUp: Scheduled<Void>?
     private var wakeUpTime: Instant?
     private var isStopped = false
 
+    /// Creates the runtime. Must be called on `loop`.
+    ///
     /// - Parameters:
-    ///   - security: `nil` for a node whose connections are not encrypted.
-    ///   - failed: called with the reason why the node must end, if its disk fails.
+    ///   - security: The node's TLS state, or `nil` if the node does not use TLS.
+    ///   - failed: Called with the storage error if the disk fails and the node must stop.
     init(
         kernel: Kernel, loop: any EventLoop, wal: WALThread, threads: JobThreads, worker: StorageWorker,
         runner: HandlerRunner, listening: NodeAddress, security: NodeSecurity?, connectionLimit: ConnectionLimit,
@@ -73,7 +78,8 @@ final class NodeRuntime {
         self.logger = logger
     }
 
-    /// The monotonic clock for leases and elections. It goes on while the host sleeps.
+    /// The current time on the monotonic clock for leases and elections. The clock keeps running while the host is
+    /// suspended.
     static var now: Instant { Instant(nanoseconds: flotilla_monotonic_nanoseconds()) }
 
     func updateClock() { kernel.setTime(Self.now, wallClock: flotilla_wall_nanoseconds()) }
@@ -86,8 +92,8 @@ final class NodeRuntime {
         identifyProgram()
     }
 
-    /// Finds the identity of this program for the kernel. That reads the whole executable, so it runs in the
-    /// background.
+    /// Computes the identity of this process's executable and passes it to the kernel. The computation reads the whole
+    /// executable, so it runs in the background.
     private func identifyProgram() {
         let bound = NIOLoopBound(self, eventLoop: loop)
         let loop = loop
@@ -99,9 +105,11 @@ final class NodeRuntime {
 
     // MARK: Events
 
+    /// Registers a newly opened connection with the kernel, and returns the connection's link.
+    ///
     /// - Parameters:
-    ///   - speaker: who is at the other end, as far as the connection shows.
-    ///   - address: the other end.
+    ///   - speaker: The identity of the remote side, as far as its TLS certificate proves it.
+    ///   - address: The remote address.
     func opened(
         _ handler: ConnectionHandler, dial: Kernel.Dial?, as speaker: Speaker, from address: NodeAddress?
     ) -> Link {
@@ -114,7 +122,9 @@ final class NodeRuntime {
 
     var connectionCount: Int { connections.count }
 
-    /// Whether the node can have one more connection, or the client at the other end of a new one.
+    /// Whether the connection limit allows one more connection. If `isClient` is `true`, checks instead whether an
+    /// already counted connection that has just identified itself as a client may stay open. Logs a rate-limited
+    /// warning if not.
     func hasCapacity(forClient isClient: Bool) -> Bool {
         let count = connections.count + (security?.handshakes.count ?? 0) + (isClient ? 0 : 1)
         if connectionLimit.allows(count, withNewClient: isClient) { return true }
@@ -143,7 +153,7 @@ final class NodeRuntime {
         scheduleTurn()
     }
 
-    /// Passes the state machine of a cluster's member to a closure, as soon as its state is fresh enough.
+    /// Passes the state machine of a cluster's local member to `look`, as soon as the state satisfies `consistency`.
     func queryState(
         of cluster: ClusterName, _ consistency: QueryConsistency, patience: Duration, _ look: @escaping StateLook
     ) {
@@ -158,8 +168,8 @@ final class NodeRuntime {
         scheduleTurn()
     }
 
-    /// Schedules the end of the turn, after all other events that the loop has queued. Must be called after every
-    /// event.
+    /// Schedules the processing of the kernel's current batch of events (a turn), after all other events that the event
+    /// loop has queued. Must be called after every event.
     func scheduleTurn() {
         guard !isTurnScheduled, !isPausing, !isStopped else { return }
         isTurnScheduled = true
@@ -175,13 +185,15 @@ final class NodeRuntime {
         performOutput()
         guard more else { return scheduleWakeUp(at: max(kernel.deadline, Self.now + Self.pauseBetweenTurns)) }
         refillSendWindows()
-        // Neither an earlier wake-up nor the end of a job may begin the next turn before the sockets are read.
+        // The kernel has more work, but the sockets must be read first. Prevent an earlier timer or a finished job from
+        // starting the next turn before then.
         wakeUp?.cancel()
         (wakeUp, wakeUpTime, isPausing) = (nil, nil, true)
         isolated.execute { self.scheduleWakeUp(at: Self.now + Self.pauseBetweenTurns) }
     }
 
-    /// Sends more bulk data while the sockets take it, so that a fast link does not wait for the next turn.
+    /// Sends more bulk data for as long as the sockets accept it, so that a fast connection does not idle until the
+    /// kernel's next turn.
     private func refillSendWindows() {
         for _ in 0..<8 {
             kernel.fillSendWindows()
@@ -191,7 +203,8 @@ final class NodeRuntime {
     }
 
     private func flushLinks(clientsFirst: Bool) {
-        // Emptied first, because a failed write tells the kernel at once, which may add links.
+        // Clear the list before flushing, because a failed write notifies the kernel synchronously, and the kernel may
+        // then add links.
         var links = kernel.output.links
         kernel.output.links = []
         if clientsFirst { _ = links.partition { !$0.isFromClient } }
@@ -200,20 +213,22 @@ final class NodeRuntime {
         }
     }
 
-    /// The event loop looks at its sockets only when no task is due. Without this pause, a server that needs many turns
-    /// would keep the node from hearing anybody.
+    /// The minimum delay before the kernel continues with pending work. The event loop polls its sockets only when no
+    /// task is due, so without this delay a member with a long backlog would starve all network input.
     private static let pauseBetweenTurns = Duration.microseconds(20)
 
     private func performOutput() {
-        // Before the records, because a new server may reuse an identity that becomes free here.
+        // Remove these deletions from the WAL's list before submitting the records, because a new member in the records
+        // may reuse one of the deleted IDs.
         if !kernel.output.settledDeletions.isEmpty {
             wal.forgetDeletions(kernel.output.settledDeletions)
             kernel.output.settledDeletions = []
         }
-        // The log comes first, so that its thread works while this one writes to the sockets.
+        // Submit the WAL records first, so that the WAL thread writes them while this thread writes to the sockets.
         let hasRecords = !kernel.output.records.isEmpty
         if hasRecords { wal.submit(&kernel.output.records) }
-        // Without new entries, other nodes mostly get commit notices. Nobody waits for those as clients do for replies.
+        // If there are no new entries, flush the client connections first. The messages to other nodes are then mostly
+        // commit notices, which are less urgent than replies to clients.
         flushLinks(clientsFirst: !hasRecords)
         for job in kernel.output.jobs { start(job) }
         kernel.output.jobs = []
@@ -268,7 +283,9 @@ final class NodeRuntime {
 
     // MARK: Connections
 
-    /// - Parameter settings: `nil` for a plain connection.
+    /// Opens a connection to another node.
+    ///
+    /// - Parameter settings: The TLS settings, or `nil` for an unencrypted connection.
     private func connect(_ dial: Kernel.Dial, _ settings: TLSSettings?) {
         let bound = NIOLoopBound(self, eventLoop: loop)
         let patience = kernel.dialPatience
@@ -298,7 +315,7 @@ final class NodeRuntime {
 
     // MARK: Stop
 
-    /// Tells the other nodes, sends the remaining output and closes all connections.
+    /// Notifies the other nodes of the shutdown, sends the remaining output and closes all connections.
     func stop() {
         updateClock()
         kernel.stop()
@@ -322,8 +339,10 @@ extension ClientBootstrap {
 }
 
 extension NodeRuntime {
-    /// One large read a turn makes large batches.
+    /// Allocates large receive buffers, so that one read delivers many frames and the kernel can process them as one
+    /// batch.
     static let receiveAllocator = AdaptiveRecvByteBufferAllocator(minimum: 4_096, initial: 65_536, maximum: 262_144)
-    /// Above the high mark, the kernel is told how much a connection holds. At the low mark it gets a turn to add more.
+    /// The write buffer limits of a connection. Above the high mark, the backlog is reported to the kernel. When the
+    /// backlog falls below the low mark, the kernel runs again and can send more.
     static let waterMark = ChannelOptions.Types.WriteBufferWaterMark(low: 15 << 10, high: 16 << 10)
 }

@@ -4,37 +4,40 @@ import FlotillaStorage
 import FlotillaWire
 import Synchronization
 
-/// The storage of a node that is starting. Its directory is locked, and its log was read.
+/// The storage of a starting node, after its data directory has been locked and its write-ahead log has been recovered.
 struct NodeStorage: Sendable {
     let directory: DataDirectory
     let files: AsyncFiles
     let settings: WALSettings
     let segmentLimits: SegmentLimits
     let mode: WALWriteMode
-    /// Where the log continues.
+    /// The position at which writing to the write-ahead log resumes.
     let start: WALStart
     let report: RecoveryReport
-    /// The recovered servers. The kernel takes them.
+    /// The recovered members. The kernel removes them from the box when it is created.
     let recovered: OneTimeBox<RecoveredNode>
-    /// Records which entries are being applied. The kernel takes it.
+    /// The mark that records which entries are being applied. The kernel removes it from the box when it is created.
     let applyMark: OneTimeBox<ApplyMark>
-    /// Writes `applyMark` to its file; `nil` if there can't be one.
+    /// The thread that writes `applyMark` to its file, or `nil` if the file could not be opened.
     private let applyMarkThread: ApplyMarkThread?
 
-    /// Unlocks the directory, so that another node can open it. Call it when nothing is applied any more.
+    /// Unlocks the data directory, so that another node can open it. Call this method only after the node has stopped
+    /// applying entries.
     func unlock(_ timeout: DiskTimeout) async throws(StorageError) {
         if let applyMarkThread {
-            // The thread writes one page at most, so it has no progress to show.
+            // Report constant progress, because the thread writes at most one page before it stops.
             try await timeout.run(on: "data directory \(directory.path)", { applyMarkThread.stop() }, progress: { 0 })
         }
         try await directory.close(files)
     }
 
-    /// Locks the directory and reads the log. Blocks on files, so it must run on a thread of its own.
+    /// Locks the data directory and recovers the write-ahead log. This method performs blocking file operations, so it
+    /// must run on a dedicated thread.
     ///
     /// - Parameters:
-    ///   - progress: called once a second during recovery.
-    ///   - applyMarkFailed: called once, perhaps much later, if the file of the apply mark can't be written.
+    ///   - progress: Called once a second during recovery.
+    ///   - applyMarkFailed: Called once, possibly long after this method returns, if the file of the `ApplyMark` cannot
+    ///     be written.
     static func open(
         _ configuration: NodeConfiguration, progress: @escaping @Sendable (RecoveryProgress) -> Void,
         applyMarkFailed: @escaping @Sendable (any Error) -> Void
@@ -75,14 +78,15 @@ struct NodeStorage: Sendable {
                 report: report, recovered: OneTimeBox(recovered), applyMark: OneTimeBox(applyMark),
                 applyMarkThread: applyMarkThread)
         } catch {
-            // The error above is the one to report. If the process ends, that unlocks the directory too.
+            // Ignore an error from closing, so that the original error is reported. The directory is also unlocked when
+            // the process exits.
             try? await directory.close(files)
             throw error
         }
     }
 
-    /// Reads which entries were being applied when the node ended. Without the file the node still works: it only helps
-    /// with state machines that trap.
+    /// Opens the file that records which entries were being applied when the node last exited. A file system error is
+    /// not fatal, because the file is needed only to identify commands that make a state machine trap.
     private static func openApplyMark(
         in directory: String, atTraps: Bool, applyMarkFailed: @escaping @Sendable (any Error) -> Void
     ) throws(StorageError) -> (ApplyMark, ApplyMarkThread?, Damage?) {

@@ -1,10 +1,11 @@
 import FlotillaWire
 
-/// Decides when the log says that another node can't be reached: after a few seconds, and then once a minute.
+/// Decides when to log that another node is unreachable: after a few seconds of failed connection attempts, and then
+/// once a minute.
 ///
-/// That a connection was lost, or that a node is up again, is logged when it happens.
+/// A lost connection and a node's return are logged immediately, and do not go through this type.
 struct OutageReports {
-    /// Nodes that are started together are not up at the same moment.
+    /// The delay before the first report, because nodes that are started together do not come up at the same moment.
     static let patience = Duration.seconds(5)
     static let interval = Duration.seconds(60)
 
@@ -14,12 +15,13 @@ struct OutageReports {
     }
 
     private var outages: [NodeName: Outage] = [:]
-    /// Nodes that are up. One of these may have connected although it can't be reached itself.
+    /// The nodes that are up. Failed attempts to connect to these nodes are not reported, because a node can be up
+    /// through a connection that it has opened itself.
     private var up: Set<NodeName> = []
 
-    /// An attempt to connect to a node has failed.
+    /// Records a failed attempt to connect to a node.
     ///
-    /// - Returns: for how long attempts have failed, if it is time to say so.
+    /// - Returns: How long the attempts have been failing if the outage should be logged now, and otherwise `nil`.
     mutating func connectFailed(to name: NodeName, at now: ContinuousClock.Instant) -> Duration? {
         guard !up.contains(name) else { return nil }
         guard var outage = outages[name] else {

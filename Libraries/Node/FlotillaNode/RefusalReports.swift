@@ -1,8 +1,9 @@
-/// Decides when the log says that a connection was refused. The other side tries again several times a second, so each
-/// reason is logged at once, and then once a minute for as long as it lasts.
+/// Limits the rate of log messages about refused connections. The remote side retries several times a second, so each
+/// reason is logged immediately, and then once a minute for as long as it recurs.
 struct RefusalReports {
     static let interval = Duration.seconds(60)
-    /// Strangers may give rise to any number of reasons.
+    /// The maximum number of distinct reasons that are tracked. Unknown remote hosts can cause any number of different
+    /// reasons.
     static let limit = 64
 
     private struct Refusal {
@@ -11,13 +12,14 @@ struct RefusalReports {
     }
 
     private var refusals: [String: Refusal] = [:]
-    /// Those whose reasons are not remembered, as there are too many. One in a second is logged.
+    /// The shared state for refusals whose reasons are not tracked because `limit` was reached. At most one such
+    /// refusal is logged per second.
     private var others: Refusal?
 
-    /// A connection was refused.
+    /// Records a refused connection, and decides whether to log it.
     ///
-    /// - Returns: how many refusals for this reason were not logged since the last one that was; `nil` if this one is
-    ///   not logged either.
+    /// - Returns: `nil` if this refusal should not be logged. Otherwise, the number of refusals with this reason that
+    ///   were suppressed since the last message.
     mutating func refused(_ reason: String, at now: ContinuousClock.Instant) -> Int? {
         if let refusal = refusals[reason], now < refusal.reportedAt + Self.interval {
             refusals[reason]?.count += 1

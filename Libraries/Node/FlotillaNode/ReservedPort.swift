@@ -10,13 +10,16 @@ import Synchronization
     import Darwin
 #endif
 
-/// A socket on a port that the system has chosen. So the port is known before a node listens there, and nobody else gets it.
+/// A socket that is bound to a port chosen by the operating system. It makes the port known before a node listens on
+/// it, and prevents other processes from taking the port.
 package final class ReservedPort: Sendable {
     package let address: NodeAddress
-    /// `nil` once a node has taken it.
+    /// The socket's file descriptor, or `nil` once a node has taken ownership of it.
     private let descriptor: Mutex<CInt?>
 
-    /// - Throws: `FlotillaError` with `unreachable` if the host has no such address.
+    /// Binds a socket to a free port on the address `host`.
+    ///
+    /// - Throws: `FlotillaError` with the code `unreachable` if `host` cannot be resolved or bound.
     package init(on host: String) throws(FlotillaError) {
         do {
             let (descriptor, port) = try Self.bindSocket(to: try SocketAddress.makeAddressResolvingHost(host, port: 0))
@@ -37,7 +40,8 @@ package final class ReservedPort: Sendable {
             let descriptor = socket(address.protocol.rawValue, SOCK_STREAM, 0)
         #endif
         guard descriptor >= 0 else { throw IOError(errnoCode: errno, reason: "socket") }
-        // The port is at the same place in the addresses of both versions of IP.
+        // `sockaddr_in6` works for both IPv4 and IPv6, because the port is at the same offset in both address
+        // structures.
         var bound = sockaddr_in6()
         var length = socklen_t(MemoryLayout<sockaddr_in6>.size)
         let isBound =

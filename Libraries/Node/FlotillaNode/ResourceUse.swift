@@ -7,7 +7,8 @@ import FlotillaWire
     import Darwin
 #endif
 
-/// The memory of the process and the room on the node's disks, as the system reports them. What it does not report is `nil`.
+/// The memory use of the process and the free space on the node's disks, as reported by the operating system. A value
+/// that the system does not report is `nil`.
 struct ResourceUse: Sendable {
     struct Disk: Sendable {
         var bytes: UInt64
@@ -15,12 +16,13 @@ struct ResourceUse: Sendable {
     }
 
     var residentBytes: UInt64?
-    /// The limit of the process's container or service, or else the memory of the host.
+    /// The memory limit of the process's control group (container or service), or the host's physical memory if that is
+    /// lower.
     var memoryLimitBytes: UInt64?
     var dataDisk: Disk?
     var logDisk: Disk?
 
-    /// Asks the system. That may wait for a disk.
+    /// Queries the operating system for the current values. The call may block on a disk.
     static func measure(dataDirectory: String, logDirectory: String) -> ResourceUse {
         let page = UInt64(clamping: sysconf(Int32(_SC_PAGESIZE)))
         let resident = flotilla_resident_bytes()
@@ -41,8 +43,8 @@ struct ResourceUse: Sendable {
         return all.compactMap { name, value in value.map { NamedValue(name, $0) } }
     }
 
-    /// The lowest memory limit of the process's control group and of those above it, in either version of control groups.
-    /// A container sees its own group as the root.
+    /// Returns the lowest memory limit of the process's control group and its ancestors, with either cgroup v1 or v2. A
+    /// container sees its own group as the root.
     static func limitOfControlGroup(reading text: (String) -> String?) -> UInt64? {
         var limits: [UInt64] = []
         for line in text("/proc/self/cgroup")?.split(separator: "\n") ?? [] {
@@ -67,7 +69,8 @@ struct ResourceUse: Sendable {
         return Disk(bytes: UInt64(status.f_blocks) &* block, freeBytes: UInt64(status.f_bavail) &* block)
     }
 
-    /// The beginning of one of the system's short files.
+    /// Returns up to the first 4 KiB of a small system file, such as a file in `/proc`, or `nil` if the file is empty
+    /// or unreadable.
     private static func text(of path: String) -> String? {
         let file = open(path, O_RDONLY | O_CLOEXEC)
         guard file >= 0 else { return nil }

@@ -7,21 +7,24 @@ import FlotillaWire
 import Logging
 import NIOCore
 
-/// Measures the memory and the disks of a node for its kernel, trims the heap, and logs when growth is refused.
+/// Periodically measures a node's memory use and free disk space for its kernel, returns unused heap memory to the
+/// system, and logs when the node rejects further growth of clusters.
 ///
-/// Not thread-safe: it belongs to the node's event loop.
+/// This class is not thread-safe, and must be used only on the node's event loop.
 final class ResourceWatch {
-    /// A node at its limit may have room and lose it many times a minute.
+    /// The minimum interval between log messages about capacity. A node at its limit may run out of capacity and
+    /// recover many times a minute.
     private static let logPause = Duration.seconds(30)
 
-    /// `nil` once the node has stopped.
+    /// The node's runtime, or `nil` once the node has stopped.
     private var runtime: NodeRuntime?
     private let directories: (data: String, log: String)
     private let limit: Int?
     private let threads: JobThreads
     private let loop: any EventLoop
     private let start = NodeRuntime.now
-    /// `nil` in an application's process.
+    /// Decides when to return unused heap memory to the system. `nil` if the node is embedded in an application, which
+    /// owns the heap.
     private var trimmer: HeapTrimmer?
     private var next: Scheduled<Void>?
     private var last = (counted: 0, resident: 0)

@@ -3,19 +3,19 @@ import FlotillaSecurity
 import FlotillaStorage
 import FlotillaWire
 
-/// The certificates and the access file of a node, which it reads again when they change.
+/// A node's TLS certificates and access file, which are reloaded when they change.
 struct SecurityFiles: Sendable {
     let mode: TLSMode
-    /// What makes connections encrypted; `nil` with the mode `off`.
+    /// The TLS settings at startup, or `nil` in the mode `off`.
     let settings: TLSSettings?
-    /// What clients may do; `nil` if that is everything.
+    /// The clients' permissions at startup, or `nil` if every client has full access.
     let access: AccessFile?
-    /// What the log says about settings that have no effect in this mode.
+    /// A warning to log about settings that have no effect in the configured TLS mode.
     private let note: String?
     private let certificates: WatchedFiles<CertificateFiles, Credentials>?
     private let accessFile: WatchedFiles<SecurityFile, AccessFile>?
 
-    /// Reads what a configuration names.
+    /// Reads and validates the certificates and the access file that `configuration` specifies.
     init(_ configuration: NodeConfiguration) async throws(StorageError) {
         mode = configuration.tls ?? (configuration.certsDirectory == nil ? .off : .require)
         note = Self.note(configuration, mode)
@@ -30,7 +30,8 @@ struct SecurityFiles: Sendable {
         let (watched, credentials) = try await Self.read("certs-dir") { () async throws(SecurityFileError) in
             try await WatchedFiles.certificates(in: directory, of: .node(configuration.name))
         }
-        // With `off` they are checked all the same: whoever names them wants to use them soon.
+        // Validate the certificates even in the mode `off`, because an operator who configures them intends to enable
+        // TLS soon.
         let made = try Self.settings(credentials)
         (settings, certificates) = mode == .off ? (nil, nil) : (made, watched)
         guard let path = configuration.accessFile else {
@@ -64,17 +65,17 @@ struct SecurityFiles: Sendable {
         do { return try TLSSettings(credentials) } catch { throw StorageError(.setting, "certs-dir: \(error)") }
     }
 
-    /// What the files have become.
+    /// The result of reloading the certificates or the access file.
     enum Change: Sendable {
         case certificates(TLSSettings)
         case access(AccessFile)
-        /// A file is no good, so what it said before stays in force.
+        /// A changed file is invalid, so its previous contents remain in effect.
         case refused(String)
-        /// A file has no effect.
+        /// A configured file has no effect in the current TLS mode.
         case unused(String)
     }
 
-    /// Looks at the files until the task is cancelled.
+    /// Watches the files, and calls `tell` for each change, until the task is cancelled.
     func follow(_ tell: @escaping @Sendable (Change) -> Void) async {
         if let note { tell(.unused(note)) }
         await withTaskGroup(of: Void.self) { group in

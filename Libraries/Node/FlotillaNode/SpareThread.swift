@@ -10,15 +10,18 @@ import NIOCore
     import Darwin
 #endif
 
-/// Runs code on another thread while the caller waits. If the code traps, only that thread stops.
+/// Runs code on another thread while the caller waits, so that a trap in the code stops only that thread.
 ///
-/// It keeps its locks for ever, such as that of a `static let` which it was initializing. Any later code may wait for them.
-/// So after the first trap, the process ends if its event loop stands still.
+/// A trapped thread never releases its locks, such as the lock of a `static let` that it was initializing. Later code
+/// can deadlock on those locks. After the first trap, a watchdog therefore exits the process if the event loop is
+/// blocked.
 final class SpareThread {
     private static let patienceSeconds: Int64 = 10
 
-    /// A thread that has trapped keeps its stack, and the parts of the state that it had copied. After so many, code runs on
-    /// the caller's thread, and a trap ends the process. Each node has another limit, so that they don't end together.
+    /// The number of traps after which code runs on the caller's thread, where a trap terminates the process.
+    ///
+    /// The limit exists because each trapped thread leaks its stack and any state that it had copied. The limit is
+    /// random, so that the nodes of a fleet do not all terminate at the same time.
     private let trapsMax = Int.random(in: 100...1_000)
 
     private final class Work {
@@ -26,7 +29,7 @@ final class SpareThread {
         init(_ body: @escaping () -> Void) { self.body = body }
     }
 
-    /// Started at its first use.
+    /// The thread that runs the code. It is started on first use, and again after each trap.
     private var spare: OpaquePointer?
     private var traps = 0
     private let loop: any EventLoop
@@ -39,7 +42,9 @@ final class SpareThread {
 
     deinit { if let spare { flotilla_stop_spare(spare) } }
 
-    /// - Returns: `false` if the code has trapped.
+    /// Runs `body` on the spare thread, and waits until it returns or traps.
+    ///
+    /// - Returns: `false` if `body` trapped.
     func survives(_ body: @escaping () -> Void) -> Bool {
         if spare == nil, traps < trapsMax { spare = flotilla_start_spare() }
         guard let spare else {
@@ -65,7 +70,8 @@ final class SpareThread {
         logger.error("a state machine has trapped: \(reason)")
     }
 
-    /// Uses no logger and runs no exit handlers, since these may need the same lock.
+    /// Exits the process because the event loop is blocked after a trap. Uses no logger and runs no exit handlers,
+    /// because they may need a lock that the trapped thread still holds.
     private static func endProcess(after reason: String) -> Never {
         let line = """
             flotilla: the process ends, because its node has stood still for \(patienceSeconds) seconds. It probably waits for a \

@@ -1,12 +1,14 @@
 import CFlotilla
 import Synchronization
 
-/// Finds out why Swift has trapped.
+/// Describes the cause of a Swift runtime trap.
 enum TrapReason {
-    /// How many bytes of the runtime's messages belong to earlier traps.
+    /// The number of bytes of the Swift runtime's accumulated fatal error messages that were already reported for
+    /// earlier traps.
     private static let seenBytes = Mutex(0)
 
-    /// Swift's own message. Optimized code has none for most checks, but its debug information names them.
+    /// Returns the Swift runtime's message for the latest trap. Optimized code has no message for most checks, so the
+    /// fallback text explains how to look up `instruction` in the debug information.
     static func text(at instruction: UnsafeRawPointer?) -> String {
         let message = seenBytes.withLock { seen in
             let all = flotilla_fatal_messages().map { String(cString: $0) } ?? ""

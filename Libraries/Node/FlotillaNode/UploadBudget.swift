@@ -14,10 +14,11 @@ struct UploadBudget<Holder: AnyObject> {
 
     var isWanted: Bool { !waiting.isEmpty }
 
-    /// Replaces what a holder has, or waits for.
+    /// Replaces a connection's current or pending reservation with a request for `bytes`, and grants waiting requests
+    /// in order while they fit.
     ///
-    /// - Parameter bytes: 0 for nothing.
-    /// - Returns: the holders that have just got their room.
+    /// - Parameter bytes: The size of the new request, or 0 to only release the reservation.
+    /// - Returns: The connections whose requests have just been granted.
     mutating func reserve(_ bytes: Int, for holder: Holder) -> [Holder] {
         used -= reserved.removeValue(forKey: ObjectIdentifier(holder)) ?? 0
         waiting.removeAll { $0.holder === holder }

@@ -3,7 +3,7 @@ import FlotillaStorage
 import FlotillaWire
 import Synchronization
 
-/// The main loop of the log's thread. Only that thread uses it.
+/// The main loop of the thread that writes the write-ahead log. Only that thread may use this class.
 final class WALLoop {
     private let inbox: Monitor<WALThread.Inbox>
     private let progress: WALThread.Progress
@@ -11,7 +11,7 @@ final class WALLoop {
     private let completions = CompletionQueue()
     private let log: WriteAheadLog
     private let fileJobs: LogFileJobs
-    /// When the log tries again what it had no room for.
+    /// The timer for retrying a write that failed for lack of disk space.
     private let retryTimer = RetryTimer()
     private var isStopping = false
 
@@ -67,7 +67,8 @@ final class WALLoop {
         }
     }
 
-    /// Waits for work and takes all of it. Leaves the emptied array in place of the new records.
+    /// Waits for work, and removes all pending work from the inbox. `records` must be empty, and is swapped with the
+    /// inbox's records so that both arrays are reused.
     private func wait(
         _ records: inout [WALRecord]
     ) -> (
@@ -86,7 +87,8 @@ final class WALLoop {
         }
     }
 
-    /// How long to wait for work: until the last batch should be sealed, or a retry or a file job is due.
+    /// How long to wait for work, in nanoseconds, or `nil` for no limit. The wait ends when a retry or a file job is
+    /// due, or when the idle log should mark its last batch as complete (seal it).
     private var timeout: UInt64? {
         let seal = log.wantsSeal ? idleNanoseconds : UInt64.max
         let due = min(seal, fileJobs.nanosecondsUntilDue ?? .max, retryTimer.nanosecondsUntilDue ?? .max)
@@ -107,7 +109,8 @@ final class WALLoop {
         }
     }
 
-    /// Passes completed operations to the log until there are none left. Each may start the next one.
+    /// Passes completed file operations to the write-ahead log until none are left. Handling a completion may start
+    /// another operation.
     private func drive() {
         while true {
             let arrived = completions.take()
@@ -118,13 +121,13 @@ final class WALLoop {
     }
 }
 
-/// A single point in time, for a retry.
+/// A one-shot timer for a retry, which the owner polls.
 private final class RetryTimer {
     private var due: UInt64?
 
     func set(afterNanoseconds delay: UInt64) { due = flotilla_monotonic_nanoseconds() + delay }
 
-    /// The time left; `nil` if nothing is due.
+    /// The time until the timer expires, or `nil` if the timer is not set.
     var nanosecondsUntilDue: UInt64? {
         due.map { due in
             let now = flotilla_monotonic_nanoseconds()
@@ -132,7 +135,7 @@ private final class RetryTimer {
         }
     }
 
-    /// Whether the time has come. Returns `true` once.
+    /// Returns whether the timer has expired, and clears the timer if so.
     func fires() -> Bool {
         guard nanosecondsUntilDue == 0 else { return false }
         due = nil

@@ -18,7 +18,8 @@ public final class WALThread: Sendable {
         public var nodeID: NodeID
         /// The position at which recovery finished and writing resumes.
         public var start: WALStart
-        /// How long the log must be idle before the last batch is sealed, in nanoseconds; 50 ms by default.
+        /// How long the log must be idle before it marks its last batch as complete (seals it), in nanoseconds. The
+        /// default is 50 ms.
         public var idleNanoseconds: UInt64 = 50_000_000
         /// Creates and removes the log's files.
         var files = AsyncFiles()
