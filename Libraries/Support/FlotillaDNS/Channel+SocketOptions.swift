@@ -6,10 +6,10 @@ import NIOCore
     import Musl
 #endif
 
-/// Options of TCP sockets that only Linux has under these names. Other systems keep their defaults.
+/// Sets Linux-specific TCP socket options. On other systems, these methods do nothing.
 extension Channel {
-    /// Closes the connection about 45 seconds after the other host has vanished, whether or not data is on its way. By
-    /// default Linux takes two hours for an idle connection.
+    /// Configures TCP to close the connection about 45 seconds after the remote host stops responding, whether or not
+    /// data is in flight. By default, Linux takes two hours to detect this on an idle connection.
     package func noticeVanishedHost() {
         #if os(Linux)
             setTCPOption(TCP_KEEPIDLE, to: 15)
@@ -18,8 +18,8 @@ extension Channel {
         #endif
     }
 
-    /// Lets the system queue only 128 KiB that it has not sent yet, so that urgent frames don't wait behind megabytes. The
-    /// bytes in flight are not limited.
+    /// Limits the unsent data in the socket's send buffer to 128 KiB, so that urgent frames do not queue behind
+    /// megabytes of bulk data. The bytes in flight are not limited.
     package func keepSendQueueShort() {
         #if os(Linux)
             setTCPOption(TCP_NOTSENT_LOWAT, to: 128 << 10)
@@ -27,7 +27,7 @@ extension Channel {
     }
 
     private func setTCPOption(_ name: CInt, to value: Int) {
-        // Some sandboxes lack these options. The connection works without them.
+        // Ignore failures: some sandboxes do not support these options, and the connection works without them.
         _ = setOption(.tcpOption(NIOBSDSocket.Option(rawValue: name)), value: SocketOptionValue(value))
     }
 }

@@ -9,17 +9,17 @@ import NIOPosix
     import Darwin
 #endif
 
-/// Why a connection failed or was lost, in words for people.
+/// A human-readable description of why a connection attempt failed or a connection was lost.
 package struct ConnectFailure {
     private let error: any Error
 
     package init(_ error: any Error) { self.error = error }
 
-    /// The whole message, with the name of the target.
+    /// Returns a complete error message that begins with `target`, a description of the remote side.
     package func text(of target: String) -> String {
         switch error {
         case let error as NIOConnectionError:
-            // If a name has several addresses, the first error is reported.
+            // If the host name resolved to several addresses, report the error of the first connection attempt.
             if let first = error.connectionErrors.first { return ConnectFailure(first.error).text(of: target) }
             let reason = error.dnsAError ?? error.dnsAAAAError
             return reason.map { ConnectFailure($0).text(of: target) } ?? "\(target) has no address to connect to"
@@ -31,7 +31,7 @@ package struct ConnectFailure {
         }
     }
 
-    /// The reason alone, as the system gives it.
+    /// The operating system's description of the error, without the name of the remote side.
     package var reason: String {
         (error as? IOError).map { String(cString: strerror($0.errnoCode)).lowercased() } ?? "\(error)"
     }

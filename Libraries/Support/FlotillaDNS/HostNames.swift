@@ -10,11 +10,11 @@ import Synchronization
     import Darwin
 #endif
 
-/// Resolves host names.
+/// Resolves host names without blocking an event loop.
 ///
-/// It uses the system's resolver, which knows more than name servers, for example `/etc/hosts`. That call blocks, for
-/// 20 seconds or longer if a name server does not answer. So each name is resolved on a thread of its own, and a slow
-/// one delays no other.
+/// The class uses the system's resolver, which also consults sources other than DNS, such as `/etc/hosts`. That
+/// resolver blocks for 20 seconds or longer if a name server does not respond. Each name is therefore resolved on a
+/// separate thread, so that a slow lookup does not delay other lookups.
 package final class HostNames: Sendable {
     /// A host and a port.
     struct Place: Hashable, Sendable {
@@ -25,27 +25,29 @@ package final class HostNames: Sendable {
     typealias Answer = Result<[SocketAddress], HostNameError>
 
     private struct State {
-        /// The last result for each place.
+        /// The most recently resolved addresses of each host and port.
         var known: [Place: [SocketAddress]] = [:]
-        /// The promises that wait for running look-ups.
+        /// The promises that are waiting for each lookup in progress.
         var waiting: [Place: [EventLoopPromise<[SocketAddress]>]] = [:]
     }
 
-    /// The instance for the whole process.
+    /// The shared instance for the whole process.
     package static let system = HostNames()
 
-    /// The most look-ups at a time. Each needs a thread.
+    /// The maximum number of concurrent lookups. Each lookup occupies a thread.
     static let lookUpsMax = 64
-    /// The most places whose addresses are remembered.
+    /// The maximum number of entries in the cache of resolved addresses.
     private static let knownMax = 4_096
 
     private let state = Mutex(State())
     private let patience: TimeAmount
     private let lookUp: @Sendable (Place) -> Answer
 
+    /// Creates a resolver with an empty cache.
+    ///
     /// - Parameters:
-    ///   - patience: how long a look-up may take if no earlier result is known.
-    ///   - lookUp: resolves a host. May block.
+    ///   - patience: How long to wait for a lookup if no earlier result is cached.
+    ///   - lookUp: Resolves a host name. The closure may block.
     init(
         patience: TimeAmount = .milliseconds(1_500), lookUp: @escaping @Sendable (Place) -> Answer = HostNames.askSystem
     ) {
@@ -73,7 +75,8 @@ package final class HostNames: Sendable {
         if isFirst {
             DispatchQueue(label: "flotilla-name").async { self.found(self.lookUp(place), for: place) }
         }
-        // With known addresses, wait only briefly: they are probably still right.
+        // If cached addresses exist, wait only briefly for the lookup, because those addresses are probably still
+        // correct.
         loop.scheduleTask(in: isKnown ? min(patience, .milliseconds(100)) : patience) {
             self.giveUp(
                 promise, place, "no name server has responded within \(self.patience.nanoseconds / 1_000_000) ms")
@@ -90,7 +93,7 @@ package final class HostNames: Sendable {
             return state.waiting.removeValue(forKey: place) ?? []
         }
         for promise in waiting {
-            // A promise that has timed out is completed already, and ignores this.
+            // A promise whose timeout has expired is already completed, and ignores this result.
             switch answer {
             case .success(let addresses): promise.succeed(addresses)
             case .failure(let error): giveUp(promise, place, error.reason)
@@ -108,7 +111,7 @@ package final class HostNames: Sendable {
     }
 }
 
-/// No address is known for a name.
+/// The error for a host name that could not be resolved and has no cached addresses.
 package struct HostNameError: Error, Equatable, CustomStringConvertible {
     package var host: String
     package var reason: String
@@ -116,7 +119,7 @@ package struct HostNameError: Error, Equatable, CustomStringConvertible {
 }
 
 extension HostNames {
-    /// Calls the system's resolver. Blocks.
+    /// Resolves a host name with `getaddrinfo`, blocking the calling thread.
     @Sendable static func askSystem(_ place: Place) -> Answer {
         var hints = addrinfo()
         #if canImport(Glibc)
@@ -133,7 +136,7 @@ extension HostNames {
         var addresses: [SocketAddress] = []
         var next = first
         while let info = next?.pointee {
-            // The family tells the type of the address.
+            // Rebinding the pointer is safe, because `ai_family` identifies the type of the address structure.
             if let address = info.ai_addr {
                 switch info.ai_family {
                 case AF_INET:

@@ -1,7 +1,7 @@
 import NIOCore
 import NIOPosix
 
-/// Resolves names for a connection attempt, so that a slow name delays no other.
+/// Adapts `HostNames` to SwiftNIO's `Resolver`, so that a slow lookup does not delay other connection attempts.
 private struct HostResolver: Resolver {
     let names: HostNames
     let loop: any EventLoop
@@ -14,7 +14,8 @@ private struct HostResolver: Resolver {
         addresses(host, port) { if case .v6 = $0 { true } else { false } }
     }
 
-    /// The system's look-up can't be cancelled. The next attempt may use its result.
+    /// Does nothing, because the system's lookup cannot be cancelled. Its result is cached for the next connection
+    /// attempt.
     func cancelQueries() {}
 
     private func addresses(
@@ -29,7 +30,7 @@ extension ClientBootstrap {
     package func connect(
         toHost host: String, port: Int, on loop: any EventLoop, names: HostNames = .system
     ) -> EventLoopFuture<any Channel> {
-        // Anything but a numeric address is a name.
+        // Connect to a numeric address directly. If parsing fails, `host` is a name that must be resolved.
         if let address = try? SocketAddress(ipAddress: host, port: port) { return connect(to: address) }
         return resolver(HostResolver(names: names, loop: loop)).connect(host: host, port: port)
     }

@@ -4,7 +4,8 @@
 /// therefore keeps as much memory as the process has recently needed, unless the process is near its memory limit.
 package struct HeapTrimmer: Sendable {
     private static let period = Duration.seconds(10)
-    /// An allowance for the executable, its stacks and its buffers.
+    /// The resident memory allowed for the executable, its stacks and its buffers, in addition to the memory known to
+    /// be in use.
     private static let baseBytes = 64 << 20
 
     private let limit: Int?
@@ -22,7 +23,7 @@ package struct HeapTrimmer: Sendable {
     ///   - now: the time of a monotonic clock.
     package mutating func isDue(resident: Int, needed: Int, at now: Duration) -> Bool {
         peak = max(peak, needed)
-        // Only a trim that has freed nothing delays the next trim.
+        // If the last trim freed at least 8 MiB, clear its record. Only an ineffective trim delays the next trim.
         if let before = last?.resident, before - resident >= 8 << 20 { last = nil }
         let isNearLimit = limit.map { resident > $0 / 4 * 3 } ?? false
         guard now - periodStart >= (isNearLimit ? .seconds(1) : Self.period) else { return false }

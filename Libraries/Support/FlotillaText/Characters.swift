@@ -11,13 +11,13 @@ extension UInt8 {
 
     /// Whether the byte is an ASCII control character.
     package var isControl: Bool { self < 0x20 || self == 0x7F }
-    /// Two digits.
+    /// The byte as two uppercase hexadecimal digits.
     package var hexadecimal: String { (self < 0x10 ? "0" : "") + String(self, radix: 16, uppercase: true) }
 }
 
 /// Counts lines that end with LF, CR LF or CR.
 package struct LineCounter: Sendable {
-    /// The line of the next byte, counted from 1.
+    /// The line number of the next byte, starting at 1.
     package private(set) var line = 1
     private var isAfterReturn = false
 
@@ -31,13 +31,13 @@ package struct LineCounter: Sendable {
 
 /// Finds UTF-8 characters in arbitrary bytes.
 package enum UTF8Text {
-    /// What begins at a position in the bytes.
+    /// The result of decoding one UTF-8 character at a position in a byte array.
     package enum Character: Equatable {
         /// A valid character, with its length in bytes.
         case whole(Int)
-        /// The beginning of a character that the end of the bytes cuts off.
+        /// The start of a valid character that is truncated by the end of the array.
         case cutOff
-        /// No valid character.
+        /// A byte sequence that is not valid UTF-8.
         case none
     }
 
@@ -49,7 +49,8 @@ package enum UTF8Text {
         bytes.indices.contains { bytes[$0] == 0xEF && bytes[$0...].starts(with: mark) }
     }
 
-    /// The length of the control character that begins here, if one does: one of ASCII, or U+0080 to U+009F.
+    /// Returns the length in bytes of the control character at `start`, or `nil` if there is none. Control characters
+    /// are those of ASCII, and U+0080 to U+009F.
     package static func controlLength(at start: Int, in bytes: [UInt8]) -> Int? {
         if bytes[start].isControl { return 1 }
         return bytes[start] == 0xC2 && start + 1 < bytes.count && (0x80...0x9F).contains(bytes[start + 1]) ? 2 : nil
@@ -75,7 +76,7 @@ package enum UTF8Text {
         return .whole(count)
     }
 
-    /// Whether all of it is UTF-8.
+    /// Whether `bytes` is entirely valid UTF-8.
     package static func isValid(_ bytes: [UInt8]) -> Bool {
         var position = 0
         while position < bytes.count {

@@ -1,12 +1,15 @@
-/// Encodes bytes as one line of text. Backslash escapes replace anything that would be invisible or misread: `\n`,
-/// `\r`, `\t`, `\\`, and `\xFF` for any byte. A backslash before a character other than a letter means that character.
+/// Encodes bytes as one line of text. Bytes that would be invisible or misread are replaced by the backslash escapes
+/// `\n`, `\r`, `\t`, `\\` and, for any byte, `\xFF`. A backslash before a character other than a letter stands for that
+/// character.
 package enum EscapedText {
     /// Where the text will be written.
     package enum Place: Sendable {
         case line
-        /// A cell of a table. Escapes keep a spreadsheet from seeing a formula or a date, and from trimming spaces.
+        /// A cell of a table. Additional escapes prevent a spreadsheet from interpreting the text as a formula or a
+        /// date, and from trimming spaces.
         case cell
-        /// The first cell of a row. A spreadsheet that expects other separators reads the rest of the row into it.
+        /// The first cell of a row. Even plain negative numbers are escaped here, because a spreadsheet that expects a
+        /// different separator reads the whole row into this cell.
         case firstCell
     }
 
@@ -36,7 +39,8 @@ package enum EscapedText {
             let beginsFormula = beginsCell && !isNumber && beginsFormula(at: position, in: bytes)
             if byte == .backslash || isConverted || beginsFormula { text.append(.backslash) }
             text += bytes[position..<position + count]
-            // A spreadsheet may take semicolons for separators, and skip spaces and quotes after them.
+            // Treat the text after a semicolon as the start of a cell. A spreadsheet may use semicolons as separators,
+            // and skip the spaces and quotes that follow them.
             beginsCell = isCell && (byte == .semicolon || (beginsCell && (byte == .space || byte == .quote)))
             position += count
         }
@@ -66,7 +70,7 @@ package enum EscapedText {
         return bytes
     }
 
-    /// The escape of a byte.
+    /// Returns the backslash escape sequence for a byte.
     static func control(_ byte: UInt8) -> String.UTF8View {
         switch byte {
         case .lineFeed: "\\n".utf8
@@ -76,12 +80,14 @@ package enum EscapedText {
         }
     }
 
-    /// Whether the character is one that terminals obey or editors remove: a control character or a byte order mark.
+    /// Whether the character at `position` is a control character, which a terminal would interpret, or a byte order
+    /// mark, which an editor would remove.
     private static func isHidden(at position: Int, in bytes: [UInt8]) -> Bool {
         UTF8Text.controlLength(at: position, in: bytes) != nil || bytes[position...].starts(with: UTF8Text.mark)
     }
 
-    /// Whether a cell that begins with this character is a formula to a spreadsheet. Full-width forms count too.
+    /// Whether a spreadsheet would treat a cell that begins with the character at `position` as a formula. This
+    /// includes the full-width forms of `=`, `+`, `-` and `@`.
     private static func beginsFormula(at position: Int, in bytes: [UInt8]) -> Bool {
         let wide: [[UInt8]] = [[0xEF, 0xBC, 0x9D], [0xEF, 0xBC, 0x8B], [0xEF, 0xBC, 0x8D], [0xEF, 0xBC, 0xA0]]
         return "=+-@".utf8.contains(bytes[position]) || wide.contains { bytes[position...].starts(with: $0) }

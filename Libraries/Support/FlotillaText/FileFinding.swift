@@ -1,6 +1,6 @@
 /// A message about a file: why it can't be read, or how an ambiguous part of it is interpreted.
 package struct FileFinding: Error, Equatable, Sendable, CustomStringConvertible {
-    /// Counted from 1; `nil` when it is about the whole file.
+    /// The line number, starting at 1, or `nil` if the message concerns the whole file.
     package let line: Int?
     package let text: String
 

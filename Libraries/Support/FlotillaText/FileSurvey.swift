@@ -1,30 +1,30 @@
-/// Detects the encoding and the shape of a file, which must be known before its first character is decoded.
+/// Detects a file's text encoding, and whether the file is tab-separated. Both must be known before decoding starts.
 ///
-/// Pass all bytes to `scan` once.
+/// Pass all bytes of the file to `scan`, in order and exactly once.
 package struct FileSurvey: Sendable {
-    /// How many bytes of the beginning are kept.
+    /// The maximum number of bytes from the start of the file that are kept in `head`.
     private static let headBytes = 64 << 10
 
     package private(set) var head: [UInt8] = []
     package private(set) var byteCount = 0
     private var lines = LineCounter()
-    /// The first bytes of a character whose others are still to come.
+    /// The bytes of an incomplete UTF-8 character at the end of the input scanned so far.
     private var rest: [UInt8] = []
     private var hasLineFeed = false
     private var hasReturn = false
     private var hasTab = false
-    /// Whether a line that is not empty has ended without a TAB.
+    /// Whether any completed, non-empty line contains no tab.
     private var hasLineWithoutTab = false
     private var lineHasTab = false
     private var lineIsEmpty = true
     private var hasZero = false
-    /// The first line with a character that is written as several bytes.
+    /// The number of the first line that contains a multi-byte UTF-8 character.
     private var longCharacterLine: Int?
     private var strayByteLine: Int?
 
     package init() {}
 
-    /// The first line with bytes that are not UTF-8.
+    /// The number of the first line that contains invalid UTF-8, or `nil` if there is none.
     package var strayLine: Int? { strayByteLine ?? (rest.isEmpty ? nil : lines.line) }
 
     /// Examines the next bytes of the file.
@@ -71,12 +71,15 @@ package struct FileSurvey: Sendable {
         }
     }
 
-    /// Whether the file can be read as lines of key, TAB and value. That is the default if no format is specified.
+    /// Whether every non-empty line contains a tab, so that the file can be read as tab-separated keys and values. That
+    /// format is the default if no format is specified.
     package var isPlainTSV: Bool {
         hasTab && !hasLineWithoutTab && (lineHasTab || lineIsEmpty) && (hasLineFeed || !hasReturn) && utf16Order == nil
     }
 
-    /// - Parameter keepsBytes: whether bytes that are not UTF-8 are binary data, and not text in another encoding.
+    /// Returns the detected encoding of the file, or throws if the file is not text in a supported encoding.
+    ///
+    /// - Parameter keepsBytes: Whether to treat invalid UTF-8 as binary data instead of as text in another encoding.
     package func encoding(keepsBytes: Bool = false) throws(FileFinding) -> TextEncoding {
         try refuseOtherFiles()
         if let isBigEndian = utf16Order, !keepsBytes || hasLines(isBigEndian: isBigEndian) {
@@ -114,8 +117,8 @@ package struct FileSurvey: Sendable {
         }
     }
 
-    /// Whether each line of the file's beginning, read as UTF-16, has a TAB or is a JSON object. Binary keys and values
-    /// may look like UTF-16, but the separators of all their lines won't.
+    /// Whether each line in `head`, decoded as UTF-16, contains a tab or starts a JSON object. Binary keys and values
+    /// can resemble UTF-16 by accident, but the separators of all their lines will not.
     private func hasLines(isBigEndian: Bool) -> Bool {
         var (hasRecord, isBlank, hasLineEnd) = (false, true, false)
         for position in stride(from: 0, to: head.count - 1, by: 2) {
@@ -128,7 +131,7 @@ package struct FileSurvey: Sendable {
             case .openingBrace where isBlank: hasRecord = true
             case .space, .carriageReturn: break
             default:
-                // A byte order mark leaves the line blank.
+                // A byte order mark at the start of the file does not count as content of the first line.
                 if position > 0 || high != 0xFE { isBlank = false }
             }
         }

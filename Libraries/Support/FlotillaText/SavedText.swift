@@ -1,8 +1,8 @@
-/// Decodes small files that people write, in whichever encoding their editor has saved them.
+/// Decodes small, hand-edited text files in whichever encoding the editor saved them.
 package enum SavedText {
-    /// The text of a whole file.
+    /// Detects the encoding of a whole file, and returns the file's text.
     ///
-    /// - Throws: if the file is not text, or its encoding can't be determined.
+    /// - Throws: `FileFinding` if the file is not text, or its encoding cannot be determined.
     package static func decode(_ bytes: [UInt8]) throws(FileFinding) -> String {
         var survey = FileSurvey()
         survey.scan(bytes)

@@ -1,10 +1,10 @@
 /// Detects text that a spreadsheet would read as a number, a date or a Boolean, and then save in another form.
 extension [UInt8] {
-    /// The most digits of a number that a cell shows, and therefore saves.
+    /// The maximum number of digits that a spreadsheet displays in a cell, and therefore preserves when saving.
     private static let shownDigits = 10
 
-    /// Whether this is a number that a spreadsheet saves unchanged in every locale. Only integers are: in a locale with
-    /// a decimal comma, 1.5 is the first of May.
+    /// Whether the bytes are a number that a spreadsheet saves unchanged in every locale. Only integers qualify,
+    /// because a locale with a decimal comma reads 1.5 as the first of May.
     var isPlainNumber: Bool {
         let digits = dropFirst(first == UInt8(ascii: "-") ? 1 : 0)
         guard let leading = digits.first, count <= Self.shownDigits, digits.allSatisfy(\.isDigit) else { return false }
@@ -27,15 +27,15 @@ extension [UInt8] {
         return isConverted ? digit : nil
     }
 
-    /// The letters that may appear in numbers and times.
+    /// The letter sequences that can appear in numbers and times, such as the exponent `e` and `pm`.
     private static let numberWords: Set<String> = ["e", "t", "z", "a", "p", "am", "pm"]
-    /// How months begin in English, German, French, Spanish, Italian, Portuguese and Dutch.
+    /// The first three letters of the month names in English, German, French, Spanish, Italian, Portuguese and Dutch.
     private static let months: Set<Substring> = [
         "jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec",
         "mär", "mrz", "mai", "okt", "dez", "fév", "avr", "jui", "aoû", "déc", "ene", "abr", "ago", "dic", "gen", "mag",
         "giu", "lug", "set", "ott", "fev", "out", "maa", "mrt", "mei",
     ]
-    /// The words for true and false in the same languages.
+    /// The words for true and false in English, German, French, Spanish, Italian, Portuguese and Dutch.
     private static let truthValues: Set<String> = [
         "true", "false", "wahr", "falsch", "vrai", "faux", "verdadero", "falso", "vero", "verdadeiro", "waar", "onwaar",
     ]

@@ -1,14 +1,14 @@
-/// How a file writes characters as bytes.
+/// The character encoding of a text file.
 package enum TextEncoding: Equatable, Sendable {
     case utf8
     case utf16(isBigEndian: Bool)
-    /// What Windows saves as ANSI in Western Europe and the Americas.
+    /// Code page 1252, which Windows calls "ANSI" in Western Europe and the Americas.
     case windows1252
 }
 
-/// Converts text that arrives piece by piece to UTF-8 without a byte order mark.
+/// Converts text that arrives in chunks to UTF-8, and removes any leading byte order mark.
 package struct TextDecoder: Sendable {
-    /// The characters from 0x80 to 0x9F of code page 1252; 0 where it has none.
+    /// The Unicode code points of the bytes 0x80 to 0x9F in code page 1252, with 0 for unassigned bytes.
     private static let windows1252: [UInt16] = [
         0x20AC, 0, 0x201A, 0x0192, 0x201E, 0x2026, 0x2020, 0x2021, 0x02C6, 0x2030, 0x0160, 0x2039, 0x0152, 0, 0x017D, 0,
         0, 0x2018, 0x2019, 0x201C, 0x201D, 0x2022, 0x2013, 0x2014, 0x02DC, 0x2122, 0x0161, 0x203A, 0x0153, 0, 0x017E,
@@ -17,16 +17,17 @@ package struct TextDecoder: Sendable {
 
     private let encoding: TextEncoding
     private var lines = LineCounter()
-    /// The first bytes of a character whose others are still to come.
+    /// The bytes of an incomplete UTF-16 character at the end of the previous chunk.
     private var rest: [UInt8] = []
-    /// The first bytes of the text, while they may still turn out to be a byte order mark; `nil` afterwards.
+    /// The first decoded bytes, held back until there are enough to check for a byte order mark. `nil` after that
+    /// check.
     private var start: [UInt8]? = []
 
     package init(_ encoding: TextEncoding) { self.encoding = encoding }
 
-    /// Takes more bytes and returns the text that can be decoded so far.
+    /// Decodes the next chunk of input, and returns the UTF-8 text that is complete so far.
     ///
-    /// - Parameter isLast: whether the file ends here.
+    /// - Parameter isLast: Whether this chunk is the end of the file.
     package mutating func decode(_ piece: [UInt8], isLast: Bool) throws(FileFinding) -> [UInt8] {
         let text =
             switch encoding {

@@ -1,9 +1,9 @@
-/// The raw arguments of a command line. They reveal input that the argument parser silently drops.
+/// The raw arguments of a command line, used to detect input that the argument parser would silently ignore.
 package struct TypedArguments: Sendable {
     /// The arguments before `--`.
     private let words: [String]
 
-    /// - Parameter arguments: those after the program's name.
+    /// Creates the list from `arguments`, which must not include the program's name.
     package init(_ arguments: some Sequence<String>) { words = Array(arguments.prefix { $0 != "--" }) }
 
     /// Returns the value of each occurrence of an option.
@@ -15,13 +15,14 @@ package struct TypedArguments: Sendable {
         }
     }
 
-    /// A note for each option that is given with different values. The parser takes the last one.
+    /// Returns a warning for each option that is given more than once with different values, because the parser uses
+    /// only the last value.
     ///
-    /// - Parameter repeatable: the options that collect their values.
+    /// - Parameter repeatable: The options that may be given several times.
     package func notes(repeatable: Set<String> = []) -> [String] {
         let options = words.filter { $0.hasPrefix("--") }.map { String($0.unicodeScalars.prefix { $0 != "=" }) }
         return Set(options).subtracting(repeatable).sorted().compactMap { option in
-            // An option without a value is followed by another option.
+            // Ignore "values" that begin with `--`. They are the next option after a flag that takes no value.
             let values = values(of: option).filter { !$0.hasPrefix("--") && !$0.isEmpty }
             guard let last = values.last, Set(values).count > 1 else { return nil }
             return "\(option) is given more than once; only '\(last)' counts"

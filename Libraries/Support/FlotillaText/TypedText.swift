@@ -1,9 +1,9 @@
 import FlotillaWire
 import Foundation
 
-/// Parses settings that people type.
+/// Parses setting values that users enter on the command line, in environment variables or in files.
 package enum TypedText {
-    /// Why a text can't be taken as it is typed.
+    /// An error that explains why a value entered by a user is invalid.
     package struct Mistake: Error, Equatable, CustomStringConvertible {
         package let description: String
     }
@@ -20,14 +20,14 @@ package enum TypedText {
         return choices.first { $0.word.lowercased() == word }?.choice
     }
 
-    /// Trims spaces and line ends. A file of environment variables that was saved on Windows has a carriage return
-    /// after each value.
+    /// Removes leading and trailing whitespace and line endings. For example, a file of environment variables that was
+    /// saved on Windows has a carriage return after each value.
     package static func word(_ text: some StringProtocol) -> String {
         text.trimmingCharacters(in: .whitespacesAndNewlines)
     }
 
-    /// Parses `host:port`. It rejects stray characters in the host, since a list of addresses with a separator other
-    /// than a comma would otherwise pass for one host.
+    /// Parses `host:port`. Rejects unexpected characters in the host, because a list of addresses with a separator
+    /// other than a comma would otherwise be accepted as a single host.
     ///
     /// - Throws: `NameError` or `Mistake`.
     package static func address(_ text: String) throws -> NodeAddress {
@@ -41,9 +41,10 @@ package enum TypedText {
         return address
     }
 
-    /// Checks a path at which something may be created. Throws if it probably isn't the intended one, such as `~/data`.
+    /// Validates a path at which a file or directory may be created, and returns it unchanged. Throws if the path is
+    /// probably a mistake, such as an unexpanded `~/data`.
     ///
-    /// Nothing is expanded or trimmed, because earlier releases have stored data under the literal name.
+    /// The path is never expanded or trimmed, because earlier releases have stored data under the literal name.
     package static func path(_ text: String) throws(Mistake) -> String {
         guard let first = text.unicodeScalars.first, let last = text.unicodeScalars.last else {
             throw Mistake(description: "the path is empty")
@@ -61,13 +62,15 @@ package enum TypedText {
         return text
     }
 
-    /// Returns the one of `words` that `word` may be a misspelling of; `nil` if none is close.
+    /// Returns the element of `words` of which `word` is most likely a misspelling, or `nil` if no element is similar
+    /// enough.
     package static func closest(to word: String, of words: [String]) -> String? {
         let near = words.map { (word: $0, steps: steps(from: word, to: $0)) }
         return near.filter { $0.steps <= 2 && $0.steps < word.count }.min { $0.steps < $1.steps }?.word
     }
 
-    /// How many letters must be added, removed or replaced (Levenshtein 1966).
+    /// Returns the edit distance between two words: the number of letters that must be inserted, removed or replaced
+    /// (Levenshtein 1966).
     private static func steps(from word: String, to other: String) -> Int {
         let other = Array(other)
         var row = Array(0...other.count)

@@ -12,7 +12,7 @@ package enum VariableReader: String, CaseIterable, Sendable {
 
     private static let prefix = "FLOTILLA_"
 
-    /// The variables that it reads, without `FLOTILLA_`.
+    /// The names of the environment variables that this program reads, without the prefix `FLOTILLA_`.
     package var names: [String] {
         switch self {
         case .commandLine: ["ENDPOINTS", "CERTS_DIR", "STORE_ID"]
@@ -53,9 +53,10 @@ package enum VariableReader: String, CaseIterable, Sendable {
         "ENDPOINTS", "CERTS_DIR", "LISTEN", "WEB_PASSWORD_FILE", "LOG_LEVEL", "LOG_FORMAT",
     ]
 
-    /// The variables that reach it although they are meant for another program.
+    /// The variables that this program may inherit although they are meant for another program. They cause no warning.
     private var inherited: [String] {
-        // The command line runs in the containers of nodes, and in the archiver's copy command.
+        // The `flotilla` command inherits these variables when it runs in a node's container or as part of the
+        // archiver's copy command.
         let ofHosts = self == .commandLine ? Self.node.names + Self.archiver.names : []
         let ofCopies = ["COPY_FILE", "COPY_NAME", "COPY_CLUSTER", "COPY_CLUSTER_ID"]
         return ofHosts + ofCopies + ["ENDPOINTS", "STORE_ID", "LOCK_TOKEN"]
@@ -67,15 +68,15 @@ package enum VariableReader: String, CaseIterable, Sendable {
         "IMAGE", "JOBS", "MENDED", "N1_PORT", "N2_PORT", "N3_PORT", "NODE_FLAGS", "NODES_ONLY", "PLANTED", "PORTS",
         "SYMBOLS", "TARGETS", "TRIAL", "WRITE_VECTORS", "WITH_ETCD", "ETCD_PORT",
     ]
-    /// The prefixes of the other variables of those scripts and tests.
+    /// The prefixes of further variables that Flotilla's scripts and tests use.
     private static let scriptPrefixes = [
         "BENCH_", "CHAOS_", "COMPOSE_", "MEASURE_", "MUTANT_", "SOAK_", "TEST", "UPGRADE_",
     ]
 
-    /// Returns a note for each variable that seems to be meant for Flotilla but has no effect here. An empty variable
-    /// counts as unset.
+    /// Returns a warning for each variable that appears to be meant for Flotilla but that this program does not read.
+    /// An empty variable is treated as unset.
     ///
-    /// The notes have no values, since those may be secrets.
+    /// The warnings omit the variables' values, which may be secrets.
     package func notes(on environment: [String: String]) -> [String] {
         let set = environment.filter { $0.key.uppercased().hasPrefix(Self.prefix) && !$0.value.isEmpty }
         return set.sorted { $0.key < $1.key }.compactMap { variable, value in
@@ -94,7 +95,8 @@ package enum VariableReader: String, CaseIterable, Sendable {
             || Self.isOfKubernetes(name, value)
     }
 
-    /// Kubernetes sets variables for each service in the namespace, such as `flotilla` and `flotilla-exporter`.
+    /// Whether a variable is one that Kubernetes sets automatically for each service in the namespace. Services named
+    /// `flotilla` or `flotilla-exporter` produce variables with Flotilla's prefix.
     private static func isOfKubernetes(_ name: String, _ value: String) -> Bool {
         name.contains(/(^|_)(SERVICE_(HOST|PORT)|PORT_[0-9]+_(TCP|UDP|SCTP))($|_)/)
             || (name.hasSuffix("PORT") && value.starts(with: /(tcp|udp|sctp):/))

@@ -1,14 +1,15 @@
-/// Makes users' text safe for logs and terminals. A control character in it could forge a line, or give the terminal a
-/// command.
+/// Makes user-supplied text safe for logs and terminals. An unescaped control character could forge a log line, or send
+/// a command to the terminal.
 ///
-/// Unlike `EscapedText` it is only for reading: backslashes stay, so text without control characters does not change.
+/// Unlike `EscapedText`, the result is only for display and cannot be decoded. Backslashes are not escaped, so text
+/// without control characters is unchanged.
 package enum VisibleText {
-    /// The text as one line, with `\n`, `\r`, `\t` and `\x1B` for its control characters.
+    /// Returns the text as one line, with control characters replaced by escapes such as `\n`, `\r`, `\t` and `\x1B`.
     package static func line(_ text: String) -> String {
         String(decoding: escaped(Array(text.utf8), keeping: []), as: UTF8.self)
     }
 
-    /// Like `line`, for bytes that may be several lines. It keeps line feeds and TABs, and also escapes invalid UTF-8.
+    /// Escapes control characters and invalid UTF-8 in `bytes`, but keeps line feeds and tabs.
     package static func lines(_ bytes: [UInt8]) -> [UInt8] { escaped(bytes, keeping: [.lineFeed, .tab]) }
 
     /// Escapes the control characters that JSON allows unescaped in a string. The JSON must be a single line.
@@ -18,7 +19,7 @@ package enum VisibleText {
         var position = 0
         while position < json.count {
             if let count = UTF8Text.controlLength(at: position, in: json) {
-                // The last byte of such a character equals its code point.
+                // The last UTF-8 byte of a control character equals its code point.
                 text += "\\u00\(json[position + count - 1].hexadecimal)".utf8
                 position += count
             } else {
