@@ -2,16 +2,16 @@ import ArgumentParser
 import FlotillaCommandLine
 import FlotillaWire
 
-/// The command line `flotilla`.
+/// The entry point of the `flotilla` command-line tool.
 ///
-/// Results go to the context's output, everything else to its errors. Exit codes: 0 done; 1 the cluster said no (not
-/// found, rejected), or the doctor has found a problem; 2 bad usage; 3 timed out with the outcome unknown; 4 no leader
-/// or no connection, nothing done; 5 the output is incomplete: a node did not answer, or it could not be written. `lock`
-/// has codes of its own, and ends with that of the program that it runs.
+/// Results are written to the context's output, and all other messages to its error output. Exit codes: 0 success; 1
+/// rejected, not found, or a check failed; 2 invalid usage; 3 the outcome is unknown; 4 no leader or no connection, and
+/// nothing was done; 5 the output is incomplete, because a node did not respond or writing failed. `lock` has its own
+/// exit codes, and passes on the exit status of the command that it runs.
 package enum ControlCommandLine {
-    /// Runs one command.
+    /// Parses the arguments and runs the selected subcommand.
     ///
-    /// - Parameter arguments: those after the program's name.
+    /// - Parameter arguments: the command-line arguments, without the executable's name.
     /// - Returns: the exit code.
     package static func run(_ arguments: [String], in context: ControlContext = .process) async -> Int32 {
         let arguments = Arguments.normalize(arguments)

@@ -49,7 +49,7 @@ struct CounterCommand: ParsableCommand {
     }
 }
 
-/// What the counter prints as JSON.
+/// The JSON output of `counter add` and `counter get`.
 struct CounterView: Encodable {
     var value: Int64
     var index: UInt64?

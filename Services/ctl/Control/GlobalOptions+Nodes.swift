@@ -5,7 +5,8 @@ import FlotillaWire
 
 /// Resolves nodes that the user gives by name or by address.
 extension GlobalOptions {
-    /// Reads a list of nodes.
+    /// Parses a comma-separated list of nodes, which must be non-empty and without duplicates. `option` is the option's
+    /// name for error messages.
     static func nodes(_ text: String?, of option: String) throws -> [NodeName]? {
         guard let text else { return nil }
         let nodes: [NodeName]
@@ -36,7 +37,7 @@ extension GlobalOptions {
         return try await node(text, context)
     }
 
-    /// Reads `cluster@node`.
+    /// Parses a member given as `cluster@node`, where the node may be a name or an address.
     func server(_ text: String, _ context: ControlContext) async throws -> ServerID {
         let given = try ServerID(text)
         return try ServerID(name: given.name, node: await node(given.node.description, context))
@@ -62,7 +63,8 @@ extension GlobalOptions {
 }
 
 extension FlotillaClient {
-    /// The addresses at which this client reaches each node, and at which the nodes know it.
+    /// Returns the known addresses of each node: the address that this client uses, and the addresses that the nodes
+    /// report.
     fileprivate func addressesOfNodes() async throws -> [NodeName: Set<NodeAddress>] {
         async let (reached, shown) = (nodes(), overviews())
         var known: [NodeName: Set<NodeAddress>] = [:]

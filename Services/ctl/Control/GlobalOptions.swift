@@ -7,7 +7,7 @@ import FlotillaText
 import FlotillaWire
 import NIOCore
 
-/// The options that every command takes.
+/// The options shared by all commands that connect to nodes.
 struct GlobalOptions: ParsableArguments {
     @Option(
         help: ArgumentHelp(
@@ -56,22 +56,22 @@ struct GlobalOptions: ParsableArguments {
     /// The name of the selected cluster.
     var cluster: String { givenCluster ?? "kv" }
 
-    /// The identity of the selected cluster; `nil` if its name is enough.
+    /// The cluster ID given with `--id`; `nil` if the cluster is selected by name only.
     var id: ClusterID? { givenID.flatMap { ClusterID($0) } }
 
     private var timeout: Double { givenTimeout ?? 5 }
 
-    /// The timeout of the whole command.
+    /// The timeout for each operation: the value of `--timeout`, or five seconds.
     var duration: Duration { .milliseconds(Int64((timeout * 1_000).rounded(.up))) }
 
-    /// The timeout, if `--timeout` was given. For commands that have another default.
+    /// The timeout if `--timeout` was given, and otherwise `nil`. Used by commands that have a different default.
     var givenDuration: Duration? { givenTimeout.map { _ in duration } }
 
-    /// The cluster's name.
+    /// Returns the validated name of the selected cluster.
     func clusterName() throws -> ClusterName { try Self.named(cluster) }
 
-    /// Returns the names that `cluster start --count` gives: `NAME-1` to `NAME-count`. Without a count, returns only
-    /// the cluster's own name.
+    /// Returns the names of the clusters that `cluster start --count` creates: `NAME-1` to `NAME-count`. If `count` is
+    /// `nil`, returns only the selected cluster's name.
     func clusterNames(_ count: Int?) throws -> [ClusterName] { try Self.names(cluster, count: count) }
 
     static func names(_ name: String, count: Int?) throws -> [ClusterName] {
@@ -117,7 +117,7 @@ struct GlobalOptions: ParsableArguments {
 
     /// Returns the client configuration that the options specify.
     ///
-    /// - Parameter name: the cluster that `--id` is about, if not that of the options.
+    /// - Parameter name: the cluster to which `--id` applies; `nil` for the cluster selected by `--cluster`.
     func clientConfiguration(_ context: ControlContext, about name: String? = nil) throws -> ClientConfiguration {
         var configuration = ClientConfiguration()
         configuration.timeout = duration
@@ -126,11 +126,11 @@ struct GlobalOptions: ParsableArguments {
         return configuration
     }
 
-    /// Does something with a connected client and shuts it down.
+    /// Connects a client, runs `body` with it, and shuts the client down.
     ///
     /// - Parameters:
-    ///   - endpoints: the nodes to connect to, if not those of the options.
-    ///   - name: the cluster that `--id` is about, if not that of the options.
+    ///   - endpoints: the nodes to connect to; `nil` for the configured endpoints.
+    ///   - name: the cluster to which `--id` applies; `nil` for the cluster selected by `--cluster`.
     func withClient<Result>(
         _ context: ControlContext, at endpoints: [NodeAddress]? = nil, about name: String? = nil,
         _ configure: (inout ClientConfiguration) -> Void = { _ in },
@@ -141,7 +141,8 @@ struct GlobalOptions: ParsableArguments {
         let addresses = try endpoints ?? addresses(context)
         let client: FlotillaClient
         do { client = try await FlotillaClient.connect(to: addresses, configuration: configuration) } catch {
-            // No request was sent yet, so the options or the certificates are invalid.
+            // Report `invalidArgument` as a usage error: no request has been sent yet, so the options or the
+            // certificates must be invalid.
             guard error.code == .invalidArgument else { throw error }
             throw ControlFailure(ControlFailure.usage, error.message)
         }
@@ -175,7 +176,8 @@ struct GlobalOptions: ParsableArguments {
         }
     }
 
-    /// Returns a client for the cluster `name`, or for that of the options. Throws unless the cluster runs `machine`.
+    /// Returns a client for the cluster `name`, or for the cluster selected by `--cluster` if `name` is `nil`. Throws
+    /// unless the cluster runs the state machine `machine`.
     func cluster<Machine: StateMachine>(
         _ client: FlotillaClient, _ machine: String, of type: Machine.Type = Machine.self,
         named name: ClusterName? = nil
@@ -184,11 +186,12 @@ struct GlobalOptions: ParsableArguments {
         return client.cluster(try name ?? clusterName(), of: type)
     }
 
-    /// Returns the machine of the cluster `name`, or of that of the options. Throws unless it is one of `machines`.
+    /// Returns the name of the state machine that a cluster runs, and throws unless it is in `machines`. If `name` is
+    /// `nil`, uses the cluster selected by `--cluster`.
     func machine(
         _ client: FlotillaClient, among machines: [String], named name: ClusterName? = nil
     ) async throws -> String {
-        // Finding a cluster does not depend on the type.
+        // `KeyValue` is only a placeholder, because locating a cluster does not depend on its state machine type.
         let cluster = client.cluster(try name ?? clusterName(), of: KeyValue.self)
         let machine = machines[0]
         var failure: ControlFailure
@@ -211,7 +214,8 @@ struct GlobalOptions: ParsableArguments {
     func adviceOnDefaultCluster(_ client: FlotillaClient, needing machine: String) async -> String? {
         guard givenCluster == nil else { return nil }
         let advice = "Without --cluster the cluster is \(cluster)."
-        // The command has failed already, so the list is worth only a short wait.
+        // Use a short timeout and ignore errors, because the command has already failed and the list only improves the
+        // advice.
         let clusters = (try? await client.clusters(timeout: .seconds(1))) ?? []
         let fitting = clusters.filter { $0.machine == machine }.map(\.name.description)
         guard !fitting.isEmpty else {

@@ -18,7 +18,7 @@ struct Progress {
         output.write(Array("\r\(text())\u{1B}[K".utf8))
     }
 
-    /// Erases the line, to make room for other output.
+    /// Erases the progress line, so that other output can be printed.
     mutating func clear() {
         guard isShown else { return }
         isShown = false

@@ -24,14 +24,14 @@ struct ClusterView: Encodable {
     var machine: String
     var leader: String?
     var members: [String]
-    /// `running`, `stopped`, `removed` or `lost`.
+    /// The cluster's state: `running`, `stopped`, `removed` or `lost`.
     var state: String
-    /// Missing if the cluster records no size.
+    /// The configured number of voters; omitted if the cluster has no recorded size.
     var wanted_voters: Int?
     var managed: Bool
-    /// What it waits for; missing unless it has too few voters.
+    /// The reason why the cluster is under-replicated; omitted if it has enough voters.
     var short: String?
-    /// Why a move was cancelled or can't begin; missing if there is no such move.
+    /// The reason why the move of a member was cancelled or can't begin; omitted if there is no such move.
     var blocked: String?
 
     init(_ cluster: ClusterPage.Cluster, in list: FlotillaClient.ClusterList) {
@@ -65,9 +65,9 @@ struct MembersView: Encodable {
         var address: String
         var matched: UInt64
         var next: UInt64
-        /// Whether its node is up; missing if the leader's node is too old to report that.
+        /// Whether the member's node is up; omitted if the leader runs a release that does not report this.
         var up: Bool?
-        /// The member that this one is taking the place of; missing if there is none.
+        /// The member that this member replaces in an ongoing move; omitted otherwise.
         var replaces: String?
     }
 
@@ -145,7 +145,7 @@ struct OverviewView: Encodable {
     var id: String
     var incarnation: UInt64
     var address: String
-    /// Missing if the node is too old to report it.
+    /// The node's data directory; omitted if the node runs a release that does not report it.
     var data_dir: String?
     var release: String?
     var zone: String?

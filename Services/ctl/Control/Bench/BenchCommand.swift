@@ -8,16 +8,16 @@ import NIOPosix
 
 /// The operations that a benchmark runs.
 enum BenchMix: String, ExpressibleByArgument, CaseIterable {
-    /// Puts.
+    /// Only puts to a `kv` cluster.
     case put
-    /// Consistent reads of keys that were put before.
+    /// Only reads, of keys that were written before the measurement.
     case get
-    /// Puts and consistent reads in turn.
+    /// Alternating puts and reads.
     case mixed
-    /// Commands to a counter.
+    /// Commands that increment a counter.
     case command
 
-    /// The state machine that it needs.
+    /// The name of the state machine that this workload requires.
     var machine: String { self == .command ? "counter" : "kv" }
 }
 
@@ -107,8 +107,8 @@ struct BenchCommand: ControlCommand {
             for number in 0..<connections {
                 var configuration = try global.clientConfiguration(context)
                 configuration.eventLoopGroup = group
-                // A client sends local reads to the node that answers it first. One endpoint per client spreads them
-                // evenly.
+                // Give each client a single endpoint, to spread local reads evenly over the nodes. A client with
+                // several endpoints sends its local reads to whichever node responds first.
                 let endpoints = consistency == .local ? [addresses[number % addresses.count]] : addresses
                 clients.append(try await FlotillaClient.connect(to: endpoints, configuration: configuration))
             }
@@ -159,11 +159,12 @@ struct BenchCommand: ControlCommand {
     ) async throws -> [any BenchLane] {
         var lanes: [any BenchLane] = []
         for (number, client) in clients.enumerated() {
-            // Each cluster belongs to one connection, unless there are fewer clusters than connections.
+            // Assign each cluster to exactly one connection. If there are fewer clusters than connections, several
+            // connections share a cluster.
             let own = stride(from: number % names.count, to: names.count, by: connections).map { names[$0] }
             let clusters = try await inParallel(own) { name in
                 let cluster: ClusterClient<Work.Machine> = try await global.cluster(client, mix.machine, named: name)
-                // The session is opened only once, so this is left out of the measurement.
+                // Open the session in advance, so that this one-time cost is not measured.
                 try await cluster.openSession()
                 return cluster
             }
@@ -181,7 +182,7 @@ struct BenchCommand: ControlCommand {
         return sum
     }
 
-    /// Puts every key once, so that reads find something.
+    /// Writes every key once, so that the benchmark's reads find their keys.
     private func fill(
         _ cluster: ClusterClient<KeyValue>, _ keys: [KeyValue.Key], _ value: ByteBuffer
     ) async throws {

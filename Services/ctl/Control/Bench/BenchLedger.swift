@@ -2,18 +2,21 @@ import FlotillaWire
 import Histogram
 import NIOCore
 
-/// Tracks the operations of a `BenchLane`: those in flight, those to submit next, and the results of the others.
+/// Tracks the operations of one benchmark connection: which are in flight, which are to be submitted next, and the
+/// results of the completed operations.
 ///
-/// It is not generic over the state machine, so the code for each operation needs no type metadata at run time.
+/// This type is deliberately not generic over the state machine, so the per-operation code needs no type metadata at
+/// run time.
 struct BenchLedger {
     /// The schedule of the operations; `nil` to submit them as fast as possible.
     var pace: BenchPace?
     var keepsSamples: Bool
     private(set) var window: Range<NIODeadline> = .distantFuture..<(.distantFuture)
-    /// The start of each operation, indexed by correlation: when it was submitted or, with a pace, when it was due.
+    /// The start time of each operation, indexed by correlation ID: when the operation was submitted or, with `--rate`,
+    /// when it was due.
     private var starts: [NIODeadline] = []
     private var open = 0
-    /// Correlations whose next operation is to be submitted.
+    /// The correlation IDs that have no operation in flight, and are free for the next operations.
     private var ready: [UInt64] = []
     private(set) var tally = BenchTally()
 
@@ -22,7 +25,8 @@ struct BenchLedger {
         self.keepsSamples = keepsSamples
     }
 
-    /// Starts the run with one operation for each correlation. Each correlation must be less than their count.
+    /// Starts the run, with one concurrent operation for each correlation ID. Each ID must be less than
+    /// `correlations.count`.
     mutating func begin(_ correlations: [UInt64], _ window: Range<NIODeadline>) {
         self.window = window
         starts = Array(repeating: .distantFuture, count: correlations.count)
@@ -30,7 +34,7 @@ struct BenchLedger {
         pace?.begin(at: .now())
     }
 
-    /// Removes and returns the correlations whose next operation is due.
+    /// Removes and returns the correlation IDs for which a new operation is due.
     mutating func removeDue(_ now: NIODeadline) -> [UInt64] {
         guard now < window.upperBound else { return [] }
         let due = min(ready.count, pace?.due(by: now) ?? ready.count)
@@ -52,7 +56,8 @@ struct BenchLedger {
         ready.removeAll()
     }
 
-    /// Counts an operation that has ended within the window. Its latency counts if it began in the window too.
+    /// Records a finished operation, and frees its correlation ID. The operation is counted only if it finished within
+    /// the measurement window, and its latency only if it also started within the window.
     mutating func complete(_ correlation: UInt64, _ now: NIODeadline, _ error: FlotillaError?) {
         open -= 1
         let start = starts[Int(correlation)]

@@ -6,17 +6,18 @@ import Synchronization
 
 /// One connection of a benchmark.
 protocol BenchLane: Sendable {
-    /// Keeps `inFlight` operations open until the window ends, and returns what was counted in it.
+    /// Keeps up to `inFlight` operations in flight until the measurement window ends, and returns the results for that
+    /// window.
     func run(_ inFlight: Int, _ window: Range<NIODeadline>) async -> BenchTally
 }
 
-/// A closed loop on the event loop: whenever an operation ends, the pipeline's handler submits the next. With a pace, a
-/// timer submits each operation as soon as it is due.
+/// Generates the load of one benchmark connection, on the connection's event loop. Whenever an operation completes, the
+/// pipeline's handler submits the next operation. With `--rate`, a timer submits each operation when it is due.
 final class BenchLoop<Work: BenchWork>: BenchLane {
     fileprivate struct State {
         var work: Work
         var ledger: BenchLedger
-        /// One for each cluster. A correlation uses the pipeline at the index `correlation % pipelines.count`.
+        /// One pipeline for each cluster. An operation uses the pipeline at the index `correlation % pipelines.count`.
         var pipelines: [Pipeline<Work.Machine>] = []
         var done: CheckedContinuation<Void, Never>?
     }
@@ -25,7 +26,10 @@ final class BenchLoop<Work: BenchWork>: BenchLane {
     private let eventLoop: any EventLoop
     private let state: Mutex<State>
 
-    /// - Parameter clusters: at least one, all from the same client.
+    /// Creates the load generator for one connection.
+    ///
+    /// - Parameter clusters: the clusters to send operations to. There must be at least one, and all must use the same
+    ///   client.
     init(_ clusters: [ClusterClient<Work.Machine>], _ work: Work, pace: BenchPace?, keepsSamples: Bool) {
         self.clusters = clusters
         eventLoop = clusters[0].client.eventLoop
@@ -36,12 +40,14 @@ final class BenchLoop<Work: BenchWork>: BenchLane {
         let work = state.withLock { $0.work }
         let pipelines = clusters.map { work.open($0) { [self] batch in receive(batch) } }
         await withCheckedContinuation { (done: CheckedContinuation<Void, Never>) in
-            // Start on the event loop, like all later submissions, so that the first operations share a frame.
+            // Submit the first operations on the event loop, like all later operations, so that they are batched into
+            // one network frame.
             eventLoop.execute { [self] in
                 let submitted = state.withLock { state in
                     state.pipelines = pipelines
                     state.done = done
-                    // Group the correlations by cluster, so that the first commands of each share a frame.
+                    // Group the correlation IDs by cluster, so that each cluster's first commands are batched into one
+                    // network frame.
                     let order = pipelines.indices.flatMap { first in
                         stride(from: first, to: inFlight, by: pipelines.count).map { UInt64($0) }
                     }
@@ -69,13 +75,14 @@ final class BenchLoop<Work: BenchWork>: BenchLane {
         done?.resume()
     }
 
-    /// Submits the operations that have become due, repeatedly until the window ends.
+    /// Runs the `--rate` timer, which submits operations as they become due until the measurement window ends.
     ///
-    /// - Parameter last: when operations were last submitted. Those that found no room then are submitted when an
-    ///   answer arrives. If many lanes retried all the time, their event loop would never read that answer.
+    /// - Parameter last: when operations were last submitted. Operations that exceeded the in-flight limit then are
+    ///   submitted when a response arrives, not by the timer. If many connections retried continuously, their shared
+    ///   event loop would never read that response.
     private func tick(after last: NIODeadline) {
         guard let next = state.withLock({ $0.ledger.pace?.next(after: last) }) else { return }
-        // At high rates the event loop needs time for other work between two ticks.
+        // Wait at least 100 µs between ticks, so that the event loop has time for other work at high rates.
         eventLoop.scheduleTask(deadline: max(next, .now() + .microseconds(100))) { [self] in
             let now = NIODeadline.now()
             let isOver = state.withLock { $0.ledger.window.upperBound <= now }
@@ -90,7 +97,7 @@ final class BenchLoop<Work: BenchWork>: BenchLane {
 }
 
 extension BenchLoop.State {
-    /// Submits the next operation for each that has ended, as far as there is room.
+    /// Submits the operations that are due, as far as the pipelines accept them.
     fileprivate mutating func submitReady(_ now: NIODeadline) {
         guard !pipelines.isEmpty else { return }
         let due = ledger.removeDue(now)
@@ -109,8 +116,8 @@ extension BenchLoop.State {
         }
     }
 
-    /// Returns the longest prefix of `due` that goes to one cluster. The correlations that one batch of notifications
-    /// has freed all go to the same cluster.
+    /// Returns the longest prefix of `due` whose operations go to the same cluster. The correlation IDs that one batch
+    /// of results has freed all belong to the same cluster.
     private func firstOfOnePipeline(_ due: ArraySlice<UInt64>) -> [UInt64] {
         guard pipelines.count > 1, let first = due.first.map(place(of:)) else { return Array(due) }
         return Array(due.prefix { place(of: $0) == first })

@@ -6,10 +6,10 @@ struct BenchPace: Sendable {
     private var began = NIODeadline.distantFuture
     private var taken = 0
 
-    /// - Parameter rate: operations per second.
+    /// Creates a schedule with `rate` operations per second.
     init(rate: Double) { self.rate = rate }
 
-    /// Starts the schedule. The first operation is due at once.
+    /// Starts the schedule. The first operation is due immediately.
     mutating func begin(at now: NIODeadline) { began = now }
 
     /// Returns the next time after `now` at which an operation becomes due.
@@ -17,7 +17,7 @@ struct BenchPace: Sendable {
 
     private func time(of number: Int) -> NIODeadline { began + .nanoseconds(Int64(Double(number) / rate * 1e9)) }
 
-    /// Returns how many operations are due and not yet taken.
+    /// Returns the number of operations that are due but have not been started.
     func due(by now: NIODeadline) -> Int {
         guard now >= began else { return 0 }
         return max(0, Int(Double((now - began).nanoseconds) * rate / 1e9) + 1 - taken)

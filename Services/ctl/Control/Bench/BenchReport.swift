@@ -7,16 +7,16 @@ struct BenchTimes: Sendable {
     var warmUp: Double
     var seconds: Double
 
-    /// The window that starts after the warm-up.
+    /// Returns the measurement window of a benchmark that starts at `now`. The window begins after the warm-up.
     func starting(at now: NIODeadline) -> Range<NIODeadline> {
         let start = now + .nanoseconds(Int64(warmUp * 1e9))
         return start..<(start + .nanoseconds(Int64(seconds * 1e9)))
     }
 }
 
-/// What one lane, or all, counted in the window.
+/// The results of one or more benchmark connections during the measurement window.
 struct BenchTally: Sendable {
-    /// Microseconds from an operation's submission to its notification.
+    /// The histogram of latencies in microseconds, from an operation's start to its result.
     var latencies = Histogram<UInt64>(
         lowestDiscernibleValue: 1, highestTrackableValue: 600_000_000, numberOfSignificantValueDigits: .three)
     /// The latency of each operation, if `--samples` is given.
@@ -34,9 +34,9 @@ struct BenchTally: Sendable {
     }
 }
 
-/// What `bench` prints.
+/// The results that `flotilla bench` prints.
 struct BenchReport: Encodable {
-    /// Milliseconds.
+    /// Latency percentiles, in milliseconds.
     struct Latency: Encodable {
         var p50: Double
         var p90: Double
@@ -48,12 +48,12 @@ struct BenchReport: Encodable {
     var mix: String
     /// The consistency of the reads.
     var consistency: String
-    /// Operations a second.
+    /// Completed operations per second.
     var throughput: Double
     var latency_ms: Latency
     var operations: UInt64
     var errors: UInt64
-    /// How many operations a node refused because it was busy. They were sent again.
+    /// The number of operations that a busy node rejected, and that the client then sent again.
     var throttled: UInt64
     var seconds: Double
     /// When the measurement began, by the monotonic clock in nanoseconds.

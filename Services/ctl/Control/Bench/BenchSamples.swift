@@ -10,7 +10,8 @@ struct BenchSamples: Sendable {
 
     mutating func add(_ other: BenchSamples) { samples += other.samples }
 
-    /// Writes a line for each: when it began by the monotonic clock in nanoseconds, and the microseconds that it took.
+    /// Writes one line per operation to `path`: the start time in nanoseconds on the monotonic clock, and the latency
+    /// in microseconds.
     func write(to path: String) throws {
         var text = ""
         for sample in samples { text += "\(sample.start.uptimeNanoseconds) \(sample.microseconds)\n" }

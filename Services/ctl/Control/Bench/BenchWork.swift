@@ -4,7 +4,7 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 
-/// What every operation of a benchmark has in common.
+/// The parameters that all operations of a benchmark share.
 struct BenchPlan: Sendable {
     var mix: BenchMix
     var consistency: QueryConsistency
@@ -21,22 +21,22 @@ struct BenchPlan: Sendable {
     }
 }
 
-/// The workload of a benchmark. It submits operations and checks their results.
+/// The workload of a benchmark, which submits operations and checks their results.
 ///
-/// The last two requirements have only their default implementation. They run for every operation, and are requirements
-/// so that the compiler specializes them for each workload.
+/// Only the default implementations of `open` and `review` are used. They are on the hot path, and are protocol
+/// requirements so that the compiler specializes them for each workload.
 protocol BenchWork: Sendable {
     associatedtype Machine: StateMachine
-    /// Submits an operation for each correlation, in order.
+    /// Submits one operation for each correlation ID, in order.
     ///
-    /// - Returns: how many were accepted.
+    /// - Returns: the number of operations that the pipeline accepted.
     mutating func submit(_ correlations: [UInt64], to pipeline: Pipeline<Machine>) throws(FlotillaError) -> Int
-    /// Returns the error that a command's reply stands for; `nil` for a success.
+    /// Returns an error if a command's reply indicates a failure, and otherwise `nil`.
     func refusal(_ reply: Machine.Reply) -> FlotillaError?
-    /// Returns the error that a query's answer stands for; `nil` for a success.
+    /// Returns an error if a query's result indicates a failure, and otherwise `nil`.
     func refusal(_ answer: Machine.Answer) -> FlotillaError?
 
-    /// Opens a pipeline.
+    /// Opens a pipeline to `cluster` that passes batches of results to `handler`.
     func open(
         _ cluster: ClusterClient<Machine>, _ handler: @escaping @Sendable (NotificationBatch<Machine>) -> Void
     ) -> Pipeline<Machine>
@@ -67,7 +67,7 @@ extension BenchWork {
     }
 }
 
-/// Puts and gets.
+/// The workload of puts and gets for a `kv` cluster.
 struct KeyValueWork: BenchWork {
     private let plan: BenchPlan
     private let keys: [KeyValue.Key]
@@ -75,7 +75,7 @@ struct KeyValueWork: BenchWork {
     /// Whether the next operation of the mix `mixed` is a read.
     private var readIsNext = false
 
-    /// Clients start at different keys.
+    /// Creates the workload of the client with the number `client`. Each client starts at a different key.
     init(_ plan: BenchPlan, keys: [KeyValue.Key], client: Int) {
         self.plan = plan
         self.keys = keys
@@ -125,7 +125,7 @@ struct KeyValueWork: BenchWork {
     }
 }
 
-/// Commands to the counter.
+/// The workload of increments for a `counter` cluster.
 struct CounterWork: BenchWork {
     private let command: Counter.Command
 
@@ -136,6 +136,7 @@ struct CounterWork: BenchWork {
             contentsOf: correlations.lazy.map { [command] in (command: command, correlation: $0) })
     }
 
-    // Replies and answers of the counter have one type; every one of them is a success.
+    // The counter's commands and queries both return `Int64`, so this method meets both `refusal` requirements. Every
+    // result is a success.
     func refusal(_ reply: Int64) -> FlotillaError? { nil }
 }

@@ -4,15 +4,15 @@ import FlotillaWire
 import Foundation
 import X509
 
-/// The folder in which `certs create` keeps an authority and the certificates that it has signed. It contains
-/// `authority`, and a `certs-dir` for each name, such as `node/n1` and `client/app`.
+/// The directory in which `certs create` keeps a certificate authority (CA) and the certificates that the CA has
+/// signed. It contains `authority`, and one `certs-dir` for each name, such as `node/n1` and `client/app`.
 struct CertificateFolder {
-    /// How long an authority is valid.
+    /// The lifetime of a new certificate authority, in days.
     private static let authorityDays = 3_650
 
     let path: String
 
-    /// The authority that signs, and the file that lists all trusted authorities.
+    /// The certificate authority that signs new certificates, and the file that lists all trusted authorities.
     struct Authority {
         var signer: CertificateAuthority
         var file: SecurityFile
@@ -29,7 +29,7 @@ struct CertificateFolder {
 
     private var authorityFolder: String { "\(path)/authority" }
 
-    /// Loads the authority, or creates one if there is none.
+    /// Loads the certificate authority, or creates it if the directory has none.
     func authority() throws -> Authority {
         let (certificates, key) = ("\(authorityFolder)/ca.crt", "\(authorityFolder)/ca.key")
         let files = FileManager.default
@@ -43,7 +43,8 @@ struct CertificateFolder {
         return Authority(signer: signer, file: try SecurityFile(certificates), isNew: true)
     }
 
-    /// If the file has several authorities, the one that matches the key signs. This lets a new one replace an old one.
+    /// Loads an existing certificate authority. If `ca.crt` contains several certificates, the one that matches the key
+    /// is used for signing, which allows the authority to be rotated.
     private func authority(_ certificates: String, _ key: String) throws -> Authority {
         let (file, key) = (try SecurityFile(certificates), try Credentials.key(SecurityFile(key)).key)
         let all = try Trust(file).authorities.bestFirst(at: .now)
@@ -58,8 +59,9 @@ struct CertificateFolder {
         return Authority(signer: CertificateAuthority(certificate: own, key: key), file: file, isNew: false)
     }
 
-    /// Creates a certificate for a name. It keeps an existing one that covers these hosts and has more than a third of
-    /// its life left. New files are checked before they are written, so that unusable ones never replace good ones.
+    /// Creates or renews the certificate for a name. An existing certificate is kept if it is signed by `authority`,
+    /// covers `hosts` and has more than a third of its lifetime left. New files are validated before they are written,
+    /// so that unusable files never replace working files.
     func provide(
         _ name: CertifiedName, hosts: [GeneralName], days: Int, by authority: Authority
     ) async throws -> Provided {
@@ -96,7 +98,8 @@ struct CertificateFolder {
         return credentials
     }
 
-    /// Returns a warning for each folder that is not among `names` and that `provide` would have changed.
+    /// Returns a warning for each certificate directory that is not in `names`, but that needs to be renewed or
+    /// repaired.
     func leftOut(beside names: [CertifiedName], by authority: Authority) async throws -> [String] {
         let named = Set(names.map(folder(of:)))
         var lines: [String] = []
@@ -120,7 +123,7 @@ struct CertificateFolder {
 
     private func folder(of name: CertifiedName) -> String { "\(path)/\(name.role.rawValue)/\(name.name)" }
 
-    /// Makes a folder, and those above it.
+    /// Creates a directory and any missing parent directories.
     private static func make(_ folder: String, _ attributes: [FileAttributeKey: Any]? = nil) throws {
         do {
             try FileManager.default.createDirectory(
@@ -132,7 +135,8 @@ struct CertificateFolder {
         }
     }
 
-    /// The folders that may be a `certs-dir`, in order: this one, or those below it.
+    /// Returns the certificate directories to inspect: `path` itself if it contains a certificate, and otherwise its
+    /// node and client subdirectories.
     func folders() throws -> [String] {
         if isCertsDirectory { return [path] }
         let found = try foldersBelow()
@@ -153,8 +157,8 @@ struct CertificateFolder {
         }
     }
 
-    /// Returns the file of authorities that `certs create` copies into each of `folders()`; `nil` if this user can't
-    /// see one, as on a node's host.
+    /// Returns the list of trusted authorities (`authority/ca.crt`) that `certs create` copies into each certificate
+    /// directory. Returns `nil` if the file is missing or inaccessible, as on a node's host.
     func sharedAuthorities() throws -> SecurityFile? {
         var top = path
         if isCertsDirectory {
@@ -168,9 +172,10 @@ struct CertificateFolder {
 }
 
 extension Credentials {
-    /// Returns what is wrong with these credentials now, if the rest of the fleet trusts the authorities in `shared`.
+    /// Returns a description of the problem with these credentials, or `nil` if they are currently usable and trust the
+    /// same authorities as `shared`.
     ///
-    /// - Parameter shared: `nil` if it is unknown which authorities the others trust.
+    /// - Parameter shared: the authorities that the rest of the fleet trusts; `nil` if unknown.
     func problem(comparedWith shared: SecurityFile?) async -> String? {
         if let complaint = complaint(at: .now) { return complaint }
         guard let shared else { return nil }
@@ -186,12 +191,12 @@ extension Credentials {
 }
 
 extension Certificate {
-    /// The names and addresses of hosts that it is valid for.
+    /// The host names and IP addresses for which the certificate is valid.
     var hosts: [GeneralName] {
         ((try? extensions.subjectAlternativeNames) ?? SubjectAlternativeNames()).filter { $0.host != nil }
     }
 
-    /// Whether more than a third of its life is left.
+    /// Returns whether more than a third of the certificate's lifetime is left.
     fileprivate func isFresh(at now: Date) -> Bool {
         3 * notValidAfter.timeIntervalSince(now) > notValidAfter.timeIntervalSince(notValidBefore)
     }

@@ -21,21 +21,21 @@ struct ProvidedView: Encodable {
 /// What `certs show` prints as JSON for each certificate.
 struct CertificateView: Encodable {
     var folder: String
-    /// Missing if the certificate can't be read, like the other details of the certificate.
+    /// The name in the certificate. This and the following details are omitted if the certificate can't be read.
     var name: String?
     var hosts: [String] = []
     var valid_from: String?
-    /// When the certificate expires, or an authority above it if that is earlier.
+    /// When the certificate expires, or when an authority in its chain expires if that is earlier.
     var valid_until: String?
-    /// The authority that expires then; missing if it is the certificate itself.
+    /// The authority whose expiry determines `valid_until`; omitted if the certificate itself expires first.
     var limited_by: String?
     var problem: String?
     /// Notes on unused content in the files; missing if there is none.
     var notes: [String]?
 
-    /// Looks at the files of a folder.
+    /// Reads and checks the certificate files in `folder`.
     ///
-    /// - Parameter shared: the authorities that the others trust; `nil` if that is not known.
+    /// - Parameter shared: the authorities that the rest of the fleet trusts; `nil` if unknown.
     init(_ folder: String, comparedWith shared: SecurityFile?) async {
         self.folder = folder
         var credentials: Credentials?
@@ -45,7 +45,7 @@ struct CertificateView: Encodable {
             limited_by = credentials.limitingAuthority
             notes = credentials.notes.isEmpty ? nil : credentials.notes
         }
-        // What can be read is shown, whatever is wrong with the rest.
+        // Read the certificate separately, so that its details are shown even if the other files are unusable.
         guard let file = try? SecurityFile("\(folder)/\(CertificateFiles.certificate)"),
             let certificate = try? Credentials.certificates(file).first
         else { return }
@@ -55,7 +55,7 @@ struct CertificateView: Encodable {
         valid_until = (credentials?.expiry ?? certificate.notValidAfter).formatted(.iso8601)
     }
 
-    /// One line.
+    /// The line that `certs show` prints for this certificate in text format.
     var text: String {
         let limit = limited_by.map { ", when the authority \($0) expires" } ?? ""
         let parts: [String?] = [

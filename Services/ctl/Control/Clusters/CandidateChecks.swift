@@ -3,12 +3,13 @@ import FlotillaCommandLine
 import FlotillaFleet
 import FlotillaWire
 
-// Nodes accept new members and private stores on a candidate disk, because `Store.join` needs both. Whatever is created
-// there disappears when the real disk is mounted, so commands check first.
+// A candidate disk is a data directory other than the one that the fleet expects for a node, for example because a
+// volume is not mounted. Nodes accept new members and private stores there, because `Store.join` needs both. Anything
+// created there disappears when the expected directory is mounted, so the commands check first.
 
 extension FlotillaClient {
-    /// Throws if a new member would be placed on a candidate disk. An unreachable node causes only a warning, because a
-    /// member may be added while its node is down.
+    /// Throws if the new member's node is running with a data directory other than the one that the fleet expects. An
+    /// unreachable node causes only a warning, because a member may be added while its node is down.
     func checkDisk(of member: ServerID, _ context: ControlContext) async throws {
         guard let isCandidate = try await isOnCandidate(member) else {
             return context.errors.line(
@@ -19,7 +20,8 @@ extension FlotillaClient {
 }
 
 extension Store {
-    /// Allows a store on a candidate disk only if a reachable node has a store that it can join.
+    /// Throws if the store's node is running with a data directory other than the one that the fleet expects. If a
+    /// reachable node has a store with the same name, which this store can join, only prints a warning.
     func checkDisk(_ context: ControlContext) async throws {
         guard let isCandidate = try await client.isOnCandidate(server) else {
             throw FlotillaError(.unreachable, "node \(node.name) is not reachable")

@@ -106,7 +106,8 @@ struct ClusterCommand: ParsableCommand {
             noteMissing(started, context)
         }
 
-        /// The endpoints that answer, or else the nodes that were found through them. There is at least one.
+        /// Returns the configured endpoints that are reachable. If none of their addresses matches a reachable node,
+        /// returns the addresses of all reachable nodes. The result is never empty.
         private func endpointsUp(_ context: ControlContext) async throws -> [NodeAddress] {
             let reached = try await global.withClient(context) { try await $0.nodes() }.map(\.address)
             let endpoints = try global.addresses(context).filter(reached.contains)
@@ -164,7 +165,8 @@ struct ClusterCommand: ParsableCommand {
             guard list.silent.isEmpty else {
                 let silent = list.silent.map(\.description).joined(separator: "; ")
                 let warning = "clusters hosted only on these unreachable nodes are not listed: \(silent)"
-                // A health check of this node must not fail because another node is down.
+                // Only warn if the command is used as a local health check, which must not fail because another node is
+                // down.
                 if global.isHealthCheck { return context.errors.line("flotilla: \(warning)") }
                 throw ControlFailure(ControlFailure.incomplete, warning)
             }
@@ -275,6 +277,6 @@ struct SnapshotCommand: ControlCommand {
 }
 
 extension ServerID? {
-    /// The name, or a dash.
+    /// The member's name for display, or `-` if the value is `nil`.
     var text: String { self?.description ?? "-" }
 }

@@ -26,7 +26,8 @@ struct DeleteClusterCommand: ControlCommand {
         try await global.withClient(context, about: name) { client in
             do { try await client.deleteCluster(cluster) } catch let error as FlotillaError where error.code == .timeout
             {
-                // The outcome is unknown. For other requests a timeout means that nothing was done.
+                // Report a timeout as an unknown outcome, because the deletion may still happen. The default exit code
+                // for a timeout would mean that nothing was done.
                 throw ControlFailure(ControlFailure.unknown, error.description)
             }
         }

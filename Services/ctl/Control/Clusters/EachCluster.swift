@@ -2,12 +2,15 @@ import FlotillaClient
 import FlotillaCommandLine
 import FlotillaWire
 
-/// The results of doing something to many clusters. A failure does not hold up the others.
+/// Runs an operation on many clusters in parallel, and collects the results. A failure in one cluster does not stop the
+/// other operations.
 struct EachCluster<Value: Sendable> {
     private(set) var done: [Value] = []
     private var failures: [String] = []
 
-    /// - Parameter body: returns `nil` for a cluster that needs nothing.
+    /// Runs `body` once for each distinct name.
+    ///
+    /// - Parameter body: the operation, which returns `nil` if the cluster needs no action.
     init(_ names: [ClusterName], _ body: @escaping @Sendable (ClusterName) async throws -> Value?) async throws {
         let names = Set(names).sorted()
         let results = try await inParallel(names) { name -> Result<Value?, ControlFailure> in
@@ -21,7 +24,8 @@ struct EachCluster<Value: Sendable> {
         }
     }
 
-    /// Throws if a cluster has failed, or may have been missed.
+    /// Throws if the operation failed for any cluster, or if the unreachable nodes in `silent` may host clusters that
+    /// were missed. `verb` is the past participle for the message, such as "resized".
     func check(_ verb: String, silent: [SilentNode] = []) throws {
         guard failures.isEmpty else {
             let summary = "\(done.count.counted("cluster")) \(verb), \(failures.count) not"

@@ -13,7 +13,8 @@ struct KnownMembersView: Encodable {
         /// Whether the member's node responds, and uses the data directory in which the member was created.
         var reachable: Bool
 
-        /// The same columns as in a leader's list. Only a leader knows the match index.
+        /// The member's line in text format, with the same columns as when a leader responds. The match index is `-`,
+        /// because only a leader knows it.
         var line: String { "\(id)\t\(role)\t\(reachable ? "reachable" : "unreachable")\t-\t\(address)" }
     }
 

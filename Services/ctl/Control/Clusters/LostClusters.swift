@@ -3,9 +3,11 @@ import FlotillaCommandLine
 import FlotillaWire
 
 extension FlotillaClient {
-    /// Names the clusters that have lost all their members on standard error. No list of servers can show them.
+    /// Prints a warning about clusters that are in the catalogue but have no member on any node. Such clusters do not
+    /// appear in the nodes' cluster lists.
     func warnOfLostClusters(besides seen: [ClusterName], silent: [SilentNode], _ context: ControlContext) async throws {
-        // A silent node may have them, and the caller reports it.
+        // Skip the check if a node is unreachable, because that node may host the missing members. The caller reports
+        // unreachable nodes.
         guard silent.isEmpty else { return }
         let lost: [String]
         do { lost = try await lostClusters(besides: seen).map(\.description) } catch let error as FlotillaError {

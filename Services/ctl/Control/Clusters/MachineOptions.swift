@@ -20,7 +20,7 @@ struct MachineOptions: ParsableArguments {
 
     func validate() throws { _ = try configuration() }
 
-    /// The machine's own configuration.
+    /// Returns the state machine's settings from `--set` in encoded form; empty if no setting is given.
     func configuration() throws -> ByteBuffer {
         guard !settings.isEmpty else { return ByteBuffer() }
         switch machine {
@@ -40,7 +40,8 @@ struct MachineOptions: ParsableArguments {
         }
         var buffer = ByteBuffer()
         chosen.encode(into: &buffer)
-        // Check the settings now. The machine itself would refuse them only when its cluster starts.
+        // Validate the settings by decoding them now. Otherwise, the state machine would reject them only when the
+        // cluster starts.
         do { _ = try Settings(wholePiece: buffer) } catch { throw ValidationError("--set: \(error)") }
         return buffer
     }

@@ -25,7 +25,8 @@ struct MemberCommand: ParsableCommand {
                 let name = try global.clusterName()
                 do { return try await client.cluster(name, of: Counter.self).members() } catch {
                     if ControlFailure(error).exitCode == ControlFailure.unavailable {
-                        // If no member responds either, the original error explains the failure.
+                        // Ignore a failure of this fallback, because the original error is rethrown and explains the
+                        // problem.
                         try? await showKnownMembers(of: name, client, context)
                     }
                     throw error
@@ -47,7 +48,8 @@ struct MemberCommand: ParsableCommand {
         private func showKnownMembers(
             of name: ClusterName, _ client: FlotillaClient, _ context: ControlContext
         ) async throws {
-            // The command's timeout has already passed, so this wait is short.
+            // Wait for at most two seconds, because the request to the leader has already used up the command's
+            // timeout.
             let view = try await KnownMembersView(of: name, asking: client, timeout: min(global.duration, .seconds(2)))
             if global.output == .json { return try context.json(view) }
             for member in view.members { context.output.line(member.line) }
@@ -128,7 +130,8 @@ struct MemberCommand: ParsableCommand {
             if let changed {
                 try context.show(changed, as: global.output)
             } else if global.output == .text {
-                // The member had been removed already. This command has only stopped or deleted its server.
+                // The member had already been removed from the cluster, so this command has only stopped it or deleted
+                // its data.
                 context.output.line("ok")
             }
         }

@@ -40,7 +40,8 @@ struct ResizeCommand: ControlCommand {
         try await global.withClient(context, about: name) { client in
             if let name { return try show([await resize(try ClusterName(name), client)], context) }
             let list = try await client.clusterList()
-            // Only a leader knows whether its cluster is short. Clusters without a leader are asked again below.
+            // Only a leader knows whether its cluster is under-replicated. With `--short`, include clusters without a
+            // leader, and check them again below.
             var meant = list.clusters.filter { cluster in
                 let leader = list.servers[cluster.id]?.first { $0.state == .leading }
                 return list.presence(of: cluster.id) == .running && (all || leader?.shortage.isEmpty != true)
@@ -61,7 +62,8 @@ struct ResizeCommand: ControlCommand {
         }
     }
 
-    /// Waits for a leader that is connected to a quorum, and asks that leader.
+    /// Returns whether the cluster is under-replicated, according to its leader. Waits up to the timeout for a leader
+    /// that is connected to a quorum.
     private func isShort(_ name: ClusterName, _ client: FlotillaClient) async throws -> Bool {
         let end = ContinuousClock.now + global.duration
         while true {

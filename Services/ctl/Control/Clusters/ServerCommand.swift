@@ -13,7 +13,7 @@ struct ServerCommand: ParsableCommand {
             """,
         subcommands: [Start.self, Stop.self, Restart.self, Delete.self, ShrinkCommand.self])
 
-    /// The server that a command is about.
+    /// The `cluster@node` argument that selects the member on which a subcommand acts.
     struct Target: ParsableArguments {
         @Argument(help: ArgumentHelp("The member, for example kv@n1.", valueName: "cluster@node"))
         var server: String
@@ -79,7 +79,7 @@ struct ServerCommand: ParsableCommand {
                     throw FlotillaError(.unsupported, "node \(server.node) runs a release that is too old for --id")
                 }
                 try await client.deleteServer(server)
-                // The server is deleted by now, so a failure of this request is ignored.
+                // Ignore a failure of this request, because the member has already been deleted.
                 return (before, try? await client.servers(named: server))
             }
             try context.show("deleted", server, as: global.output)
@@ -93,7 +93,7 @@ struct ServerCommand: ParsableCommand {
     }
 }
 
-/// A command that acts on a single server and reports the result in one word.
+/// A subcommand that acts on a single member, and prints one word and the member's name on success.
 private protocol ServerAction: ControlCommand {
     var target: ServerCommand.Target { get }
     var global: GlobalOptions { get }

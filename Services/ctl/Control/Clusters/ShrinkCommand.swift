@@ -48,7 +48,8 @@ struct ShrinkCommand: ControlCommand {
         if yes { try context.show("alone", server, as: global.output) }
     }
 
-    /// Throws if anything speaks against it. Without `--yes` that is all.
+    /// Makes the chosen member the only member of its cluster, or throws if a safety check fails. Without `--yes`, only
+    /// performs the checks.
     private func shrink(_ survivors: Survivors, _ client: FlotillaClient) async throws {
         if let objection = survivors.objection {
             throw ControlFailure(
@@ -104,13 +105,13 @@ struct ShrinkCommand: ControlCommand {
         while true {
             let survivors = try await Survivors(choosing: server, of: global.id, client)
             guard survivors.isLed, !survivors.areMajority, .now < end else { return survivors }
-            // Pause before asking again.
+            // Poll until the old leader notices that it has lost its majority and steps down.
             try await Task.sleep(for: .milliseconds(100))
         }
     }
 
-    /// Throws if another survivor was shrunk at the same time. Each command checks after its own shrink, so of two
-    /// concurrent commands at least one sees the other.
+    /// Throws if another surviving member was concurrently made the only member too. Each command checks after its own
+    /// change, so at least one of two concurrent commands detects the conflict.
     private func checkIsAlone(_ survivors: Survivors, _ client: FlotillaClient) async throws {
         for other in survivors.others where other.voters != 1 {
             let now = try await client.survivors(named: other.id).first { $0.uid == other.uid }
@@ -123,7 +124,8 @@ struct ShrinkCommand: ControlCommand {
         }
     }
 
-    /// Prints the state of the server's log, and the members that would be left out.
+    /// Prints what `--yes` would do: the state of the chosen member's log, the unreachable members, and any reason why
+    /// the command would be rejected.
     private func explain(_ survivors: Survivors, _ context: ControlContext) {
         let found = survivors.chosen
         context.output.line(Self.warning)

@@ -15,7 +15,7 @@ struct StoreCommand: ParsableCommand {
             Start.self, Stop.self, Join.self, Reset.self, Members.self, Nodes.self, Wait.self, List.self,
         ])
 
-    /// The store that a command is about.
+    /// The optional argument that selects the store on which a subcommand acts.
     struct Target: ParsableArguments {
         @Argument(help: "The store's name.") var store: String?
 
@@ -166,7 +166,7 @@ struct StoreCommand: ParsableCommand {
 }
 
 extension GlobalOptions {
-    /// Does something with a store as the first node sees it.
+    /// Connects to the store on the node at the first endpoint, runs `body`, and closes the connection.
     fileprivate func withStore<Result>(
         _ name: ClusterName?, _ context: ControlContext, _ body: (Store) async throws -> Result
     ) async throws -> Result {

@@ -1,25 +1,26 @@
 import FlotillaClient
 import FlotillaWire
 
-/// A server whose node has answered, with what `server shrink` needs to compare it with others.
+/// The status of a member on a reachable node, which `server shrink` uses to compare the member with the other
+/// surviving members.
 struct Survivor: Sendable {
     var id: ServerID
     var uid: ServerUID
     var cluster: ClusterID
-    /// A word for people, such as "stopped".
+    /// The member's state for display, such as "stopped".
     var state: String
     var leader: ServerID?
-    /// The members of its cluster, and how many of them vote, as this server knows them.
+    /// The cluster's members and its number of voters, according to this member's configuration.
     var members: [ServerID]
     var voters: Int
     var isVoter: Bool
-    /// The last entry of its log.
+    /// The term and index of the last entry in the member's log.
     var end: (term: UInt64, index: UInt64)
-    /// An entry that is known to be committed.
+    /// An index that this member knows to be committed.
     var committed: UInt64
 
     var isLeader: Bool { leader == id }
-    /// Whether its log is unknown, because it is damaged or was left behind.
+    /// Whether the member is in the `lost` state, in which its files are unusable and its log is unknown.
     var isLost: Bool { state == "lost" }
 }
 
@@ -44,10 +45,12 @@ extension Survivor {
 }
 
 extension FlotillaClient {
-    /// Asks a node for its servers of one name. That needs only the right to observe that cluster.
+    /// Asks a node for the status of its members named `id`. This requires the `observe` permission only for that
+    /// cluster.
     func survivors(named id: ServerID) async throws -> [Survivor] {
         if let servers = try await servers(named: id) { return servers.map(Survivor.init) }
-        // A node before release 0.3 shows its logs only in its overview, which needs the right to all clusters.
+        // Fall back to the overview, because nodes before release 0.3 report log positions only there. The overview
+        // requires permission to observe all clusters.
         async let (overview, clusters) = (overview(of: id.node), clusters())
         return try await FleetState(nodes: [overview], clusters: clusters).clusters.compactMap { cluster in
             cluster.servers[id.node].flatMap { $0.id == id ? Survivor($0, of: cluster) : nil }

@@ -2,14 +2,17 @@ import FlotillaClient
 import FlotillaCommandLine
 import FlotillaWire
 
-/// The servers of a cluster that answer, and the one that is to be its only member.
+/// The reachable members of a cluster, and the member that `server shrink` is to make the only member. Decides whether
+/// shrinking is safe.
 struct Survivors {
     let chosen: Survivor
-    /// The servers whose logs are known, in order of their names.
+    /// The reachable members that are not `lost`, sorted by name.
     private let all: [Survivor]
     private let answered: Set<NodeName>
 
-    /// - Parameter answered: the nodes that have said which servers they have.
+    /// Selects the members of the chosen member's cluster from `servers`.
+    ///
+    /// - Parameter answered: the nodes that have responded with a list of their members.
     init(chosen: Survivor, among servers: [Survivor], answered: Set<NodeName> = []) {
         self.chosen = chosen
         self.answered = answered
@@ -20,23 +23,23 @@ struct Survivors {
 
     var leader: Survivor? { all.first(where: \.isLeader) }
 
-    /// Whether any server leads or knows a leader.
+    /// Whether any reachable member is the leader or knows of a leader.
     var isLed: Bool { all.contains { $0.leader != nil } }
 
-    /// The members whose nodes do not answer.
+    /// The members whose nodes have not responded.
     var silent: [ServerID] { best.members.filter { !answered.contains($0.node) } }
 
-    /// The server with the latest log: by the term of its last entry first. A deposed leader may have the longest log, and
-    /// yet lack acknowledged entries.
+    /// The member with the most up-to-date log, compared by last term and then by last index. A deposed leader may have
+    /// the longest log and still lack acknowledged entries.
     private var best: Survivor { all.reduce(chosen) { $0.end < $1.end ? $1 : $0 } }
 
-    /// Whether enough voters answer to elect a leader, once those that are stopped are started. A server may not know
-    /// that it was removed, so the latest log says who is a member.
+    /// Whether enough voters are reachable to elect a leader, once any stopped voters are started. Membership is taken
+    /// from the most up-to-date log, because a member may not know that it was removed.
     var areMajority: Bool { 2 * all.count { $0.isVoter && best.members.contains($0.id) } > best.voters }
 
-    /// Why the cluster should not be shrunk to the chosen server; `nil` if nothing speaks against it.
+    /// The reason why the cluster should not be shrunk to the chosen member; `nil` if shrinking is safe.
     var objection: String? {
-        // The same command may be repeated.
+        // Accept a cluster that has already been shrunk to this member, so that the command can be repeated.
         if chosen.voters == 1, chosen.isLeader { return nil }
         if let leader { return "\(leader.id) is the leader of the cluster" }
         if let follower = all.first(where: { $0.leader.map { !answered.contains($0.node) } ?? false }) {
@@ -53,10 +56,11 @@ struct Survivors {
 }
 
 extension Survivors {
-    /// Asks all nodes for their servers of the chosen server's cluster.
+    /// Asks all nodes for their members of the chosen member's cluster.
     ///
-    /// - Parameter cluster: chooses among clusters of the same name.
-    /// - Throws: `FlotillaError` if the chosen server's node does not answer, or if any node refuses the client.
+    /// - Parameter cluster: the cluster ID, which selects among clusters with the same name.
+    /// - Throws: `FlotillaError` if the chosen member's node does not respond, or if any node denies the client
+    ///   permission.
     init(choosing server: ServerID, of cluster: ClusterID?, _ client: FlotillaClient) async throws {
         let nodes = Set(try await client.nodes().map(\.name)).union([server.node]).sorted()
         let answers = try await inParallel(nodes) { node -> (node: NodeName, servers: [Survivor])? in

@@ -1,15 +1,15 @@
 import FlotillaText
 
-/// How a file holds keys and values.
+/// The format of a file of key-value pairs, for `import` and `export`.
 enum FileFormat: String, CaseIterable, Sendable {
     /// One pair per line: the key, a TAB, the value.
     case tsv
-    /// A table, as spreadsheets save it.
+    /// Comma-separated values, as spreadsheets save them.
     case csv
     /// JSON Lines: an object for each pair.
     case jsonl
 
-    /// The format that a name such as `csv` or `ndjson` stands for, in any case.
+    /// Parses a format name such as `csv` or `ndjson`, ignoring case.
     init?(word: String) {
         switch word.lowercased() {
         case "tsv", "tab": self = .tsv
@@ -35,7 +35,7 @@ enum RecordStyle: Equatable, Sendable {
     /// JSON objects.
     case objects
 
-    /// - Parameter format: the format that the user or the file's extension specifies.
+    /// Creates the style for a format that the user or the file's extension specifies.
     init(_ format: FileFormat) {
         switch format {
         case .tsv: self = .table(separators: [.tab])

@@ -1,8 +1,9 @@
 import FlotillaText
 
-/// The notes on a file. Each note is recorded once, for the first line that it applies to.
+/// Collects the warnings about an imported file. Each distinct warning is recorded once, with the first line that it
+/// applies to.
 struct FileNotes: Equatable, Sendable {
-    /// The most notes that are kept. An endless stream could produce new ones forever.
+    /// The maximum number of notes to keep, because an endless stream could produce new notes indefinitely.
     static let countMax = 20
 
     private(set) var all: [FileFinding] = []
@@ -12,10 +13,12 @@ struct FileNotes: Equatable, Sendable {
         all.append(FileFinding(line: line, all.count < Self.countMax ? text : "further notes are left out"))
     }
 
-    /// Notes a byte order mark that is not at the start of the file. Files that were joined have them.
+    /// Adds a note about a byte order mark that was skipped at the start of a later line, as occurs in concatenated
+    /// files.
     mutating func addSkippedMark(line: Int) { add(line: line, "begins with a byte order mark, which is left out") }
 
-    /// Notes a byte order mark inside a record. It gets there if a file without a last line end is joined with another.
+    /// Adds a note if the record contains a byte order mark. That happens if a file without a final newline is
+    /// concatenated with another file.
     mutating func addStoredMark(in record: FileRecord) {
         guard UTF8Text.hasMark(record.key) || UTF8Text.hasMark(record.value) else { return }
         add(line: record.line, "has a byte order mark, which is stored too; is a line end missing before it?")
@@ -23,6 +26,6 @@ struct FileNotes: Equatable, Sendable {
 }
 
 extension String {
-    /// A name from a file, short enough for a message.
+    /// The string truncated for use in a message, if it is longer than 80 bytes.
     var shortened: String { utf8.count <= 80 ? self : String(unicodeScalars.prefix(60)) + "…" }
 }

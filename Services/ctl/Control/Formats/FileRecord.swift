@@ -1,11 +1,12 @@
 import FlotillaText
 import FlotillaWire
 
-/// A key and its value, as a file has them.
+/// A key-value pair that was read from an imported file.
 struct FileRecord: Equatable, Sendable {
-    /// The bytes of a put besides its key and value: the kind of command, and both lengths.
+    /// The size of an encoded put command without its key and value: the command's tag and two lengths.
     private static let putBytes = 9
-    /// The longest text of a record that a cluster can accept, even if all of it is escaped.
+    /// The maximum length of a record in a file: enough for the largest command that a cluster can accept, even if
+    /// every byte is escaped.
     static let textBytesMax = 6 * Limits.commandBytesMax + (64 << 10)
 
     /// The line on which the record begins, counted from 1.
@@ -13,7 +14,9 @@ struct FileRecord: Equatable, Sendable {
     let key: [UInt8]
     let value: [UInt8]
 
-    /// - Throws: if the key is empty, or the pair is too large for any cluster.
+    /// Creates a record after checking its size.
+    ///
+    /// - Throws: `FileFinding` if the key is empty, or the pair is too large for any cluster.
     init(line: Int, key: [UInt8], value: [UInt8]) throws(FileFinding) {
         guard !key.isEmpty else { throw FileFinding(line: line, "the key is empty") }
         guard key.count <= Limits.keyBytes else {
@@ -29,20 +32,21 @@ struct FileRecord: Equatable, Sendable {
     }
 }
 
-/// Parses records from UTF-8 text that arrives piece by piece.
+/// Parses records incrementally from UTF-8 text that arrives in chunks.
 protocol RecordParser: Sendable {
-    /// Takes more text and appends the records that are now complete. If it throws, `records` gets only records from
-    /// before the invalid line.
+    /// Parses the next chunk of text, and appends the completed records to `records`. If this throws, `records`
+    /// contains only records from before the invalid line.
     ///
-    /// - Parameter isLast: whether the file ends here.
+    /// - Parameter isLast: whether this is the last chunk of the file.
     mutating func read(_ text: [UInt8], isLast: Bool, into records: inout [FileRecord]) throws(FileFinding)
 
-    /// The notes on the text so far.
+    /// The warnings about the text that has been parsed so far.
     var notes: [FileFinding] { get }
 }
 
 extension RecordParser {
-    /// Throws if an unfinished record is too long, before it fills the memory.
+    /// Throws if the unfinished record that starts at `line` already exceeds `FileRecord.textBytesMax`, so that
+    /// malformed input cannot exhaust the memory.
     func check(_ openBytes: Int, since line: Int) throws(FileFinding) {
         guard openBytes > FileRecord.textBytesMax else { return }
         throw FileFinding(line: line, "the record that begins here is too long: is a newline or a quote missing?")

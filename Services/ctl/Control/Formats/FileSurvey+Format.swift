@@ -1,7 +1,9 @@
 import FlotillaText
 
 extension FileSurvey {
-    /// - Parameter notes: receives the notes for the user about the choice.
+    /// Chooses how to split the file into records, based on the explicit format, the file's extension and its contents.
+    ///
+    /// - Parameter notes: receives a note if the contents override the extension.
     private func style(_ format: FileFormat?, fileName: String, _ notes: inout [FileFinding]) -> RecordStyle {
         if let format { return RecordStyle(format) }
         guard let named = FileFormat(fileName: fileName), named != .tsv else { return .lines }
@@ -12,12 +14,13 @@ extension FileSurvey {
         return .lines
     }
 
-    /// Returns a reader for the records of the file, from its first byte on.
+    /// Returns a reader for the file's records, positioned at the start of the file.
     ///
     /// - Parameters:
     ///   - format: the format that the user has specified, if any.
-    ///   - fileName: its extension may select a format too, unless the file is TSV.
-    /// - Throws: if it is not certain how the file must be read.
+    ///   - fileName: the file's name. Without `format`, its extension selects the format, unless the contents are plain
+    ///     TSV.
+    /// - Throws: `FileFinding` if the encoding or the layout of the file is ambiguous.
     func reader(_ format: FileFormat?, fileName: String) throws(FileFinding) -> RecordReader {
         var notes: [FileFinding] = []
         let style = style(format, fileName: fileName, &notes)

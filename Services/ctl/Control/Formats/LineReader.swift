@@ -10,7 +10,8 @@ struct LineReader: RecordParser {
     private var searched = 0
     private var line = 0
     private var noted = FileNotes()
-    /// The line of the first record if its value is blank, as that of a title is. The next record resets it.
+    /// The line number of the first record if that record has a blank value, and may therefore be a title. Cleared by
+    /// the next record.
     private var titleLine: Int?
     private var isFirst = true
 
@@ -23,7 +24,7 @@ struct LineReader: RecordParser {
             let found = pending[max(start, searched)...].firstIndex(of: .lineFeed)
             guard let lineEnd = found ?? (isLast ? pending.count : nil) else { break }
             line += 1
-            // The only line of the file, if it has no LF.
+            // Detect a file without any LF, whose lines may be separated by CR alone.
             let isAll = line == 1 && found == nil
             if let record = try record(pending[start..<lineEnd], isAll: isAll) { records.append(record) }
             start = lineEnd + 1
@@ -83,7 +84,8 @@ struct LineReader: RecordParser {
 extension FileRecord {
     /// Whether the line may be a row with the names of the columns.
     fileprivate func namesColumns(isFirst: Bool) -> Bool {
-        // Splitting each line into cells would slow down large files. A later header row begins with "key" or "value".
+        // Split the line into cells only if it is the first line or begins with "key" or "value", because splitting
+        // every line would slow down large files.
         guard isFirst || key.isName("key") || key.isName("value") else { return false }
         let cells = value.split(separator: .tab).map { Array($0) }
         return TableRow(line: line, cells: [key] + cells).namesColumns

@@ -8,7 +8,7 @@ struct ObjectReader: RecordParser {
     private var isInString = false
     private var isEscaped = false
     private var lines = LineCounter()
-    /// The line on which the open array begins.
+    /// The line on which the enclosing JSON array begins; `nil` outside an array.
     private var arrayLine: Int?
     /// How many bytes of a byte order mark have been read so far.
     private var markCount = 0

@@ -1,8 +1,8 @@
 import FlotillaText
 import Foundation
 
-/// A pair as a JSON object: `{"key":"a","value":"1"}`. Bytes that are not UTF-8 are written in Base64, as `key_base64`
-/// and `value_base64`.
+/// Reads and writes a key-value pair as a JSON object: `{"key":"a","value":"1"}`. Bytes that are not UTF-8 are written
+/// in Base64, as `key_base64` and `value_base64`.
 enum ObjectText {
     private struct Fields: Decodable {
         var key: String?
@@ -15,6 +15,8 @@ enum ObjectText {
 
     private static let usedNames = ["key", "key_base64", "value", "value_base64"].map { Array($0.utf8) }
 
+    /// Parses one JSON object into a record.
+    ///
     /// - Parameter notes: receives a note for each field that is ignored.
     static func read(_ object: [UInt8], line: Int, notes: inout FileNotes) throws(FileFinding) -> FileRecord {
         let fields: Fields
@@ -48,7 +50,8 @@ enum ObjectText {
         }
     }
 
-    /// Returns the field names of a valid object. `JSONDecoder` does not report duplicates.
+    /// Returns the top-level field names of a valid JSON object, including duplicates, which `JSONDecoder` does not
+    /// report.
     private static func names(in object: [UInt8]) -> [[UInt8]] {
         var names: [[UInt8]] = []
         var (depth, isInString, isEscaped) = (0, false, false)
@@ -71,7 +74,8 @@ enum ObjectText {
         return names
     }
 
-    /// The decoder has accepted the whole object, so it accepts each name in it.
+    /// Removes the quotes from a field name and resolves its escapes. Decoding the name cannot fail, because the
+    /// decoder has already accepted the whole object.
     private static func unquoted(_ text: ArraySlice<UInt8>) -> [UInt8] {
         guard text.contains(.backslash), let plain = try? decoder.decode(String.self, from: Data(text)) else {
             return Array(text.dropFirst().dropLast())

@@ -1,6 +1,7 @@
 import FlotillaText
 
-/// Reads the records of a file, piece by piece. To read the file again, use a copy made before the first piece.
+/// Decodes and parses the records of a file, chunk by chunk. To read the file again, use a copy of this value that was
+/// made before the first chunk.
 struct RecordReader: Sendable {
     private var decoder: TextDecoder
     private var parser: any RecordParser
@@ -15,10 +16,10 @@ struct RecordReader: Sendable {
     /// The notes on how the file has been interpreted so far.
     var notes: [FileFinding] { encodingNotes + parser.notes }
 
-    /// Takes more bytes and appends the records that are now complete. If it throws, `records` gets only records from
-    /// before the invalid line.
+    /// Parses the next chunk of bytes, and appends the completed records to `records`. If this throws, `records`
+    /// contains only records from before the invalid line.
     ///
-    /// - Parameter isLast: whether the file ends here.
+    /// - Parameter isLast: whether this is the last chunk of the file.
     mutating func read(
         _ piece: [UInt8], isLast: Bool, into records: inout [FileRecord]
     ) throws(FileFinding) {

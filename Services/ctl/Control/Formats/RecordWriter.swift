@@ -9,7 +9,7 @@ struct RecordWriter: Sendable {
     /// The first bytes of the file. For CSV: a byte order mark, by which Excel recognizes UTF-8, and the header row.
     var head: [UInt8] { format == .csv ? UTF8Text.mark + "key,value,escaped\n".utf8 : [] }
 
-    /// Appends a pair.
+    /// Appends a key-value pair to `text` as one line in the writer's format.
     func append(key: [UInt8], value: [UInt8], to text: inout [UInt8]) {
         switch format {
         case .tsv where Self.fitsLine(key, value): text += key + [.tab] + value
@@ -19,7 +19,8 @@ struct RecordWriter: Sendable {
         text.append(.lineFeed)
     }
 
-    /// Whether the pair survives as a line of TSV, both when it is read literally and by the rules of spreadsheets.
+    /// Returns whether the pair can be written as a plain TSV line that reads back unchanged, both literally and under
+    /// the quoting rules of spreadsheets.
     private static func fitsLine(_ key: [UInt8], _ value: [UInt8]) -> Bool {
         func fits(_ bytes: [UInt8]) -> Bool {
             guard let first = bytes.first, first != .space, first != .quote, bytes.last != .space else { return false }

@@ -7,7 +7,7 @@ struct TableRow: Equatable, Sendable {
     var cells: [[UInt8]] = []
     /// Whether leading spaces were dropped from a cell other than the first.
     var hasSpaces = false
-    /// Whether it began with a byte order mark, which was dropped.
+    /// Whether the row began with a byte order mark, which was dropped.
     var hadMark = false
 
     /// The number of cells that are not blank.
@@ -15,7 +15,7 @@ struct TableRow: Equatable, Sendable {
 }
 
 extension [UInt8] {
-    /// Whether there is nothing but spaces and TABs.
+    /// Whether the bytes are empty or consist only of spaces and tabs.
     var isBlank: Bool { allSatisfy { $0 == .space || $0 == .tab } }
 }
 
@@ -27,7 +27,7 @@ struct RowReader: Sendable {
         case before
         case inText
         case inQuotes
-        /// Directly after a quote, which closes the cell unless another one follows.
+        /// Directly after a quote inside a quoted cell. The quote closes the cell unless a second quote follows.
         case atQuote
         /// After the closing quote and a space.
         case afterQuotes
@@ -43,18 +43,20 @@ struct RowReader: Sendable {
     /// The line of the last opening quote.
     private var quoteLine = 1
 
-    /// - Parameter dropsSpaces: whether spaces before a cell don't belong to it.
+    /// Creates a reader for cells that are separated by `separator`.
+    ///
+    /// - Parameter dropsSpaces: whether leading spaces are removed from each cell.
     init(separator: UInt8, dropsSpaces: Bool) {
         self.separator = separator
         self.dropsSpaces = dropsSpaces
     }
 
-    /// The first line and the size so far of the unfinished row.
+    /// The starting line and the current size of the row that is not complete yet.
     var open: (line: Int, byteCount: Int) {
         (row?.line ?? lines.line, cell.count + (row?.cells.reduce(0) { $0 + $1.count } ?? 0))
     }
 
-    /// Takes more text and appends the rows that are now complete.
+    /// Parses the next chunk of text, and appends the completed rows to `rows`.
     mutating func read(_ text: [UInt8], isLast: Bool, into rows: inout [TableRow]) throws(FileFinding) {
         for byte in text {
             let line = lines.line

@@ -4,7 +4,7 @@ import FlotillaText
 ///
 /// The encoding is detected from the first lines. Otherwise the stream is read like a file with no specified format.
 struct StreamReader: RecordParser {
-    /// The bytes that have arrived while the first line is incomplete.
+    /// Buffers the input until the first line is complete.
     private var start: [UInt8] = []
     private var reader: RecordReader?
 

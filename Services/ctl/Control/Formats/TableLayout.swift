@@ -1,34 +1,34 @@
 import FlotillaText
 import Foundation
 
-/// Where the keys and the values of a table are.
+/// The layout of a CSV or TSV table: its separator, its header, and the columns of the keys and values.
 struct TableLayout: Equatable, Sendable {
-    /// The byte between two cells.
+    /// The byte that separates cells.
     var separator: UInt8
-    /// The last line above the records; 0 when the first one is a record.
+    /// The number of the last title or header line; 0 if the records start on the first line.
     var lastTitleLine = 0
     /// Whether there is anything above the header row.
     var hasTitle = false
     /// The column names from the header row, up to the last named column; empty without a header row.
     var names: [String] = []
-    /// The most cells that a row may have, even if the extra ones are empty.
+    /// The maximum number of cells in a row, including empty cells.
     var cellsMax = Int.max
     var keyColumn = 0
     var valueColumn = 1
-    /// The column that says whether key and value are written as `EscapedText`.
+    /// The position of the `escaped` column, which marks rows whose key and value are written as `EscapedText`.
     var escapedColumn: Int?
-    /// Whether spaces before a cell don't belong to it.
+    /// Whether leading spaces are removed from each cell.
     var dropsSpaces = false
     /// The notes for the user about the layout.
     var notes = FileNotes()
 
-    /// Finds out how a table is laid out.
+    /// Detects the layout of a table.
     ///
     /// - Parameters:
     ///   - text: the beginning of the table.
     ///   - isWhole: whether `text` is the whole table.
     ///   - separators: the possible separators.
-    /// - Throws: if more than one layout is possible. A header row removes all ambiguity.
+    /// - Throws: `FileFinding` if more than one layout is possible. A header row removes all ambiguity.
     static func find(in text: [UInt8], isWhole: Bool, separators: [UInt8]) throws(FileFinding) -> TableLayout {
         let declared = declaredSeparator(text)
         let lastTitleLine = declared == nil ? 0 : 1
@@ -58,7 +58,7 @@ struct TableLayout: Equatable, Sendable {
         return layout
     }
 
-    /// Returns advice for the user on a table that can be read in several ways.
+    /// Returns the advice for an ambiguous table, which is to add a header row.
     static func hint(_ separator: UInt8) -> String {
         let text = separator == .tab ? " TAB " : String(UnicodeScalar(separator))
         return "write a row key\(text)value above the first record"
@@ -97,7 +97,8 @@ struct TableSample {
     init(_ text: [UInt8], isWhole: Bool, separator: UInt8, after line: Int) {
         var reader = RowReader(separator: separator, dropsSpaces: true)
         var rows: [TableRow] = []
-        // An error only ends the sample. If this is the right separator, `TableReader` will report the error.
+        // Ignore a parse error, which only ends the sample early. If this separator is the correct one, `TableReader`
+        // will report the error.
         try? reader.read(text, isLast: isWhole, into: &rows)
         self.separator = separator
         self.rows = Array(rows.lazy.filter { $0.line > line && $0.filledCount > 0 }.prefix(Self.rowsMax))
@@ -108,7 +109,8 @@ struct TableSample {
     /// Whether each row has a key and a value.
     var hasPairs: Bool { !rows.isEmpty && rows.allSatisfy { $0.cells.count > 1 } }
 
-    /// Returns the layout that the header row gives; `nil` if there is none. The rows above it are a title.
+    /// Returns the layout that the header row defines, or `nil` if the sample has no header row. Rows above the header
+    /// row must be titles, and are skipped.
     func named() throws(FileFinding) -> TableLayout? {
         guard let position = rows.firstIndex(where: \.namesColumns) else { return nil }
         let row = rows[position]
@@ -140,7 +142,8 @@ extension TableLayout {
         dropsSpaces = row.hasSpaces
         let others = names.enumerated().filter { !Self.usedNames.contains($1) }
         guard !others.isEmpty else { return }
-        // An ignored column could swallow the rest of a value. Only the number of cells would reveal that.
+        // Limit the number of cells per row. If a value contains an unquoted separator, its remainder lands in an
+        // ignored column, and only the extra cell reveals that.
         cellsMax = row.cells.count
         let list = others.map { $1.isEmpty ? "number \($0 + 1)" : $1.shortened }.joined(separator: ", ")
         notes.add(line: row.line, "the columns \(list) are left out")
@@ -153,7 +156,8 @@ extension [UInt8] {
         String(decoding: self, as: UTF8.self).trimmingCharacters(in: .whitespacesAndNewlines).lowercased()
     }
 
-    /// Whether the cell has this name, which must be in lower case. A mismatch is detected quickly.
+    /// Returns whether the cell equals `name`, ignoring case and surrounding whitespace. `name` must be in lower case.
+    /// A mismatch is detected without allocating a string.
     func isName(_ name: String) -> Bool {
         let letters = lazy.filter { $0 > .space && $0 < 0x80 }.map { $0 | 0x20 }
         return letters.elementsEqual(name.utf8) && columnName == name
@@ -170,6 +174,7 @@ extension TableRow {
     /// Whether the row may be a title or a comment above a table.
     fileprivate var isTitle: Bool { filledCount < 2 || cells.first?.first == UInt8(ascii: "#") }
 
-    /// Whether it is a JSON object, as `RecordWriter` puts it between lines of TSV.
+    /// Whether the row is a single JSON object, which `RecordWriter` emits for pairs that don't fit on a plain TSV
+    /// line.
     var isObject: Bool { cells.first?.first == .openingBrace && filledCount == 1 }
 }

@@ -34,7 +34,8 @@ struct TableReader: RecordParser {
     private func repeatsNames(_ row: TableRow) throws(FileFinding) -> Bool {
         guard row.namesColumns else { return false }
         guard row.names == layout.names else {
-            // An export may have a record with the key 'key' and the value 'value'. Its 'escaped' cell identifies it.
+            // An exported file may contain a record whose key is "key" and whose value is "value". Its `escaped` cell,
+            // which is blank or "yes", distinguishes it from a header row.
             if let column = layout.escapedColumn, row.cells.count == layout.names.count,
                 row.cells[column].isBlank || row.cells[column].isName("yes")
             {

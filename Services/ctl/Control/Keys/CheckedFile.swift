@@ -4,19 +4,19 @@ import FlotillaText
 /// A file that has been read once to its end, to check that every record can be stored.
 struct CheckedFile: RecordSource {
     private let input: InputFile
-    /// Reads the records from the first one on.
+    /// A reader that is positioned at the start of the file, and is copied for each pass.
     private let reader: RecordReader
     let checkedCount: Int
     /// Notes for the user on how the file is interpreted.
     let notes: [FileFinding]
 
-    /// Reads a file to its end, without keeping it.
+    /// Reads and validates the whole file, without keeping its records in memory.
     ///
     /// - Parameters:
     ///   - format: the format that the user has specified, if any.
     ///   - name: the file's name.
     ///   - errors: the output that shows the progress.
-    /// - Throws: `FileFinding` for the first line that can't be used.
+    /// - Throws: `FileFinding` for the first invalid line.
     init(_ input: InputFile, _ format: FileFormat?, name: String, errors: ControlOutput) async throws {
         var progress = Progress(errors)
         defer { progress.clear() }

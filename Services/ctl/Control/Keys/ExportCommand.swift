@@ -39,7 +39,8 @@ struct ExportCommand: ControlCommand {
         }
     }
 
-    /// The file extensions of workbooks and compressed files.
+    /// The extensions of spreadsheet workbooks and compressed files, which `export` rejects because it cannot write
+    /// those formats.
     private static let otherEndings = [".xlsx", ".xls", ".ods", ".gz", ".zip", ".zst", ".xz", ".bz2"]
 
     private struct View: Encodable {
@@ -65,7 +66,8 @@ struct ExportCommand: ControlCommand {
                     }
                     try target.write(text)
                     count += items.count
-                    // Among records that are printed to a terminal, the progress line would look like a record.
+                    // Hide the progress line if the records are printed to a terminal, where it would look like a
+                    // record.
                     if file != "-" || !context.output.isTerminal { progress.show("\(count) records") }
                 }
                 let fate = permanentOnly ? "and are left out" : "which the file does not keep; see --permanent-only"

@@ -31,7 +31,7 @@ struct ImportCommand: ControlCommand {
     @OptionGroup var global: GlobalOptions
 
     func execute(_ context: ControlContext) async throws {
-        // A program may write into a pipe forever, so its lines are stored as they arrive.
+        // Store piped lines as they arrive instead of validating them first, because the pipe may never be closed.
         if format == nil, !dryRun, [nil, .tsv].contains(FileFormat(fileName: file)), StreamedInput.isStream(file) {
             return try await StreamedInput.with(file, context) { try await store($0, context) }
         }

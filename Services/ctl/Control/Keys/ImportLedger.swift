@@ -5,7 +5,7 @@ import FlotillaText
 import FlotillaWire
 import Synchronization
 
-/// Tracks the records of an import that are in flight, and the results of the others.
+/// Tracks the records of an import that are in flight, and counts the results of the completed puts.
 final class ImportLedger: Sendable {
     /// The progress of an import.
     struct Counts: Sendable, Equatable {
@@ -36,11 +36,11 @@ final class ImportLedger: Sendable {
     var counts: Counts { state.withLock { $0.counts } }
     /// Whether any record was stored, or may have been.
     var mayHaveStored: Bool { state.withLock { $0.counts.acknowledged > 0 || $0.hadUnknownOutcome } }
-    /// Why the import can't go on.
+    /// The first failure, which stops the import; `nil` if nothing has failed.
     var failure: ControlFailure? { state.withLock { $0.failure } }
 
-    /// Registers a record that is about to be put, and returns its correlation. Waits while an earlier put of the same
-    /// key is in flight, since a retry of that put could overwrite this one.
+    /// Registers a record that is about to be put, and returns its correlation ID. Waits while an earlier put of the
+    /// same key is in flight, because a retry of that put could overwrite the newer value.
     func begin(_ record: FileRecord) async -> UInt64 {
         while true {
             let correlation = state.withLock { state -> UInt64? in
@@ -63,7 +63,7 @@ final class ImportLedger: Sendable {
         }
     }
 
-    /// The record of an open put.
+    /// Returns the record of the in-flight put with the given correlation ID.
     func record(_ correlation: UInt64) -> FileRecord? { state.withLock { $0.open[correlation] } }
 
     /// Records the result of a put.
@@ -91,7 +91,8 @@ final class ImportLedger: Sendable {
         return again
     }
 
-    /// Adds the record's line to a refusal, which the record has caused. Other errors could have hit any record.
+    /// Converts the error of a put into a failure. A rejection is caused by the record, so its message gets the
+    /// record's line number. Other errors are unrelated to the record.
     private func failure(_ error: FlotillaError, of record: FileRecord) -> ControlFailure {
         var failure = ControlFailure(error)
         if failure.exitCode == ControlFailure.refused {
@@ -111,7 +112,9 @@ final class ImportLedger: Sendable {
 }
 
 extension ImportLedger.State {
-    /// - Parameter place: where the record is.
+    /// Counts the reply to a put, and records a failure if the value was not stored.
+    ///
+    /// - Parameter place: the record's file name and line, for the error message.
     fileprivate mutating func note(_ reply: KeyValue.Reply, _ place: @autoclosure () -> String) {
         switch reply {
         case .stored: counts.acknowledged += 1

@@ -5,7 +5,8 @@ import FlotillaText
 import FlotillaWire
 import NIOCore
 
-/// Runs an import. Three tasks work at once: one reads and puts records, one retries puts, one counts the results.
+/// Runs an import with three concurrent tasks: one reads records and submits puts, one retries puts, and one collects
+/// the results.
 struct Importer<Store: KeyStore>: Sendable {
     let store: Store
     let ledger: ImportLedger

@@ -3,9 +3,10 @@ import Foundation
 import NIOPosix
 import SystemPackage
 
-/// The bytes of a file or of standard input, to be read as often as they are needed.
+/// The contents of a file or of standard input, which can be read repeatedly.
 ///
-/// Input that can be read only once, such as a pipe, is buffered: in memory or, if it is long, in an unnamed file.
+/// Input that can be read only once, such as a pipe, is buffered in memory or, if it is large, in an unnamed temporary
+/// file.
 final class InputFile: Sendable {
     private static let pieceBytes = 1 << 20
     private static let memoryBytes = 16 << 20
@@ -15,7 +16,8 @@ final class InputFile: Sendable {
     let byteCount: Int
     private let memory: [UInt8]
     private let file: FileDescriptor?
-    /// The offset of the first byte in the file. Another process may have read the beginning of standard input.
+    /// The file offset at which the input starts. It can be nonzero for standard input, of which another process may
+    /// have read the beginning.
     private let start: Int64
 
     private init(_ name: String, memory: [UInt8]) {
@@ -35,9 +37,9 @@ final class InputFile: Sendable {
 
     deinit { try? file?.close() }
 
-    /// Opens a file, or takes all of standard input.
+    /// Opens a file. Input that is not a regular file is read to its end and buffered.
     ///
-    /// - Parameter path: `-` is standard input.
+    /// - Parameter path: the file's path, or `-` for standard input.
     static func open(_ path: String, _ context: ControlContext) async throws -> InputFile {
         try await NIOThreadPool.singleton.runIfActive {
             let source = try openSource(path, context)
@@ -49,7 +51,7 @@ final class InputFile: Sendable {
         }
     }
 
-    /// Returns all bytes of a file. Throws if it has more than `limit`.
+    /// Returns the contents of a file. Throws if the file is larger than `limit` bytes.
     static func contents(of path: String, atMost limit: Int, _ context: ControlContext) async throws -> [UInt8] {
         try await NIOThreadPool.singleton.runIfActive {
             let source = try openSource(path, context)
@@ -122,7 +124,8 @@ final class InputFile: Sendable {
                     count = try source.read(into: UnsafeMutableRawBufferPointer(buffer))
                 }
             } catch Errno.resourceTemporarilyUnavailable {
-                // Another process has made the terminal or the pipe non-blocking.
+                // Wait until the descriptor is readable, because another process has made the terminal or pipe
+                // non-blocking.
                 var place = pollfd(fd: source.rawValue, events: Int16(POLLIN), revents: 0)
                 _ = poll(&place, 1, -1)
             } catch {
@@ -131,9 +134,10 @@ final class InputFile: Sendable {
         }
     }
 
-    /// Passes all bytes to `body`, piece by piece from the beginning.
+    /// Passes the whole input to `body` in chunks, starting from the beginning.
     ///
-    /// - Parameter body: takes a piece, and whether it is the last. It is called at least once, even for empty input.
+    /// - Parameter body: receives a chunk, and whether it is the last. It is called at least once, even for empty
+    ///   input.
     func forEachPiece(_ body: (_ piece: [UInt8], _ isLast: Bool) async throws -> Void) async throws {
         var offset = 0
         repeat {

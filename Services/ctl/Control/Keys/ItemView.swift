@@ -5,7 +5,7 @@ import FlotillaWire
 import Foundation
 import NIOCore
 
-/// What a command that wrote something prints as JSON.
+/// The JSON output of commands that write a key, such as `put` and `delete`.
 struct WrittenView: Encodable {
     var index: UInt64
     var leader: String?
@@ -32,7 +32,8 @@ struct ItemView: Encodable {
         (value, value_base64) = Self.text(Array(item.value.readableBytesView))
     }
 
-    /// Bytes as text, or in Base64.
+    /// Returns the bytes as a string in the first element if they are valid UTF-8, and otherwise as Base64 in the
+    /// second element.
     static func text(_ bytes: [UInt8]) -> (String?, String?) {
         if let text = String(validating: bytes, as: UTF8.self) { return (text, nil) }
         return (nil, Data(bytes).base64EncodedString())

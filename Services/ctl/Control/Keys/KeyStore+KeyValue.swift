@@ -3,7 +3,7 @@ import FlotillaCommandLine
 import FlotillaMachines
 import FlotillaWire
 
-/// The keys of a `kv` cluster.
+/// The `KeyStore` for a cluster that runs the `kv` state machine.
 struct KeyValueKeys: KeyStore {
     let cluster: ClusterClient<KeyValue>
 
@@ -23,7 +23,8 @@ struct KeyValueKeys: KeyStore {
         return item
     }
 
-    /// Each page is consistent, but the pages together are not a snapshot.
+    /// Lists the keys with one query per page. Each page is consistent, but the pages together are not a consistent
+    /// snapshot.
     func forEachPage(prefix: String, limit: Int?, _ body: ([KeyValue.Item]) throws -> Void) async throws -> Int {
         var after: KeyValue.Key?
         var left = limit ?? .max

@@ -5,10 +5,10 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 
-/// The keys of a tree. Revisions stand in for indexes.
+/// The `KeyStore` for a cluster that runs a tree. Tree revisions are reported where a `kv` cluster reports log indexes.
 struct TreeKeys: KeyStore {
     let cluster: ClusterClient<Tree>
-    /// Whether pages leave out the keys that have a lifetime.
+    /// Whether `forEachPage` omits keys that have a limited lifetime, such as a TTL or a lease.
     var isPermanentOnly = false
 
     func command(for command: KeyValue.Command, seconds: Int?) -> Tree.Command {

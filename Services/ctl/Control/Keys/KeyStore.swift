@@ -5,24 +5,27 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 
-/// A cluster on which the commands for keys work. They speak in the terms of `KeyValue`.
+/// Lets commands such as `put`, `get` and `import` work on both `kv` and `tree` clusters, by translating from and to
+/// the types of `KeyValue`.
 protocol KeyStore<Machine>: Sendable {
     associatedtype Machine: StateMachine
 
     var cluster: ClusterClient<Machine> { get }
 
-    /// - Parameter seconds: the lifetime of a put.
+    /// Translates a put or delete into a command of this cluster's state machine.
+    ///
+    /// - Parameter seconds: the TTL of a put; `nil` for a permanent key.
     func command(for command: KeyValue.Command, seconds: Int?) throws -> Machine.Command
     func meaning(of reply: Machine.Reply) -> KeyValue.Reply
-    /// The number of a write, as `--if-index` takes it.
+    /// Returns the index or revision of a write, in the form that `--if-index` expects.
     func index(of result: CommandResult<Machine.Reply>) -> LogIndex
 
     func get(_ key: KeyValue.Key, _ consistency: QueryConsistency) async throws -> KeyValue.Item?
 
-    /// Passes the pairs whose keys begin with a prefix to `body`, page by page in key order.
+    /// Passes the pairs whose keys begin with `prefix` to `body`, page by page in key order.
     ///
-    /// - Parameter limit: how many pairs at most; `nil` for all.
-    /// - Returns: how many of them have a lifetime.
+    /// - Parameter limit: the maximum number of pairs; `nil` for all.
+    /// - Returns: the number of matching keys that have a limited lifetime.
     @discardableResult
     func forEachPage(prefix: String, limit: Int?, _ body: ([KeyValue.Item]) throws -> Void) async throws -> Int
 }
@@ -42,9 +45,9 @@ extension KeyStore {
 }
 
 extension GlobalOptions {
-    /// The cluster of the options, which must be a `kv` or a `tree`.
+    /// Returns the `KeyStore` for the cluster selected by `--cluster`. Throws unless the cluster runs `kv` or `tree`.
     ///
-    /// - Parameter permanentOnly: whether its pages leave out the keys that have a lifetime.
+    /// - Parameter permanentOnly: whether listings omit keys that have a limited lifetime.
     func keyStore(_ client: FlotillaClient, permanentOnly: Bool = false) async throws -> any KeyStore {
         let name = try clusterName()
         let machine = try await machine(client, among: [KeyValue.registryName, Tree.registryName])

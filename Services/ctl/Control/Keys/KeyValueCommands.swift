@@ -108,7 +108,7 @@ struct DeleteCommand: ControlCommand {
 }
 
 extension KeyValue.Reply {
-    /// Throws if the state machine has refused the command.
+    /// Throws a `ControlFailure` unless the reply shows that the key was stored or deleted.
     func check(key: String) throws {
         switch self {
         case .stored, .deleted: return

@@ -9,8 +9,8 @@ struct OutputFile {
         case output(ControlOutput)
         /// Something other than a regular file, such as a named pipe.
         case stream(FileDescriptor)
-        /// A file that has a temporary name until it is complete. If possible it has no name at all, so that a killed
-        /// export leaves nothing.
+        /// A regular file that is moved to `path` once it is complete. Until then it has the temporary name
+        /// `unfinished` or, if the system allows, no name at all, so that a killed export leaves no file.
         case file(FileDescriptor, path: String, unfinished: String?)
     }
 
@@ -18,9 +18,11 @@ struct OutputFile {
     /// The destination's name in messages.
     private let name: String
 
+    /// Opens the destination for writing.
+    ///
     /// - Parameters:
-    ///   - path: `-` is standard output.
-    ///   - replaces: whether a file that is not empty may be overwritten.
+    ///   - path: the file's path, or `-` for standard output.
+    ///   - replaces: whether an existing, non-empty file may be overwritten.
     init(_ path: String, replaces: Bool, _ context: ControlContext) throws {
         name = path
         if path == "-" {
@@ -37,9 +39,9 @@ struct OutputFile {
             guard !isThere || status.st_size == 0 || replaces else {
                 throw ControlFailure(ControlFailure.refused, "\(path) already exists; --overwrite replaces it")
             }
-            // Keep a symbolic link, and replace its target.
+            // Resolve symbolic links, so that the export replaces the link's target and not the link.
             let path = URL(fileURLWithPath: path).resolvingSymlinksInPath().path
-            // Keep the permissions, so that whoever could not read the old file can't read the new one.
+            // Copy the old file's permissions, so that users who could not read the old file can't read the new file.
             let permissions = FilePermissions(rawValue: isThere ? status.st_mode & 0o777 : 0o666)
             let directory = URL(fileURLWithPath: path).deletingLastPathComponent().path
             if let file = UnnamedFile.openToName(in: directory, permissions: permissions.rawValue) {
@@ -67,7 +69,7 @@ struct OutputFile {
             try output.check()
         case .stream(let file), .file(let file, _, _):
             do { try file.writeAll(bytes) } catch Errno.brokenPipe {
-                // The reader has closed the pipe. This is treated as it is for standard output.
+                // The reader has closed the pipe. Stop without an error message, as for standard output.
                 throw ControlOutput.Ended()
             } catch {
                 throw ControlFailure(
@@ -76,7 +78,7 @@ struct OutputFile {
         }
     }
 
-    /// Gives the file its name, durably.
+    /// Completes the export. A regular file is synced to disk and renamed to its final path.
     func finish() throws {
         switch place {
         case .output: break
@@ -91,7 +93,8 @@ struct OutputFile {
                 throw ControlFailure(ControlFailure.incomplete, "can't write \(name): \(reason)", code: .fileError)
             }
             try? file.close()
-            // Some file systems can't sync a directory; the file is whole all the same.
+            // Sync the directory to make the rename durable. Ignore errors, because some file systems can't sync a
+            // directory and the file is complete anyway.
             let directory = URL(fileURLWithPath: path).deletingLastPathComponent().path
             if let directory = try? FileDescriptor.open(FilePath(directory), .readOnly, options: .closeOnExec) {
                 _ = DurableSync.all(directory.rawValue)
@@ -100,7 +103,7 @@ struct OutputFile {
         }
     }
 
-    /// Removes what was written, after an error.
+    /// Closes the destination after an error, and deletes an incomplete regular file.
     func discard() {
         switch place {
         case .output: break

@@ -9,7 +9,7 @@ protocol RecordSource: Sendable {
 
     /// Passes the records to `body`, in order.
     ///
-    /// - Parameter body: takes a batch. While the source waits for input, it gets empty batches, so that it can end the
-    ///   wait by throwing.
+    /// - Parameter body: receives a batch of records. While the source waits for input, `body` receives empty batches,
+    ///   so that it can abort the wait by throwing.
     func forEachBatch(_ body: ([FileRecord]) async throws -> Void) async throws
 }

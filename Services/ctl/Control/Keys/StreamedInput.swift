@@ -15,7 +15,7 @@ struct StreamedInput: RecordSource {
 
     /// Opens the input, calls `body` with it, and closes it.
     ///
-    /// - Parameter path: `-` is standard input.
+    /// - Parameter path: the path of a named pipe, or `-` for standard input.
     static func with(
         _ path: String, _ context: ControlContext, _ body: (StreamedInput) async throws -> Void
     ) async throws {

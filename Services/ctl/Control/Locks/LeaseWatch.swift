@@ -1,16 +1,20 @@
 import FlotillaCommandLine
 
-/// Follows the lease of a session, and derives from it the deadline of a command that holds a lock.
+/// Derives the deadline of a command that holds a lock from the session's lease, so that the command is killed before
+/// the lock can be granted to another client.
 struct LeaseWatch: Sendable {
     private let expiry: @Sendable () async -> ContinuousClock.Instant?
-    /// How long the system gets to carry out SIGKILL: a tenth of the lease, and a second at most.
+    /// The time allowed for SIGKILL to take effect before the lease expires: a tenth of the lease, but at most one
+    /// second.
     private var margin = Duration.zero
 
-    /// - Parameter expiry: returns the earliest time at which the session can expire, if that is known.
+    /// Creates a watcher that polls `expiry`.
+    ///
+    /// - Parameter expiry: returns the earliest time at which the session can expire, or `nil` if that is unknown.
     init(_ expiry: @escaping @Sendable () async -> ContinuousClock.Instant?) { self.expiry = expiry }
 
-    /// Returns the current deadline. The first call doesn't pause. Later calls pause, but so briefly that a renewal
-    /// moves the deadline in time.
+    /// Returns the command's deadline according to the current lease. Every call except the first sleeps briefly before
+    /// it checks, but not so long that it would miss a renewal before the old deadline.
     ///
     /// - Throws: `CancellationError`.
     mutating func nextDeadline() async throws -> ChildProcess.Deadline {
@@ -20,8 +24,8 @@ struct LeaseWatch: Sendable {
             let end = await expiry()
             try Task.checkCancellation()
             if let end, end > .now {
-                // The nodes may have chosen the lease's length. The longest remaining time seen so far is a lower
-                // bound.
+                // The lease's length is unknown here if the nodes chose it, so use the longest remaining time seen so
+                // far as a lower bound.
                 margin = max(margin, min((end - .now) / 10, .seconds(1)))
                 return ChildProcess.Deadline(terminate: end - margin * 2, kill: end - margin)
             }

@@ -93,8 +93,8 @@ struct LockCommand: ControlCommand {
         guard ending.status == 0 else { throw ProgramEnded(status: ending.status) }
     }
 
-    /// Runs the program under the lock, and forwards signals to it. A signal that arrives before the program has
-    /// started ends the wait for the lock.
+    /// Acquires the lock, runs the program, and forwards termination signals to the program. A signal that arrives
+    /// before the program has started aborts the wait for the lock.
     private func run(_ program: LockedProgram, _ client: FlotillaClient) async throws -> ChildProcess.Ending {
         let locks = try client.locks(global.cluster, lease: lease.map { .seconds($0) })
         let signals = try CaughtSignal.all(exitCode: Status.unavailable)

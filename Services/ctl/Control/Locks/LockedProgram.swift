@@ -2,7 +2,8 @@ import Flotilla
 import FlotillaCommandLine
 import Synchronization
 
-/// The program that runs while a lock is held. It ends before the cluster can give the lock to another client.
+/// The external program that `flotilla lock` runs while it holds a lock. The program is terminated before the cluster
+/// can grant the lock to another client.
 final class LockedProgram: Sendable {
     private let command: [String]
     private let context: ControlContext
@@ -15,10 +16,11 @@ final class LockedProgram: Sendable {
         self.grace = grace
     }
 
-    /// Runs the program to its end. It is ended when the task is cancelled, or before the session can expire.
+    /// Runs the program and waits for it to exit. Terminates the program if the task is cancelled or the session is
+    /// about to expire.
     ///
-    /// - Parameter expiry: returns the earliest time at which the cluster can free the lock, if that is known.
-    /// - Throws: `ControlFailure` when it can't be run.
+    /// - Parameter expiry: returns the earliest time at which the cluster can release the lock, if that is known.
+    /// - Throws: `ControlFailure` if the program can't be run.
     func run(
         _ token: LogIndex, until expiry: @escaping @Sendable () async -> ContinuousClock.Instant?
     ) async throws -> ChildProcess.Ending {
@@ -44,9 +46,9 @@ final class LockedProgram: Sendable {
         }
     }
 
-    /// Passes a signal on.
+    /// Forwards a signal to the program.
     ///
-    /// - Returns: whether the program has been started.
+    /// - Returns: `false` if the program has not been started yet.
     func passOn(_ signal: CaughtSignal) -> Bool {
         guard let child = child.withLock({ $0 }) else { return false }
         child.passOn(signal)

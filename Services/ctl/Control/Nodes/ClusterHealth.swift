@@ -1,7 +1,7 @@
 import FlotillaClient
 import FlotillaWire
 
-/// Decides which clusters of a list have no working leader.
+/// Finds the clusters that have no working leader or cannot commit writes, for `flotilla health`.
 struct ClusterHealth {
     /// The number of clusters that were checked.
     private(set) var count = 0
@@ -9,7 +9,9 @@ struct ClusterHealth {
     /// The clusters of which only removed members are left. Only the catalogue knows whether they were deleted.
     private(set) var leftovers: [ClusterName] = []
 
-    /// - Parameter fullNodes: the nodes that can store no more log entries.
+    /// Checks all clusters in `list`.
+    ///
+    /// - Parameter fullNodes: the nodes that are out of memory or disk space for log entries.
     init(_ list: FlotillaClient.ClusterList, fullNodes: Set<NodeName>) {
         let running = Set(list.clusters.filter { list.presence(of: $0.id) == .running }.map(\.name))
         for cluster in list.clusters {
@@ -20,7 +22,7 @@ struct ClusterHealth {
                 record(cluster.name, Self.leaderProblem(among: servers))
                 if let problem = Self.writeProblem(among: servers, fullNodes: fullNodes) { problems.append(problem) }
             case .stopped: record(cluster.name, "its members are stopped")
-            // These files belong to an earlier cluster of the same name.
+            // Ignore leftover members of an earlier cluster if a running cluster now has the same name.
             case _ where running.contains(cluster.name): continue
             case _ where servers.allSatisfy { $0.state == .removed }: leftovers.append(cluster.name)
             case .lost, .removed: record(cluster.name, "its members are lost")
@@ -35,7 +37,8 @@ struct ClusterHealth {
             HealthProblem(code: .noLeader, cluster: "\(name)", message: "cluster \(name) has no leader: \(reason)"))
     }
 
-    /// Returns a problem if a cluster has a leader, but needs members on full nodes to commit a write.
+    /// Returns a problem if a cluster has a leader, but has no majority without the members on `fullNodes`, which
+    /// cannot store new entries.
     static func writeProblem(among servers: [ServerSummary], fullNodes: Set<NodeName>) -> HealthProblem? {
         let full = servers.filter { fullNodes.contains($0.node) }
         guard let name = full.first?.name, leaderProblem(among: servers) == nil,

@@ -56,7 +56,8 @@ struct DoctorCommand: ControlCommand {
         return summary
     }
 
-    /// Runs the doctor. If an error prevents the examination, throws it with the matching exit code.
+    /// Checks the data directory, and passes each finding to `tell`. An error that prevents the check is rethrown with
+    /// the matching exit code.
     private func examine(
         _ doctor: Doctor, _ tell: @escaping @Sendable (Finding) -> Void
     ) async throws -> DoctorSummary {
@@ -74,7 +75,7 @@ struct DoctorCommand: ControlCommand {
     }
 }
 
-/// Collects what the doctor finds.
+/// Collects the findings of `doctor` for JSON output.
 private final class FindingCollector: Sendable {
     private let all = Mutex<[Finding]>([])
     var findings: [Finding] { all.withLock { $0 } }

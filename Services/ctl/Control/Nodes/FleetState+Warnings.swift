@@ -1,7 +1,7 @@
 import FlotillaWire
 
 extension FleetState {
-    /// What `node status` says about the fleet as a whole.
+    /// The fleet-wide warnings that `node status` prints, such as under-replicated clusters and failing snapshots.
     var warnings: [String] {
         func names(_ all: [some CustomStringConvertible]) -> String {
             all.prefix(10).map(\.description).joined(separator: " ")

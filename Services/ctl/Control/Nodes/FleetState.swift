@@ -3,31 +3,36 @@ import FlotillaCommandLine
 import FlotillaFleet
 import FlotillaWire
 
-/// What the nodes of a fleet report about themselves and their clusters. It is only for planning: before a command
-/// reports a result, it verifies it with the leader or node concerned.
+/// The status that all nodes report about themselves and their clusters. It may be outdated, so use it only for
+/// planning: before a command reports a result, it must verify the result with the leader or node concerned.
 struct FleetState: Sendable {
-    /// A cluster, with its servers as the nodes report them.
+    /// A cluster, with the status of its members as their nodes report it.
     struct Cluster: Sendable {
         var id: ClusterID
         var name: ClusterName
-        /// The members, as the leader knows them, or else the member with the latest term.
+        /// The configured members according to the leader or, without a leader, according to the member with the latest
+        /// term.
         var members: [ServerID]
         var leader: ServerID?
-        /// The servers by node. One that is missing here is on a node that does not answer, or has lost its disk.
+        /// The status of each member, by node. A member is absent if its node did not respond or has lost its data
+        /// directory.
         var servers: [NodeName: NodeOverview.Server]
     }
 
-    /// The nodes that have answered, in order of their names.
+    /// The overviews of the nodes that have responded, sorted by name.
     var nodes: [NodeOverview]
-    /// The nodes that have not.
+    /// The nodes that have not responded.
     var silent: [SilentNode]
-    /// In order of their names.
+    /// The clusters, sorted by name.
     var clusters: [Cluster]
-    /// `nil` in a fleet before release 0.3.
+    /// The fleet's list of its nodes and their data directories; `nil` if the fleet runs a release before 0.3.
     let roster: Roster?
     private let candidates: Set<NodeID>
 
-    /// - Parameter owners: the cluster of each server, if its node reports that. Other servers are matched by name.
+    /// Combines the nodes' overviews with the cluster list.
+    ///
+    /// - Parameter owners: the cluster ID of each member, if its node reports the ID. Other members are matched by
+    ///   cluster name.
     init(
         nodes: [NodeOverview], silent: [SilentNode] = [], clusters: [ClusterPage.Cluster], roster: Roster? = nil,
         owners: [ServerUID: ClusterID] = [:]
@@ -35,7 +40,8 @@ struct FleetState: Sendable {
         self.nodes = nodes.sorted { $0.node.name < $1.node.name }
         self.silent = silent
         self.roster = roster
-        // A node may have learnt that it is a candidate before the node that has supplied the roster.
+        // Also include nodes that report an unexpected data directory themselves, because the node that supplied the
+        // roster may not know yet.
         candidates = (roster?.candidates ?? []).union(nodes.filter { $0["candidate_disk"] == 1 }.map(\.node.id))
         let servers = Dictionary(grouping: nodes.flatMap(\.servers), by: \.cluster)
         self.clusters = clusters.map { cluster in
@@ -48,23 +54,24 @@ struct FleetState: Sendable {
 
     /// Returns a node's overview.
     ///
-    /// - Throws: the reason, if the node has not answered.
+    /// - Throws: `ControlFailure` with the reason if the node has not responded.
     func answer(of name: NodeName) throws -> NodeOverview {
         if let node = overview(of: name) { return node }
         let reason = silent.first { $0.name == name }?.description
         throw ControlFailure(ControlFailure.unavailable, reason ?? "no reachable node knows a node named \(name)")
     }
 
-    /// Returns a node's overview; `nil` if the node has not answered. It comes from a candidate only if the current disk has
-    /// not answered.
+    /// Returns a node's overview, or `nil` if the node has not responded. If two nodes have the name, prefers the node
+    /// whose data directory the fleet expects.
     func overview(of name: NodeName) -> NodeOverview? { currentDisk(of: name) ?? nodes.first { $0.node.name == name } }
 
-    /// Returns the overview of a node's current disk. Only that disk can say which members the node has.
+    /// Returns a node's overview only if the node uses the data directory that the fleet expects. Only such an overview
+    /// reliably lists the node's members.
     func currentDisk(of name: NodeName) -> NodeOverview? { nodes.first { $0.node.name == name && !isCandidate($0) } }
 
     func isCandidate(_ node: NodeOverview) -> Bool { candidates.contains(node.node.id) }
 
-    /// Whether a node has answered, is in the roster, or has a member of a cluster.
+    /// Returns whether the node has responded, is in the roster, or is listed in a cluster's configuration.
     func knows(_ name: NodeName) -> Bool {
         overview(of: name) != nil || row(of: name) != nil || clusters.contains { $0.hasMember(on: name) }
     }
@@ -76,15 +83,16 @@ struct FleetState: Sendable {
 
     func mark(of name: NodeName) -> NodeMark { row(of: name)?.mark ?? .active }
 
-    /// The zone of a node, empty if it has none; `nil` if that is not known.
+    /// Returns the node's zone: an empty string if the node has no zone, and `nil` if the zone is unknown.
     func zone(of name: NodeName) -> String? { overview(of: name)?.zone ?? row(of: name)?.zone }
 
-    /// How willing each node that has answered is to lead.
+    /// The leadership preference (normal, last resort or drained) of each node that has responded.
     var willingness: [NodeName: Willingness] {
         Dictionary(nodes.map { ($0.node.name, $0.willingness) }, uniquingKeysWith: max)
     }
 
-    /// The facts from which `Eligibility` decides. The leader checks format levels and state machines.
+    /// Returns the node's properties that `Eligibility` uses to decide whether the node can host a new member. Format
+    /// levels and state machines are omitted, because the leader checks those.
     func facts(about overview: NodeOverview) -> Eligibility.Node {
         var node = Eligibility.Node(name: overview.node.name)
         node.isCandidate = isCandidate(overview)
@@ -93,12 +101,12 @@ struct FleetState: Sendable {
         return node
     }
 
-    /// Throws unless each of these nodes has answered and may get members.
+    /// Throws unless each of the named nodes has responded and can accept new members.
     func checkTargets(_ names: [NodeName]?) throws {
         for name in names ?? [] { try Eligibility(for: .request).check(facts(about: answer(of: name))) }
     }
 
-    /// The nodes of the followers to which a leader may hand over, in order of their names.
+    /// Returns the nodes of the followers that are fit to take over the cluster's leadership, sorted by name.
     func successors(in cluster: Cluster) -> [NodeName] {
         let voters = cluster.groups[0].filter { cluster.servers[$0]?.state != "promotable" }
         return cluster.followers.filter { name in
@@ -113,15 +121,16 @@ struct FleetState: Sendable {
 }
 
 extension FleetState.Cluster {
-    /// The server that leads, if its node has answered.
+    /// The leader's status, if the leader's node has responded.
     var leading: NodeOverview.Server? {
         servers.values.filter { $0.state == "leader" }.max { ($0["term"] ?? 0) < ($1["term"] ?? 0) }
     }
 
-    /// Whether a node that has answered has a server of this cluster that is neither lost nor removed.
+    /// Whether any responding node has a member of this cluster that is neither `lost` nor removed.
     var hasMemberServer: Bool { servers.values.contains { $0.state != "lost" && $0.state != "removed" } }
 
-    /// The nodes of the voters, and those of the non-voters. Each group is spread over zones on its own.
+    /// Two lists of nodes: first those of the voters, then those of the non-voters. Each list is spread over zones
+    /// independently.
     var groups: [[NodeName]] {
         [false, true].map { isNonVoter in
             members.map(\.node).filter { (servers[$0]?.state == "nonVoter") == isNonVoter }
@@ -141,27 +150,27 @@ extension NodeOverview {
         self["drained"] == 1 ? .drained : self["leads_as_last_resort"] == 1 ? .lastResort : .willing
     }
 
-    /// A metric of the node.
+    /// Returns the node's metric with the given name, or `nil` if the node does not report it.
     subscript(name: String) -> UInt64? { values.first { $0.name == name }?.value }
 }
 
 extension NodeOverview.Server {
-    /// A metric of the server.
+    /// Returns the member's metric with the given name, or `nil` if the member does not report it.
     subscript(name: String) -> UInt64? { values.first { $0.name == name }?.value }
 
-    /// Whether it votes and follows its leader, or leads.
+    /// Whether the member is the leader or a voting follower.
     var isServing: Bool { state == "leader" || state == "follower" }
 
-    /// Whether it has no leader and wants to be elected.
+    /// Whether the member is a candidate or pre-candidate in an election.
     var isCampaigning: Bool { state == "preCandidate" || state == "candidate" }
 }
 
 extension FlotillaClient {
-    /// Asks all nodes for their state and their clusters.
+    /// Asks all nodes for their status and their clusters.
     ///
-    /// - Throws: `FlotillaError` if no node has answered.
+    /// - Throws: `FlotillaError` if no node has responded.
     func fleetState() async throws -> FleetState {
-        // At the same time, so that a node which does not answer is waited for only once.
+        // Send the requests concurrently, so that an unresponsive node costs only one timeout.
         async let (listed, shown, roster) = (clusterList(), overviews(), roster())
         let (list, (nodes, silent)) = try await (listed, shown)
         let owners = list.servers.flatMap { cluster, servers in servers.map { ($0.uid, cluster) } }
@@ -170,15 +179,15 @@ extension FlotillaClient {
             owners: Dictionary(owners) { first, _ in first })
     }
 
-    /// Like `fleetState()`, but waits up to `patience` until the node answers and none of its members is campaigning.
-    /// The node may have been started a moment ago.
+    /// Like `fleetState()`, but waits up to `patience` until the node responds and none of its members is in an
+    /// election. Use this for a node that may have just been started.
     func fleetState(awaiting name: NodeName, for patience: Duration) async throws -> FleetState {
         let end = ContinuousClock.now + patience
         while true {
             let state = try await fleetState()
             if let node = state.overview(of: name), !node.servers.contains(where: \.isCampaigning) { return state }
             if .now >= end { return state }
-            // Pause before asking again.
+            // Poll until the node is up and its elections have finished.
             try await Task.sleep(for: .milliseconds(100))
         }
     }

@@ -20,9 +20,10 @@ struct HealthProblem: Encodable {
 
     static func incomplete(_ message: String) -> Self { Self(code: .incomplete, message: message) }
 
-    /// Returns the nodes that did not respond to every request, or that use an unexpected data directory.
+    /// Returns a problem for each node that did not respond to every request, or that uses an unexpected data
+    /// directory.
     ///
-    /// - Parameter listed: the nodes that have listed their clusters.
+    /// - Parameter listed: the nodes that have responded to the request for their cluster list.
     static func ofNodes(in state: FleetState, listed: Set<NodeName>) -> [Self] {
         let responding = Set(state.nodes.map(\.node.name))
         let registered = state.roster?.nodes.filter(\.mark.mayHaveServers).map(\.name) ?? []

@@ -8,19 +8,20 @@ struct LeaderPlan: Sendable {
         var to: NodeName
     }
 
-    /// In order of the clusters' names.
+    /// The planned leadership transfers, sorted by cluster name.
     var moves: [Move] = []
-    /// Clusters that the node leads because no other member can, in order of their names.
+    /// The clusters whose leadership cannot be moved off the node because no other member is eligible, sorted by name.
     var stuck: [ClusterName] = []
 
-    /// Moves all leaders away from a node, each to the member whose node is the most willing and leads the fewest clusters.
-    /// A drained node gets none.
+    /// Plans to move all leadership off `node`. Each cluster goes to the follower whose node has the best leadership
+    /// preference and, among those, the fewest leaders. Drained nodes are never chosen.
     init(away node: NodeName, in state: FleetState) {
         var counts = Dictionary(
             state.nodes.map { ($0.node.name, $0.servers.count { $0.state == "leader" }) }, uniquingKeysWith: max)
         let willingness = state.willingness
         for cluster in state.clusters where cluster.servers[node]?.state == "leader" {
-            // The node is about to stop, so any follower is better than none.
+            // If no follower is fully fit to be leader, choose among all followers, because the node is about to be
+            // stopped.
             let fit = mostWilling(state.successors(in: cluster), willingness)
             let able = fit.isEmpty ? mostWilling(cluster.followers, willingness) : fit
             guard let next = able.min(by: { (counts[$0] ?? 0, $0) < (counts[$1] ?? 0, $1) }) else {
@@ -32,8 +33,9 @@ struct LeaderPlan: Sendable {
         }
     }
 
-    /// Spreads the leaders evenly over the most willing nodes. Where nodes balance leaders by themselves, it keeps
-    /// to their choice as far as it can. Otherwise it makes as few moves as possible.
+    /// Plans to spread the leaders evenly over the nodes with the best leadership preference. If the nodes balance
+    /// leaders automatically, the plan follows their choice where possible. Otherwise, it uses as few transfers as
+    /// possible.
     init(evenlyIn state: FleetState) {
         var balancer = LeaderBalancer(state)
         while balancer.improve() {}
@@ -42,11 +44,12 @@ struct LeaderPlan: Sendable {
 }
 
 extension FleetState.Cluster {
-    /// The nodes whose members vote and follow a leader, in order of their names.
+    /// The nodes of the cluster's voting followers, sorted by name.
     var followers: [NodeName] { servers.filter { $0.value.state == "follower" }.keys.sorted() }
 }
 
-/// Returns those of `nodes` that are the most willing to lead. Drained nodes are never included.
+/// Returns the elements of `nodes` that have the best leadership preference, so last-resort nodes are returned only if
+/// there is no alternative. Drained nodes are never returned.
 private func mostWilling(_ nodes: [NodeName], _ willingness: [NodeName: Willingness]) -> [NodeName] {
     let best = nodes.map { willingness[$0] ?? .willing }.min()
     return nodes.filter { willingness[$0] ?? .willing == best && best != .drained }
@@ -62,7 +65,8 @@ private struct LeaderBalancer {
     private var first: [Int] = []
     private var leader: [Int] = []
     private var counts: [Int]
-    /// `links[a][b]` lists the clusters that node `a` leads and node `b` could lead. Some entries are out of date.
+    /// `links[a][b]` lists the clusters whose leadership could move from node `a` to node `b`. Outdated entries are
+    /// removed lazily, in `canPass`.
     private var links: [[[Int]]]
 
     init(_ state: FleetState) {
@@ -94,10 +98,10 @@ private struct LeaderBalancer {
         }
     }
 
-    /// Shifts one leadership from a busy node to one that leads at least two clusters fewer. If necessary, it uses a
-    /// chain of transfers through other nodes.
+    /// Moves one leadership from a node to another node that has at least two fewer leaders. If necessary, uses a chain
+    /// of transfers through other nodes.
     ///
-    /// - Returns: whether that was possible.
+    /// - Returns: whether such a move was found.
     mutating func improve() -> Bool {
         for source in nodes.indices.sorted(by: { (-counts[$0], $0) < (-counts[$1], $1) }) {
             guard let path = path(from: source) else { continue }
@@ -117,8 +121,9 @@ private struct LeaderBalancer {
         for voter in voters[cluster] where voter != node { links[node][voter].append(cluster) }
     }
 
-    /// Returns the chain of transfers to the reachable node that leads the fewest clusters; the shortest if there are
-    /// several. A nearer node with more clusters would have to pass one on later.
+    /// Returns the shortest chain of transfers from `source` to the reachable node with the fewest leaders, or `nil`
+    /// unless that node has at least two fewer than `source`. Choosing a nearer node with more leaders would require
+    /// another transfer later.
     private mutating func path(from source: Int) -> [Int]? {
         var paths = [[source]]
         var seen: Set<Int> = [source]

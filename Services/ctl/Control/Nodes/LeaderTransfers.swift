@@ -17,7 +17,7 @@ struct LeaderTransfers: Sendable {
 }
 
 extension FlotillaClient {
-    /// Transfers leaderships, many at a time. A failed transfer does not hold up the others.
+    /// Performs the leadership transfers in parallel. A failed transfer does not stop the other transfers.
     func transfer(_ moves: [LeaderPlan.Move]) async throws -> LeaderTransfers {
         let failures = try await inParallel(moves) { move -> LeaderTransfers.Failure? in
             do { try await self.cluster(move.cluster, of: Counter.self).transferLeadership(to: move.to) } catch let

@@ -2,10 +2,12 @@ import FlotillaClient
 import FlotillaMachines
 import FlotillaWire
 
-/// Moves in clusters whose upgrade is not finished. Below `FormatLevel.moves`, the command takes each step itself. Below
-/// `FormatLevel.histories`, the leader may be of a release that never cancels a stalled move, so the command cancels it.
+/// Fallbacks for moving members of clusters that still use an older format level. Below `FormatLevel.moves`, the
+/// command performs each step of the move itself. Below `FormatLevel.histories`, the leader may run a release that
+/// never cancels a stalled move, so the command cancels the move.
 extension MemberMover {
-    /// Throws if the open move is stuck, and cancels it if it is the move of `old`.
+    /// Throws if the move in progress is stuck, after cancelling it if it is the move of `old`. Does nothing from
+    /// `FormatLevel.histories` on, where the leader cancels stalled moves.
     func cancelIfStuck(_ old: ServerUID, new: Member, in list: MemberList, _ watch: inout NewMemberWatch) async throws {
         guard list.configuration.formatLevel < .histories, let trouble = try await watch.trouble(of: new, in: list)
         else {
@@ -18,8 +20,8 @@ extension MemberMover {
         throw FlotillaError(.refused, "the move was cancelled: \(trouble)")
     }
 
-    /// Adds the new member and then removes the old one, for clusters whose log can't record a move. An interruption
-    /// leaves one member too many.
+    /// Adds the new member and then removes the old member, for clusters whose log can't record a move. If the command
+    /// is interrupted, the cluster is left with an extra member.
     func moveStepByStep(_ old: Member, _ members: ClusterConfiguration) async throws -> MemberMove {
         let target = try target(members, [:])
         let added: MemberChanged
@@ -46,7 +48,7 @@ extension MemberMover {
         return MemberMove(cluster: name, from: from, to: target)
     }
 
-    /// Waits until a new member has its role and has applied its own entry.
+    /// Waits until a new member has its final role, and has applied the configuration entry that added it.
     private func awaitCatchUp(of added: MemberChanged) async throws {
         var watch = NewMemberWatch(client: client, patience: Self.patience)
         while true {
@@ -66,10 +68,11 @@ extension MemberMover {
     }
 }
 
-/// Checks whether the new member of a move makes progress. A copy may take hours, so a timeout alone would not do.
+/// Checks whether the new member of a move is making progress. A timeout alone is not sufficient, because copying the
+/// data may take hours.
 struct NewMemberWatch {
     let client: FlotillaClient
-    /// The interval at which the member's node is asked.
+    /// The interval at which the status of the new member is checked.
     let patience: Duration
     private var member: ServerUID?
     private var nextCheck = ContinuousClock.now
@@ -81,7 +84,7 @@ struct NewMemberWatch {
         self.patience = patience
     }
 
-    /// The member's server, as its node shows it; `nil` if it has none.
+    /// Returns the new member's status from its node; `nil` if the member does not exist there or is `lost`.
     func server(_ new: Member) async throws -> NodeOverview.Server? {
         Self.server(new, in: try await client.overview(of: new.id.node))
     }
@@ -105,7 +108,8 @@ struct NewMemberWatch {
             return "node \(node) has not started the new member; check the node's log output"
         }
         if found.state == "halted" || found.state == "stopped" { return "\(new.id) is \(found.state) \(found.note)" }
-        // If the leader is silent, the next request for the members fails or finds another one.
+        // Ignore an unreachable leader here, because the next request for the member list will fail or find a new
+        // leader.
         let leader = try? await client.overview(of: list.leader.node).servers.first { $0.id == list.leader }
         if let leader, leader.state == "halted" { return "the leader \(leader.id) is halted: \(leader.note)" }
         if let place = list.configuration.members.firstIndex(of: new), !list.isUp.isEmpty, !list.isUp[place] {

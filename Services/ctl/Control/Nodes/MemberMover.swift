@@ -11,13 +11,14 @@ struct MemberMove: Equatable, Sendable, CustomStringConvertible {
     var description: String { "\(cluster) from \(from) to \(to)" }
 }
 
-/// Moves the member of one cluster away from one node. The leader does the work and records it in the log. So an
-/// interrupted move continues, and this type can wait for a move that another operator has started.
+/// Moves one cluster's member off one node. The leader performs the move and records it in the Raft log. An interrupted
+/// move therefore continues, and this type can wait for a move that another operator has started.
 struct MemberMover: Sendable {
-    /// How long the leader may refuse a change, and how long a new member may show no sign of life.
+    /// How long to retry a membership change that the leader rejects, and how long a new member may take to start.
     static let patience = Duration.seconds(10)
 
-    /// Why a member can't be moved.
+    /// Returns the error message for a member that no node can accept. `refusals` contains the reasons why individual
+    /// nodes rejected the member.
     static func noFreeNode(_ name: ClusterName, _ from: NodeName, refusals: [String]) -> String {
         guard refusals.isEmpty else { return refusals.joined(separator: ", and ") }
         return "the cluster already has a member on every eligible node (to run with one member fewer: flotilla member "
@@ -28,16 +29,17 @@ struct MemberMover: Sendable {
     let planned: MemberMove
     /// Whether the old node is up. If it is down, the member's data stays on its disk.
     let isSourceUp: Bool
-    /// The nodes to try if the planned node can't take the member.
+    /// The nodes to try if the planned node can't accept the member.
     let alternatives: MemberTargets?
 
     var name: ClusterName { planned.cluster }
     var from: NodeName { planned.from }
     var cluster: ClusterClient<Counter> { client.cluster(name, of: Counter.self) }
 
-    /// Moves the member, and deletes its data.
+    /// Moves the member, and deletes its data on the old node.
     ///
-    /// - Returns: the move, once the leader has confirmed that the old member is gone; `nil` if there was no member to move.
+    /// - Returns: the move, once the leader has confirmed the removal of the old member; `nil` if there was no member
+    ///   to move.
     func run() async throws -> MemberMove? {
         var old: ServerUID?
         var new: Member?
@@ -50,27 +52,31 @@ struct MemberMover: Sendable {
                     guard members.formatLevel >= .moves else { return try await moveStepByStep(member, members) }
                     old = member.uid
                     if members.move == nil {
-                        // The leader has given up the last attempt.
+                        // If an earlier attempt added a new member, the leader has since cancelled that move. Record
+                        // the reason, so that another node is chosen.
                         if let failed = new.take() { refusals[failed.id.node] = try await reasonForCancelling(failed) }
                         new = try await begin(member, members, &refusals)
                     }
                     new = try await awaitOpenMove(of: member.uid) ?? new
                     limit = .now + Self.patience
                 } else if try await deleteRemains(of: old, members) {
-                    // Another operator may have removed the member, and so ended its move.
+                    // Report no move unless the new member is in the cluster, because another operator may have removed
+                    // the old member and thereby ended the move.
                     guard let new, members.member(new.uid) != nil else { return nil }
                     return MemberMove(cluster: name, from: from, to: new.id.node)
                 }
             } catch let error as FlotillaError where error.isTransient && .now < limit {
-                // Another change is under way, or the leader has changed. The next list shows what was done.
+                // Retry: another membership change is in progress, or the leader has changed. The next member list
+                // shows whether the request took effect.
             }
             try await Task.sleep(for: .milliseconds(20))
         }
     }
 
-    /// Asks the leader to add the new member.
+    /// Asks the leader to start the move by adding the new member.
     ///
-    /// - Returns: the member; `nil` if its node may not take it, and another one must be chosen.
+    /// - Returns: the new member; `nil` if the target node was rejected, in which case the reason is added to
+    ///   `refusals`.
     private func begin(
         _ old: Member, _ members: ClusterConfiguration, _ refusals: inout [NodeName: String]
     ) async throws -> Member? {
@@ -95,7 +101,8 @@ struct MemberMover: Sendable {
         throw FlotillaError(.refused, Self.noFreeNode(name, from, refusals: reasons))
     }
 
-    /// Only the leader that has cancelled a move knows why.
+    /// Asks the leader why the move to `new` was cancelled. Returns a generic message if the leader has changed,
+    /// because only the leader that cancelled the move knows the reason.
     private func reasonForCancelling(_ new: Member) async throws -> String {
         let leader = try await client.servers(named: try await cluster.members().leader)?.first
         return leader.flatMap { $0.obstacle.isEmpty ? nil : $0.obstacle } ?? "the move to \(new.id.node) was cancelled"
@@ -118,10 +125,9 @@ struct MemberMover: Sendable {
         }
     }
 
-    /// Deletes the servers of the cluster that are left on the node after the leader has stopped listing a member
-    /// there.
+    /// Deletes the cluster's leftover members on the old node, once the leader no longer lists a member there.
     ///
-    /// - Returns: `false` if the leader does not confirm that list.
+    /// - Returns: `false` if the leader does not confirm the removal.
     private func deleteRemains(of old: ServerUID?, _ members: ClusterConfiguration) async throws -> Bool {
         let id = ServerID(cluster: name, node: from)
         guard members.formatLevel >= .moves else {

@@ -13,13 +13,13 @@ struct MemberMoves {
     var done: [MemberMove] = []
     var failures: [Failure] = []
 
-    /// Moves members, and prints each completed move. The moves of one cluster run one after the other.
+    /// Moves members, and prints each completed move. The moves of one cluster run sequentially.
     ///
     /// - Parameters:
-    ///   - atOnce: how many clusters are moved at a time.
+    ///   - atOnce: the maximum number of clusters that are changed concurrently.
     ///   - state: shows which nodes are up.
-    ///   - alternatives: chooses another node if the planned one refuses the member, or has gained a member of the cluster
-    ///     in the meantime. With `nil` the move fails in that case.
+    ///   - alternatives: chooses another node if the planned node rejects the member, or has gained a member of the
+    ///     cluster in the meantime. If `nil`, the move fails in that case.
     mutating func make(
         _ moves: [MemberMove], atOnce: Int, or alternatives: MemberTargets? = nil, _ client: FlotillaClient,
         _ state: FleetState,
@@ -46,14 +46,14 @@ struct MemberMoves {
         failures += results.compactMap(\.1)
     }
 
-    /// Ends a command: prints the JSON, and throws if something could not be moved.
+    /// Prints the results if JSON output is selected, and throws if any member could not be moved.
     func report(_ context: ControlContext, _ output: OutputFormat) throws {
         if output == .json { try context.json(MovesView(self)) }
         try check(
             summary: "\(done.count.counted("member")) moved, \(failures.count) not; run the command again to continue")
     }
 
-    /// Ends a dry run: prints the planned moves, and throws if some member has nowhere to go.
+    /// Prints the planned moves of a dry run, and throws if any member has no possible destination.
     func report(
         planned: [MemberMove], leaders: [LeaderPlan.Move] = [], _ context: ControlContext, _ output: OutputFormat
     ) throws {

@@ -4,15 +4,18 @@ import FlotillaWire
 /// A plan of moves that spreads members evenly over zones and nodes.
 struct MemberPlan: Sendable {
     private(set) var moves: [MemberMove] = []
-    /// The clusters that are left alone, and why.
+    /// The clusters that are excluded from the plan, each with the reason.
     private(set) var skipped: [(cluster: ClusterName, reason: String)] = []
     /// The clusters whose members may be moved.
     private var names: [ClusterName] = []
-    /// For each of these clusters, the nodes of its voters and of its non-voters after the moves planned so far.
+    /// For each cluster in `names`, the nodes of its voters and the nodes of its non-voters, after the moves planned so
+    /// far.
     private var groups: [[[NodeName]]] = []
     private var targets: MemberTargets
 
-    /// - Parameter nodes: the nodes that may get or lose members; `nil` for all active ones that have answered.
+    /// Plans the moves: first separates members that share a zone, and then evens out the number of members per node.
+    ///
+    /// - Parameter nodes: the nodes that may gain or lose members; `nil` for all active nodes that have responded.
     init(_ state: FleetState, on nodes: [NodeName]? = nil) {
         targets = MemberTargets(state, on: nodes)
         let unplaced = Set(state.clusters.flatMap { $0.members.map(\.node) }).filter { state.zone(of: $0) == nil }
@@ -30,7 +33,7 @@ struct MemberPlan: Sendable {
         while level() {}
     }
 
-    /// Moves members of a cluster that share a zone into zones where it has none.
+    /// Plans to move members of a cluster that share a zone into zones with fewer of the cluster's members.
     private mutating func separate(_ cluster: Int, _ name: ClusterName) {
         for node in groups[cluster].joined().filter(targets.names.contains) {
             let better = targets.names.filter { gain(cluster, from: node, to: $0) ?? 0 > 0 }
@@ -39,9 +42,9 @@ struct MemberPlan: Sendable {
         }
     }
 
-    /// Moves a member from a node with many to one with at least two less.
+    /// Plans to move one member from a heavily loaded node to a node that has at least two fewer members.
     ///
-    /// - Returns: whether that was possible.
+    /// - Returns: whether such a move was found.
     private mutating func level() -> Bool {
         let nodes = targets.names.sorted { load($0) < load($1) }
         for full in nodes.reversed() {
@@ -56,8 +59,9 @@ struct MemberPlan: Sendable {
         return false
     }
 
-    /// As `MemberTargets.gain`; `nil` unless the cluster has a member on the first node and none on the second, and the
-    /// member fits there without the reserve.
+    /// Returns how much a move improves the cluster's spread over zones (see `MemberTargets.gain`). Returns `nil`
+    /// unless the cluster has a member on `from` and none on `to`, and the member fits on `to` without using that
+    /// node's reserved capacity.
     private func gain(_ cluster: Int, from: NodeName, to: NodeName) -> Int? {
         guard let group = groups[cluster].first(where: { $0.contains(from) }), !groups[cluster].joined().contains(to),
             targets.verdict(for: names[cluster], on: to) == .fits

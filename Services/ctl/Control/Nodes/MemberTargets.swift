@@ -3,7 +3,7 @@ import FlotillaWire
 
 /// The nodes to which a command may move members. The moves that are already planned count against their capacity.
 struct MemberTargets: Sendable {
-    /// The nodes that have answered, except for those that may take no member at all. In order of their names.
+    /// The nodes that have responded and can accept new members, sorted by name.
     let names: [NodeName]
     /// How many members each node has after the planned moves.
     private(set) var counts: [NodeName: Int]
@@ -11,7 +11,9 @@ struct MemberTargets: Sendable {
     private let zones: [NodeName: String]
     private let sizes: [ClusterName: MemberSize]
 
-    /// - Parameter wanted: the nodes that may get members; `nil` for all.
+    /// Collects the eligible nodes, their zones and their numbers of members from `state`.
+    ///
+    /// - Parameter wanted: the nodes that may receive members; `nil` for all.
     init(_ state: FleetState, on wanted: [NodeName]? = nil) {
         let eligible = state.nodes.map(state.facts).filter {
             wanted?.contains($0.name) ?? true && Eligibility(for: .request).verdict(on: $0) == .fits
@@ -28,16 +30,17 @@ struct MemberTargets: Sendable {
         nodes[node].map(Eligibility(for: .request, size: sizes[cluster]).verdict)
     }
 
-    /// How many fewer of the other members share a member's zone after its move.
+    /// Returns how much moving a member improves the spread over zones: the number of `others` in the zone of `from`,
+    /// minus the number in the zone of `to`.
     func gain(from: NodeName, to: NodeName, among others: [NodeName]) -> Int {
         Placement(on: [], zones: zones).gain(from: from, to: to, among: others)
     }
 
-    /// Chooses the node for a member that must leave its node.
+    /// Chooses the destination for a member that must leave the node `old`. Returns `nil` if no node is eligible.
     ///
     /// - Parameters:
-    ///   - taken: the nodes that have a member or have refused this member.
-    ///   - apart: the nodes with which the member should share no zone.
+    ///   - taken: the nodes that already have a member of the cluster, or have rejected this member.
+    ///   - apart: the nodes whose zones the member should avoid.
     func choose(
         for cluster: ClusterName, leaving old: NodeName, besides taken: [NodeName], apartFrom apart: [NodeName]
     )
@@ -49,7 +52,7 @@ struct MemberTargets: Sendable {
         return placement.place(cluster, besides: taken, insteadOf: old, apartFrom: apart)
     }
 
-    /// Why `choose` has passed over nodes.
+    /// Returns the reason why each node outside `taken` cannot accept a member of the cluster.
     func refusals(of cluster: ClusterName, besides taken: [NodeName]) -> [String] {
         names.filter { !taken.contains($0) }.compactMap { verdict(for: cluster, on: $0)?.obstacle?.reason(on: $0) }
     }

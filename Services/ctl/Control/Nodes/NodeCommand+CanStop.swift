@@ -51,7 +51,8 @@ extension NodeCommand {
             check.obstacles.filter { !ignoreSmall || !$0.isSmall }
         }
 
-        /// Repeats the check while waiting can help, and prints what it waits for.
+        /// Checks whether the node can be stopped, and repeats the check until `end` while the obstacles may be
+        /// temporary. Prints which cluster it is waiting for.
         private func check(
             _ name: NodeName, _ client: FlotillaClient, until end: ContinuousClock.Instant, _ context: ControlContext
         ) async throws -> StopCheck {
@@ -85,7 +86,7 @@ private struct CanStopView: Encodable {
 
     var node: String
     var can_stop: Bool
-    /// How many clusters the node leads.
+    /// The number of clusters whose leader is on the node.
     var leaders: Int
     var obstacles: [Obstacle]
 

@@ -27,7 +27,8 @@ extension NodeCommand {
         var cancel = false
         @OptionGroup var global: GlobalOptions
 
-        /// The most passes over the clusters. Another command may have placed a member while the node was being marked.
+        /// The maximum number of passes over the clusters. More than one pass may be needed, because another command
+        /// may have placed a member on the node while the node was being marked as leaving.
         private static let passes = 3
 
         func validate() throws {
@@ -84,12 +85,12 @@ extension NodeCommand {
 
         // MARK: Moving
 
-        /// The moves, and the capacity that they leave.
+        /// The planned moves, and the capacity that remains on the target nodes afterwards.
         private typealias Plan = (moves: [MemberMove], rest: MemberTargets)
 
-        /// Moves the members of all clusters that name the node, or have a server there.
+        /// Moves the members of all clusters that list the node in their configuration, or still have data on the node.
         ///
-        /// - Returns: the moves, and the state of the fleet after them.
+        /// - Returns: the results of the moves, and the state of the fleet afterwards.
         private func moveAll(
             from name: NodeName, to targets: [NodeName]?, _ first: FleetState, _ client: FlotillaClient,
             _ context: ControlContext
@@ -112,8 +113,8 @@ extension NodeCommand {
             return (moves, state)
         }
 
-        /// Finds a new node for each member. If there is none, the move's target is the node itself. Such a move fails
-        /// unless it was started earlier.
+        /// Chooses a destination for each member on the node. If there is none, the destination is the node itself.
+        /// Such a move fails, unless the leader has already started to move that member.
         private func plan(_ name: NodeName, _ state: FleetState, _ wanted: [NodeName]?) -> Plan {
             var targets = MemberTargets(state, on: wanted)
             let moves = state.clusters.filter {
@@ -143,9 +144,10 @@ extension NodeCommand {
                 planned: planned.filter { $0.to != $0.from }, context, global.output)
         }
 
-        // MARK: The result
+        // MARK: Confirming that the node is empty
 
-        /// Marks the node as empty and reports that, if the node itself shows no members and no leader lists one there.
+        /// Marks the node as empty and prints a confirmation. Throws instead if the node still reports members, a
+        /// cluster still lists a member there, or the node cannot be checked.
         private func confirm(
             _ name: NodeName, _ state: FleetState, _ client: FlotillaClient, _ context: ControlContext
         ) async throws {
@@ -192,7 +194,7 @@ extension NodeCommand {
     }
 }
 
-/// The option `--parallel`: how many clusters are moved at a time.
+/// Validates the option `--parallel`, the number of clusters whose members are moved concurrently.
 enum ParallelOption {
     static func check(_ parallel: Int) throws {
         guard (1...64).contains(parallel) else { throw ValidationError("--parallel \(parallel): must be 1 to 64") }

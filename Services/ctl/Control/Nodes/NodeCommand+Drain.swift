@@ -45,8 +45,8 @@ extension NodeCommand {
                 let state = try await client.fleetState()
                 _ = try state.answer(of: name)
                 guard isMarked else {
-                    // Mark the node before the final listing of its leaders, so that no other command moves one there
-                    // later.
+                    // Mark the node as drained and then list its leaders again, so that no other command can move a
+                    // leader to the node after the final listing.
                     try await client.markNode(name, asDrained: true)
                     isMarked = true
                     continue
@@ -104,7 +104,7 @@ extension NodeCommand {
 }
 
 extension LeaderTransfers {
-    /// Throws if a leader could not be moved.
+    /// Throws if any leadership transfer failed.
     func check() throws {
         guard !failures.isEmpty else { return }
         let list = failures.map { "\($0.cluster) (\($0.reason))" }.joined(separator: ", ")

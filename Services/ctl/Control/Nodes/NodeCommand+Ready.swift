@@ -18,9 +18,10 @@ extension NodeCommand {
         @Flag(help: "Wait until the node is ready, up to --timeout (default: 15 minutes).") var wait = false
         @OptionGroup var global: GlobalOptions
 
-        /// How long the node gets for one answer.
+        /// The timeout of a single request to the node.
         private static let patience = Duration.seconds(3)
-        /// By default the fleet waits for ten minutes before it rebuilds an empty node.
+        /// The default timeout of `--wait`. It exceeds the ten minutes that the fleet waits by default before it
+        /// rebuilds a node with an empty data directory.
         private static let longestWait = Duration.seconds(900)
 
         func validate() throws {
@@ -37,7 +38,7 @@ extension NodeCommand {
                 if exchange(&told, with: reason) != reason {
                     context.errors.line("flotilla: waiting for \(title): \(reason)")
                 }
-                // Pause before asking again.
+                // Poll until the node is ready.
                 try await Task.sleep(for: .milliseconds(100))
                 obstacle = try await check(name, until: end, context)
             }
@@ -51,7 +52,8 @@ extension NodeCommand {
             }
         }
 
-        /// What is missing; `nil` if the node is ready. Until `end`, that includes a node that does not answer.
+        /// Returns the reason why the node is not ready, or `nil` if it is ready. An unreachable node is reported as
+        /// not ready before `end`, and causes an error afterwards.
         private func check(
             _ name: NodeName?, until end: ContinuousClock.Instant, _ context: ControlContext
         ) async throws -> String? {

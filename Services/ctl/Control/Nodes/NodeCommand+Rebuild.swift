@@ -41,14 +41,15 @@ extension NodeCommand {
             }
         }
 
-        /// Requests the rebuild, and retries until the timeout. The other nodes may not know yet that the node is back.
+        /// Requests the rebuild, and returns the nodes that did not respond. Retries until the timeout, because the
+        /// other nodes may not know yet that the node is back.
         private func rebuild(_ name: NodeName, _ client: FlotillaClient) async throws -> [SilentNode] {
             let end = ContinuousClock.now + global.duration
             while true {
                 do { return try await client.rebuildNode(name) } catch let error as FlotillaError
                     where error.code == .invalidArgument && .now < end
                 {
-                    // Pause before the next attempt.
+                    // Give the node time to reconnect before the next attempt.
                     try await Task.sleep(for: .milliseconds(200))
                 }
             }

@@ -40,7 +40,7 @@ extension NodeCommand {
                 try await client.warnOfLostClusters(besides: first.clusters.map(\.name), silent: first.silent, context)
                 let ends = NodeStatus.lackedEnds(in: first)
                 guard !ends.isEmpty else { return (first, ends) }
-                // A second look tells entries in flight from a member that is behind.
+                // Query again after a second, to distinguish entries that are merely in flight from a lagging member.
                 try await Task.sleep(for: .seconds(1))
                 return (try await client.fleetState(), ends)
             }
@@ -62,32 +62,32 @@ extension NodeCommand {
     }
 }
 
-/// A node as `node status` shows it, and prints it as JSON.
+/// The status of one node, as `node status` prints it in text or JSON.
 struct NodeStatus: Encodable {
     /// A member that is missing, lagging or not working.
     struct Member: Encodable {
         var id: String
         /// The problem, in a short phrase.
         var trouble: String
-        /// How many entries of the leader's log it lacks; missing if that is unknown.
+        /// The number of entries in the leader's log that the member lacks; omitted if unknown.
         var behind: UInt64?
     }
 
     var name: String
     var address: String?
     var up: Bool
-    /// Whether another node is connected with it.
+    /// Whether any other node reports a connection to this node.
     var seen_by_peers: Bool
-    /// Whether it runs on another disk than the one that the fleet counts on.
+    /// Whether the node uses a data directory other than the one that the fleet expects.
     var candidate: Bool
-    /// How many of the clusters that it leads have too few voters.
+    /// The number of under-replicated clusters whose leader is on this node.
     var short: Int
     /// How many of the node's members failed to write their last snapshot.
     var failing_snapshots: Int
     var zone: String?
-    /// `active`, `leaving` or `empty`.
+    /// The node's decommissioning state: `active`, `leaving` or `empty`.
     var mark: String
-    /// `willing`, `lastResort` or `drained`; missing if the node does not answer.
+    /// The node's leadership preference: `willing`, `lastResort` or `drained`; omitted if the node does not respond.
     var willingness: String?
     var members: Int
     var leaders: Int
@@ -112,7 +112,7 @@ struct NodeStatus: Encodable {
             ] + notes).joined(separator: "\t")
     }
 
-    /// The end of the log for each running member that has not reached it.
+    /// Returns, for each running member that is not fully caught up, the last index that it still has to reach.
     static func lackedEnds(in state: FleetState) -> [ServerUID: UInt64] {
         var ends: [ServerUID: UInt64] = [:]
         for cluster in state.clusters {
@@ -124,7 +124,8 @@ struct NodeStatus: Encodable {
         return ends
     }
 
-    /// The end of the leader's log, or without a leader the last entry that is known to be committed.
+    /// Returns the last index of the leader's log or, without a leader, the highest commit index that any member
+    /// reports.
     private static func end(of cluster: FleetState.Cluster) -> UInt64? {
         cluster.leading?["last_index"] ?? cluster.servers.values.compactMap { $0["commit_index"] }.max()
     }
@@ -133,9 +134,11 @@ struct NodeStatus: Encodable {
         server.isServing || server.state == "nonVoter"
     }
 
-    /// Returns the status of all nodes: those that have answered, silent ones, and those known only from member lists.
+    /// Returns the status of all nodes, including unreachable nodes and nodes that appear only in cluster
+    /// configurations.
     static func all(in state: FleetState, lackedBefore ends: [ServerUID: UInt64]) -> [NodeStatus] {
-        // A cluster with only lost or removed servers may list members that are long gone.
+        // Ignore clusters that have only `lost` or removed members, because their configurations may list nodes that no
+        // longer exist.
         let living = state.clusters.filter(\.hasMemberServer)
         let named = living.flatMap { $0.members.map(\.node) }
         let names = Set(state.nodes.map(\.node.name)).union(state.silent.compactMap(\.name)).union(named)

@@ -12,7 +12,7 @@ struct NodeCommand: ParsableCommand {
             Meet.self,
         ])
 
-    /// The node that a command is about.
+    /// The argument that selects the node on which a subcommand acts.
     struct Target: ParsableArguments {
         @Argument(help: ArgumentHelp("The node's name or address.", valueName: "n1")) var node: String
 

@@ -1,26 +1,30 @@
 import FlotillaWire
 
-/// Checks whether a node may stop. It may if each cluster that has a voter there can go on without it.
+/// Checks whether a node can be stopped safely, which requires that every cluster with a voter on the node keeps a
+/// working majority without it.
 struct StopCheck: Sendable {
     /// A cluster that would have no leader while the node is stopped.
     struct Obstacle: Equatable, Sendable, CustomStringConvertible {
         var cluster: ClusterName
         var reason: String
-        /// Whether the cluster is meant to have so few voters that it needs all of them. Waiting doesn't help then.
+        /// Whether the cluster is configured with only one or two voters, and so needs all of them. Waiting does not
+        /// remove such an obstacle.
         var isSmall: Bool
 
         var description: String { "\(cluster): \(reason)" }
     }
 
-    /// In order of the clusters' names.
+    /// The clusters that would lose their majority if the node stopped.
     var obstacles: [Obstacle]
-    /// How many clusters the node leads.
+    /// The number of clusters whose leader is on the node.
     var leaders: Int
 
+    /// Checks every cluster that has a voter on the node.
+    ///
     /// - Parameters:
-    ///   - node: the node that is to stop, as `state` has it.
-    ///   - earlier: the state of the fleet a moment before. Entries that were committed by then must be applied by
-    ///     the other members by now. Later entries may still be in flight.
+    ///   - node: the overview, from `state`, of the node to stop.
+    ///   - earlier: the state of the fleet a moment before. The other members must have applied all entries that were
+    ///     committed by then. Later entries may still be in flight.
     init(_ node: NodeOverview, in state: FleetState, after earlier: FleetState) {
         leaders = node.servers.count { $0.state == "leader" }
         let committed = Dictionary(
@@ -35,7 +39,7 @@ struct StopCheck: Sendable {
             uniquingKeysWith: { first, _ in first })
         let drained = Set(state.willingness.filter { $0.value == .drained }.keys)
         obstacles = node.servers.compactMap { server in
-            // A server without a vote is not needed for a majority.
+            // Skip members that are not running or have no vote, because they do not contribute to a majority.
             guard !["stopped", "lost", "removed", "nonVoter", "promotable"].contains(server.state) else { return nil }
             guard let cluster = clusters[server.uid] else {
                 return Obstacle(cluster: server.cluster, reason: "it has just been started", isSmall: false)
@@ -49,7 +53,8 @@ struct StopCheck: Sendable {
         }
     }
 
-    /// A catalogue with fewer than three voters stops with any of them, so it holds no node back.
+    /// Returns an obstacle if stopping the node would leave the catalogue without a majority. A catalogue with fewer
+    /// than three voters is never an obstacle, because it loses its majority whichever voter stops.
     private static func obstacleOfCatalogue(to node: NodeOverview, in state: FleetState) -> Obstacle? {
         guard node["catalogue_vote"] == 1, let voters = node["catalogue_voters"], voters >= 3,
             let name = try? ClusterName("the catalogue of names")
@@ -72,11 +77,13 @@ struct StopCheck: Sendable {
         }
         let source = cluster.leading ?? server
         let voters = Int(clamping: source["voters"] ?? UInt64(cluster.members.count))
-        // Nodes of earlier releases don't report this. Then count every member that may become a voter.
+        // Nodes of earlier releases don't report `intended_voters`. In that case, count every member that may become a
+        // voter.
         let intended =
             source["intended_voters"].map { Int(clamping: $0) }
             ?? max(voters, cluster.members.count { cluster.servers[$0.node]?.state != "nonVoter" })
-        // Two voters of a move may share a seat, so one more must be left.
+        // During a move, the old and the new voter may together count as only one vote, so require one additional
+        // voter.
         let isSharing = source["open_moves"] == 1 && voters > intended
         let majority = isSharing ? (voters - 1) / 2 + 2 : voters / 2 + 1
         guard voters > 2 else {
@@ -87,7 +94,7 @@ struct StopCheck: Sendable {
         let ready = cluster.servers.filter { place, server in
             place != node && !drained.contains(place) && server.isServing && server.soundIndex >= committed
         }.keys
-        // They must reach each other, not only the node that stops.
+        // The remaining voters must be connected to each other, not only to the node that is to be stopped.
         let isConnected = ready.contains { one in
             ready.count { $0 == one || peers[one]?.contains($0) ?? false } >= majority
         }
@@ -110,6 +117,6 @@ struct StopCheck: Sendable {
 }
 
 extension NodeOverview.Server {
-    /// The last entry that it has both stored and applied.
+    /// The last index that the member has both made durable and applied.
     fileprivate var soundIndex: UInt64 { min(self["durable_index"] ?? 0, self["applied_index"] ?? .max) }
 }

@@ -46,7 +46,7 @@ struct UpgradeCommand: ParsableCommand {
             return nodes + machines + status.outdated.map { "outdated: \($0)" }
         }
 
-        /// The most clusters that are listed by name.
+        /// The maximum number of clusters that are listed by name.
         private static let namedClusters = 10
 
         private static func below(_ clusters: [ClusterName]) -> String {
@@ -91,7 +91,8 @@ struct UpgradeView: Encodable {
     struct Node: Encodable {
         var name: String
         var address: String
-        /// Missing for a node of the first release, as is `manual`.
+        /// The node's release. Both this field and `manual` are omitted for a node that runs the first release, which
+        /// does not report them.
         var release: String?
         var manual: Bool?
     }

@@ -44,7 +44,7 @@ extension QueueCommand {
     }
 }
 
-/// What a queue prints as JSON about its limits.
+/// The JSON output of `queue limits`.
 struct QueueLimitsView: Encodable {
     var deliveries_max: UInt32
     var messages_max: Int

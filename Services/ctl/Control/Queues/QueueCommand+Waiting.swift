@@ -4,7 +4,7 @@ import FlotillaCommandLine
 import FlotillaMachines
 import FlotillaWire
 
-/// Messages that wait for a consumer.
+/// The subcommands for messages that are waiting for a consumer: `peek` and `purge`.
 extension QueueCommand {
     struct Peek: ControlCommand {
         static let configuration = CommandConfiguration(
@@ -45,7 +45,8 @@ extension QueueCommand {
                 yes ? "removed \(messages) from \(name)" : "\(messages) in \(name); add --yes to remove all that wait")
         }
 
-        /// Removes as many messages as were waiting at the start, oldest first. So it ends even while others add more.
+        /// Deletes waiting messages, oldest first, and returns their number. Deletes only as many as were waiting at
+        /// the start, so it terminates even while producers add more.
         private func purge(_ queue: ClusterClient<Queue>) async throws -> Int {
             var (last, removed) = (UInt64(0), 0)
             guard case .status(let status) = try await queue.query(.status) else { return 0 }
@@ -63,16 +64,17 @@ extension QueueCommand {
 }
 
 extension GlobalOptions {
-    /// Prints messages of a queue, page by page.
+    /// Prints up to `count` messages of a queue, fetching them page by page.
     ///
-    /// - Parameter query: asks for messages with numbers above the first argument, at most as many as the second.
+    /// - Parameter query: builds the query for one page, from the last message ID already printed and the maximum
+    ///   number of messages.
     func printMessages(
         _ count: UInt32, _ context: ControlContext, _ query: (UInt64, UInt32) -> Queue.Query
     ) async throws {
         try await withClient(context) { client in
             let queue = try await cluster(client, "queue", of: Queue.self)
             var (last, left) = (UInt64(0), Int(count))
-            // One additional message shows whether the list is complete.
+            // Request one extra message, to detect whether the list is truncated.
             while case .messages(let messages) = try await queue.query(query(last, UInt32(clamping: left + 1))),
                 let end = messages.last
             {

@@ -92,15 +92,15 @@ struct QueueCommand: ParsableCommand {
             }
         }
 
-        /// Stops the consumer without counting its messages as delivered. If that fails, the only harm is that the
-        /// queue counts them.
+        /// Stops the consumer, and returns its unsettled messages to the queue without increasing their delivery
+        /// counts. A failure is ignored, because it only means that the deliveries are counted.
         private func leave(_ consumer: QueueConsumer) async { try? await consumer.stopLooking() }
 
         /// Prints the messages that arrive before the timeout, and returns their number.
         private func consume(_ consumer: QueueConsumer, _ context: ControlContext) async throws -> Int {
             try await withThrowingTaskGroup(of: Int?.self) { group in
                 group.addTask { try await print(consumer, context) }
-                // This task is only the timeout.
+                // This task implements the timeout.
                 group.addTask {
                     try await Task.sleep(for: global.duration)
                     return nil
@@ -116,7 +116,7 @@ struct QueueCommand: ParsableCommand {
             var printed = 0
             for try await delivery in consumer {
                 try context.show(delivery, as: global.output)
-                // A message that could not be printed must not be removed.
+                // Stop before settling if the message could not be printed, so that the message is not lost.
                 try context.output.check()
                 printed += 1
                 if settle { try await consumer.settle([delivery.id]) }
@@ -201,9 +201,9 @@ struct QueueCommand: ParsableCommand {
 }
 
 extension GlobalOptions {
-    /// Sends a queue a command about the messages with these numbers.
+    /// Sends the queue a command that acts on the messages with the given IDs.
     ///
-    /// - Parameter complaint: the error message if the command did not apply to all of them.
+    /// - Parameter complaint: the error message if the command did not apply to all of the messages.
     fileprivate func change(
         _ ids: [UInt64], by command: ([UInt64]) -> Queue.Command, _ complaint: String, _ context: ControlContext
     ) async throws {
@@ -217,7 +217,7 @@ extension GlobalOptions {
 }
 
 extension ControlContext {
-    /// Prints a message byte by byte, whatever it is. On a terminal it is escaped, as `list` does it.
+    /// Prints a message's ID and its raw body. On a terminal, the body is escaped, as in the output of `flotilla list`.
     func show(_ delivery: Queue.Delivery, as format: OutputFormat) throws {
         if format == .json { return try json(DeliveryView(delivery)) }
         var text = Array("\(delivery.id)\t".utf8)
@@ -227,7 +227,7 @@ extension ControlContext {
     }
 }
 
-/// What a queue prints as JSON about a message that was added.
+/// The JSON output of `queue enqueue`.
 struct EnqueuedView: Encodable {
     var id: UInt64
     var isNew: Bool
@@ -238,7 +238,7 @@ struct EnqueuedView: Encodable {
     }
 }
 
-/// What a queue prints as JSON about a message. Bytes that are not UTF-8 go into `message_base64`.
+/// The JSON form of a queue message. A body that is not UTF-8 is written to `message_base64`.
 struct DeliveryView: Encodable {
     var id: UInt64
     var deliveries: UInt32
@@ -252,7 +252,7 @@ struct DeliveryView: Encodable {
     }
 }
 
-/// What a queue prints as JSON about itself.
+/// The JSON output of `queue status`.
 struct QueueStatusView: Encodable {
     var ready: Int
     var held: Int

@@ -16,7 +16,7 @@ struct TreeCommand: ControlCommand {
     var limit = 10_000
     @OptionGroup var global: GlobalOptions
 
-    /// A shell's habit of ending a folder with a slash is no error here.
+    /// The path to draw. A trailing slash, as is customary for directories in a shell, is removed.
     private var top: TreePath {
         TreePath(encoded: path.count > 1 && path.hasSuffix("/") ? String(path.dropLast()) : path)
     }
@@ -55,7 +55,7 @@ private struct TreeDrawing {
         var lifetime: String?
     }
 
-    /// The rest of a deeper path is drawn as one part.
+    /// The maximum depth of the drawing. The remaining components of a deeper path are drawn as a single name.
     private static let depthMax = 32
 
     let top: TreePath
