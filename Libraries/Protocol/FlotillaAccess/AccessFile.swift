@@ -1,6 +1,6 @@
 import FlotillaWire
 
-/// What the access file says: who may do what to which clusters.
+/// The parsed rules of an access file, which grant permissions on clusters to the names in certificates.
 ///
 /// ```
 /// client/app       write     orders*
@@ -8,24 +8,24 @@ import FlotillaWire
 /// node/n4          none      *        # its key was stolen
 /// ```
 ///
-/// `*` stands for any characters, `#` begins a comment. What can't stand there as it is, such as a space or a quote, is
-/// percent-encoded, as in certificates. The rights of all lines that match add up, and `none` beats them all. Nodes may do
-/// everything, so they have no line but for `none`.
+/// `*` matches any sequence of characters, and `#` starts a comment. Special characters in a name, such as spaces or
+/// quotes, are percent-encoded, as in certificates. The permissions of all matching lines are combined, but `none`
+/// overrides all other lines. Nodes have all permissions, so the only valid rule for a node is `none`.
 public struct AccessFile: Equatable, Sendable {
     struct Line: Equatable, Sendable {
         var role: CertifiedName.Role
         var names: NamePattern
-        /// `nil` for `none`.
+        /// The permission that the line grants, or `nil` if the line denies access with `none`.
         var right: Right?
         var clusters: NamePattern
     }
 
     let lines: [Line]
 
-    /// Reads the text of the file.
+    /// Parses the text of an access file. Throws if a line is invalid or the file has no rules.
     public init(_ text: String) throws(AccessFileError) {
         var lines: [Line] = []
-        // Lines are numbered as editors do it.
+        // Split only at LF, CRLF and CR, so that the line numbers in errors match those in a text editor.
         let all = text.split(omittingEmptySubsequences: false) { $0 == "\n" || $0 == "\r\n" || $0 == "\r" }
         for (number, line) in zip(1..., all) {
             do throws(Line.Mistake) {
@@ -33,26 +33,27 @@ public struct AccessFile: Equatable, Sendable {
                 if !words.isEmpty { lines.append(try Line(words)) }
             } catch { throw AccessFileError(line: number, reason: error.text) }
         }
-        // Whoever empties the file, or has only begun to write it, does not mean to cut everybody off.
+        // Reject a file without rules. Such a file is probably truncated or half written, and would lock out every
+        // client.
         guard !lines.isEmpty else {
             throw AccessFileError(line: nil, reason: "it has no rules, so no client has any permission")
         }
         self.lines = lines
     }
 
-    /// What the file gives to whoever has a certificate.
+    /// Returns the permissions that the file grants to the node or client with the given certificate name.
     public func grants(to name: CertifiedName) -> Grants {
         Grants(name: name, lines: lines.filter { $0.role == name.role && $0.names.matches(name.name) })
     }
 }
 
-/// What is wrong with an access file.
+/// An error that describes why an access file is invalid.
 public struct AccessFileError: Error, Equatable, CustomStringConvertible {
-    /// The number of the line, from 1 on; `nil` for the file as a whole.
+    /// The number of the invalid line, starting at 1, or `nil` if the error concerns the whole file.
     public let line: Int?
-    /// What is wrong.
+    /// A human-readable explanation of the error.
     public let reason: String
-    /// Where, and what.
+    /// The line number, if any, followed by the reason.
     public var description: String { line.map { "line \($0): \(reason)" } ?? reason }
 }
 
@@ -64,9 +65,11 @@ extension AccessFile.Line {
 
     private static let rights = (Right.allCases.map(\.rawValue) + ["none"]).joined(separator: ", ")
 
-    /// The words before the comment. Refuses a line that people would see as something else than what is read.
+    /// Splits a line into words, ignoring any comment. Throws if the line contains characters that could make an editor
+    /// display a different rule from the one that is parsed.
     fileprivate static func words(of line: Substring) throws(Mistake) -> [Substring] {
-        // One editor begins a new line here, and another shows the rest as a part of the comment.
+        // Reject unusual line separators, such as U+2028, between text. Some editors show a line break there, while
+        // others show the following text as part of a comment.
         let parts = line.split(whereSeparator: \.isNewline).filter { !$0.allSatisfy(\.isWhitespace) }
         if parts.count > 1, let sign = line.first(where: \.isNewline) {
             throw Mistake("it has the separator \(code(of: sign)) in it: use an ordinary line break")
@@ -79,8 +82,8 @@ extension AccessFile.Line {
         return Array(words)
     }
 
-    /// Whether a mark clings to a sign of the syntax, or one that nobody sees to any plain character. `*` with such a mark
-    /// matches nothing but itself.
+    /// Returns whether `sign` looks like a plain character but is parsed differently: a syntax character with a
+    /// combining mark, or an ASCII character with an invisible mark. For example, `*` with a mark is not a wildcard.
     private static func isDisguised(_ sign: Character) -> Bool {
         let scalars = sign.unicodeScalars
         guard scalars.count > 1 else { return false }
@@ -112,7 +115,8 @@ extension AccessFile.Line {
         }
     }
 
-    /// Whatever stands for no name that somebody can have is a mistake: a line that takes a right away would have no effect.
+    /// Parses a name pattern. Throws if the pattern cannot match any valid name, because a `none` rule with such a
+    /// pattern would silently have no effect.
     private static func pattern(_ text: Substring) throws(Mistake) -> NamePattern {
         guard !text.isEmpty else { throw Mistake("a name is missing after the /") }
         if let sign = text.first(where: Self.isMisplaced) {
@@ -127,15 +131,15 @@ extension AccessFile.Line {
             }
             texts.append(decoded)
         }
-        // The rule is the same for all names.
+        // Validate the pattern as a cluster name, because client, node and cluster names all follow the same rule.
         do { _ = try ClusterName(texts.joined(separator: "*")) } catch {
             throw Mistake("'\(text)' is not a valid name: \(error.reason); each name needs a line of its own")
         }
         return NamePattern(between: texts)
     }
 
-    /// Whether a sign has hardly been meant as a part of a name: a comment that follows without a space, quotes, and what nobody
-    /// sees.
+    /// Returns whether `sign` is probably a mistake in a name: a `#` that was meant to start a comment, a quotation
+    /// mark, or an invisible character.
     private static func isMisplaced(_ sign: Character) -> Bool {
         sign == "#"
             || sign.unicodeScalars.allSatisfy {

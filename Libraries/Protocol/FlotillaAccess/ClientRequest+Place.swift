@@ -1,17 +1,18 @@
 import FlotillaWire
 
-/// What a request is about: to that a client must have the right that `FrameType.admission` names.
+/// The resource that a request accesses. A client needs the permission from `FrameType.admission` for this resource.
 public enum RequestPlace: Equatable, Sendable {
-    /// A cluster.
+    /// The cluster with this name.
     case cluster(ClusterName)
-    /// The cluster of this server.
+    /// The cluster to which the member with this ID belongs.
     case server(ServerUID)
-    /// The node, and with it all clusters.
+    /// The whole node, which requires the permission for all clusters.
     case node
 }
 
 extension ClientRequest {
-    /// What it is about. A new request does not compile until it is decided here.
+    /// The resource for which the client needs a permission. The switch has no default, so that every new request type
+    /// must be classified here.
     public var place: RequestPlace {
         switch self {
         case .locate(let cluster, _, _), .controlServer(let cluster, _, _): .cluster(cluster)
@@ -54,7 +55,7 @@ extension FleetRequest {
 }
 
 extension HealingRequest {
-    /// What it is about.
+    /// The resource for which the client needs a permission.
     package var place: RequestPlace {
         switch action {
         case .awaitReadiness, .listNames: .node
@@ -63,7 +64,8 @@ extension HealingRequest {
         }
     }
 
-    /// The type of request that needs the same right, and under which the log names a change.
+    /// The frame type whose required permission also applies to this request. The node's log output also uses this
+    /// type's name when it records a change.
     package var counterpart: FrameType {
         switch action {
         case .awaitReadiness: .overview

@@ -1,20 +1,20 @@
 import FlotillaWire
 
-/// Who may send frames of a type.
+/// The senders from which a node accepts a type of frame.
 public enum Admission: Hashable, Sendable {
-    /// Whoever has got through the handshake.
+    /// Any node or client that has completed the TLS handshake.
     case everybody
-    /// Nodes.
+    /// Only other nodes.
     case nodes
-    /// Nodes, and clients that have a right to what the request is about: see `ClientRequest.place`.
+    /// Nodes, and clients that have the given permission for the resource in `ClientRequest.place`.
     case clients(Right)
-    /// Nobody who asks something: nodes answer with it.
+    /// The frame is a response that nodes send, and is never accepted as a request.
     case answer
 }
 
 extension FrameType {
-    /// Who may send frames of this type. This is the one place where that stands: without a `default`, a new type does not
-    /// compile until it is decided here.
+    /// The senders from which a node accepts frames of this type. This is the only definition of these rules. The
+    /// switch has no default, so that every new frame type must be classified here.
     public var admission: Admission {
         switch self {
         case .hello, .welcome, .error, .listNodes: .everybody
@@ -34,7 +34,8 @@ extension FrameType {
             .clients(.observe)
         case .queries, .awaitApplied: .clients(.read)
         case .commands, .openSession, .keepSessions, .endSessions, .auxCommand: .clients(.write)
-        // They show what was deleted since.
+        // These requests need the `archive` permission because logs and snapshots can contain data that has since been
+        // deleted.
         case .takeSnapshot, .readEntry, .readSnapshot, .readLog, .watchSnapshots: .clients(.archive)
         case .startCluster, .transferLeadership, .triggerElection, .changeMembers, .deleteCluster, .controlServer,
             .startSingleServer, .restoreServer, .restorePart, .restoreEntries, .meetNode, .forgetNode,

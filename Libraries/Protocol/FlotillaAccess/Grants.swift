@@ -1,24 +1,25 @@
 import FlotillaWire
 
-/// What an access file gives to one name.
+/// The permissions that an access file grants to one node or client.
 public struct Grants: Equatable, Sendable {
-    /// Whose they are.
+    /// The node or client that has these permissions.
     public let name: CertifiedName
-    /// Those that are about the name.
+    /// The rules of the access file that match `name`.
     let lines: [AccessFile.Line]
 
-    /// Whether no right to anything is left: nobody who is called so may connect.
+    /// Whether the node or client has no permission for any cluster, in which case it may not connect.
     public var isEmpty: Bool {
         lines.contains { $0.right == nil && $0.clusters.matchesAll }
             || (name.role == .client && !lines.contains { $0.right != nil })
     }
 
-    /// The rights to a cluster.
+    /// Returns the permissions for one cluster.
     public func rights(to cluster: ClusterName) -> Rights {
         rights(of: lines.filter { $0.clusters.matches(cluster.description) })
     }
 
-    /// The rights to all clusters, those that are still to be started too. Whoever is kept from one of them has none.
+    /// The permissions that apply to all clusters, including future clusters. Empty if a `none` rule denies access to
+    /// any cluster.
     public var rightsToAll: Rights {
         rights(of: lines.filter { $0.right == nil || $0.clusters.matchesAll })
     }
@@ -29,10 +30,10 @@ public struct Grants: Equatable, Sendable {
         return lines.reduce(into: []) { rights, line in rights.formUnion(line.right?.withIncluded ?? []) }
     }
 
-    /// Why something is refused, for whoever asked for it.
+    /// Checks a permission, and returns the error message for the client if the permission is missing.
     ///
-    /// - Parameter cluster: what it was about; `nil` for all clusters.
-    /// - Returns: `nil` when it is allowed.
+    /// - Parameter cluster: The cluster that the request accesses, or `nil` for all clusters.
+    /// - Returns: `nil` if the request is allowed.
     public func refusal(of right: Right, to cluster: ClusterName?) -> String? {
         let rights = cluster.map { self.rights(to: $0) } ?? rightsToAll
         if rights.include(right) { return nil }
@@ -44,7 +45,7 @@ public struct Grants: Equatable, Sendable {
 }
 
 extension Right {
-    /// What the right is needed for, before the name of a cluster.
+    /// The verb that describes this permission in an error message such as "may not write to cluster orders".
     fileprivate var verb: String {
         switch self {
         case .observe: "observe"

@@ -1,17 +1,17 @@
-/// What a client may do to clusters.
+/// A permission that a client can have for a cluster.
 public enum Right: String, CaseIterable, Sendable {
-    /// See who is there and how it is, but nothing that clusters hold.
+    /// Allows viewing members, status and metrics, but not the data in a cluster.
     case observe
-    /// Ask queries.
+    /// Allows sending queries.
     case read
-    /// Send commands.
+    /// Allows sending commands.
     case write
-    /// Copy clusters with all that their logs have, which may have been deleted since.
+    /// Allows copying a cluster's snapshots and Raft log, which can contain data that has since been deleted.
     case archive
-    /// Start, change and delete clusters.
+    /// Allows creating, changing and deleting clusters, and includes all other permissions.
     case admin
 
-    /// The right with those that it includes.
+    /// The set of this permission and all permissions that it implies.
     public var withIncluded: Rights {
         switch self {
         case .observe: [.observe]
@@ -23,7 +23,7 @@ public enum Right: String, CaseIterable, Sendable {
     }
 }
 
-/// Several rights.
+/// A set of permissions.
 public struct Rights: OptionSet, Sendable, CustomStringConvertible {
     public let rawValue: UInt8
     public init(rawValue: UInt8) { self.rawValue = rawValue }
@@ -35,10 +35,10 @@ public struct Rights: OptionSet, Sendable, CustomStringConvertible {
     public static let admin = Rights(rawValue: 1 << 4)
     public static let all: Rights = [.observe, .read, .write, .archive, .admin]
 
-    /// Whether a right is among them.
+    /// Returns whether the set contains `right` and all permissions that `right` implies.
     public func include(_ right: Right) -> Bool { isSuperset(of: right.withIncluded) }
 
-    /// Their names, or `no right`.
+    /// The names of the permissions, separated by commas, or "no permissions" for an empty set.
     public var description: String {
         let names = Right.allCases.filter(include).map(\.rawValue)
         return names.isEmpty ? "no permissions" : names.joined(separator: ", ")

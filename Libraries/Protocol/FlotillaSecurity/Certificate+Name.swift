@@ -3,7 +3,8 @@ import SwiftASN1
 import X509
 
 extension Certificate {
-    /// Whom the certificate names. Only whoever has also seen that the certificate counts may believe it.
+    /// The node or client that the certificate's `flotilla:` URI names. The name is trustworthy only if the caller has
+    /// also verified the certificate.
     package var certifiedName: CertifiedName {
         get throws(CertificateProblem) {
             let names: SubjectAlternativeNames?
@@ -25,25 +26,28 @@ extension Certificate {
         }
     }
 
-    /// The common name as the name of a client; `nil` if there is none, or it breaks the rule for names.
+    /// The client name derived from the certificate's common name, or `nil` if the common name is missing or is not a
+    /// valid name.
     var commonClientName: ClientName? {
         let attribute = subject.flatMap { $0 }.last { $0.type == .RDNAttributeType.commonName }
         guard let common = attribute.flatMap({ String($0.value) }) else { return nil }
-        // `flotilla certs` writes `client/NAME` there, cut to the 64 characters that X.509 allows.
-        // Other certificates have no such URI, so its absence is no error.
+        // `flotilla certs` sets the common name to `client/NAME`, truncated to X.509's limit of 64 characters, so take
+        // the full name from the `flotilla:` URI. Other certificates have no such URI, which is not an error.
         if let whole = try? certifiedName, case .client(let name) = whole, whole.description.prefix(64) == common {
             return name
         }
-        // A gateway that needs a name refuses the client, and logs the rule.
+        // Return `nil` for an invalid name. A gateway that requires a name then rejects the client, and logs the naming
+        // rule.
         return try? ClientName(common)
     }
 
-    /// What messages call an authority.
+    /// The certificate's subject in quotes, which identifies a CA in error messages.
     package var title: String { subject.title }
 }
 
 extension DistinguishedName {
-    /// The name in quotes. Strangers choose it, so it is cut and has only characters that can be seen.
+    /// The distinguished name in quotes, for error messages. The name is untrusted input, so it is truncated and its
+    /// control characters are replaced.
     var title: String {
         let scalars = description.unicodeScalars.prefix(200).map { scalar -> Unicode.Scalar in
             switch scalar.properties.generalCategory {

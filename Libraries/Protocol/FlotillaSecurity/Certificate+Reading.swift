@@ -2,27 +2,30 @@ import SwiftASN1
 import X509
 
 extension Certificate {
-    /// Reads a certificate in DER.
+    /// Parses a DER-encoded certificate.
     ///
-    /// - Throws: in words if its signature or key is of a kind that is not supported.
+    /// - Throws: `CertificateProblem` if the certificate cannot be parsed. The message names any unsupported signature
+    ///   algorithm or key type.
     init(reading bytes: [UInt8]) throws(CertificateProblem) {
         do { try self.init(derEncoded: bytes) } catch {
             throw .unfit(Self.unsupportedPart(of: bytes, error) ?? "can't be read: \(error)")
         }
     }
 
-    /// What the keys of nodes and clients must be.
+    /// The description of the supported key types, for error messages.
     static let keyKinds = "a P-256 or P-384 key, or an RSA key of at least 2048 bits"
 
-    /// The library's errors have lists of bytes instead of names. Where the bytes can't be parsed any further, the
-    /// result is `nil`, and the library's error is shown.
+    /// Describes the unsupported signature algorithm or key of a certificate that failed to parse. The X.509 library's
+    /// errors show raw bytes instead of algorithm names. Returns `nil` if no such cause is found, and the caller then
+    /// shows the library's error.
     private static func unsupportedPart(of bytes: [UInt8], _ error: any Error) -> String? {
         guard let parts = (try? DER.parse(bytes))?.parts, parts.count == 3 else { return nil }
         let code = (error as? CertificateError)?.code
         if code == .unsupportedSignatureAlgorithm, let kind = parts[1].algorithm {
             return "is signed with \(kind), which is not supported: use ECDSA or RSA (PKCS #1 v1.5) with SHA-256"
         }
-        // The sequences in what is signed: algorithm, issuer, validity, subject and key.
+        // The five sequences in a `TBSCertificate` are the signature algorithm, issuer, validity, subject and public
+        // key.
         let sequences = parts[0].parts.filter { $0.identifier == .sequence }
         guard sequences.count == 5, case let key = sequences[4].parts, key.count == 2 else { return nil }
         if code == .unsupportedPublicKeyAlgorithm, let kind = key[0].algorithm {
@@ -38,7 +41,8 @@ extension ASN1Node {
         if case .constructed(let nodes) = content { Array(nodes) } else { [] }
     }
 
-    /// What an `AlgorithmIdentifier` names. For an elliptic curve that is its parameter.
+    /// The readable name of the algorithm in this `AlgorithmIdentifier`. For an elliptic-curve key, the name is that of
+    /// the curve in the parameter.
     fileprivate var algorithm: String? {
         guard let oid = parts.compactMap({ try? ASN1ObjectIdentifier(derEncoded: $0) }).last else { return nil }
         let names: [ASN1ObjectIdentifier: String] = [
@@ -50,7 +54,7 @@ extension ASN1Node {
         return names[oid] ?? "the algorithm \(oid)"
     }
 
-    /// The length of the RSA key in a bit string; `nil` if it has none.
+    /// The modulus size in bits of the RSA public key in this bit string, or `nil` if the node is not an RSA key.
     fileprivate var rsaBits: Int? {
         guard let string = try? ASN1BitString(derEncoded: self),
             let modulus = (try? DER.parse(string.bytes))?.parts.first,

@@ -8,21 +8,21 @@ import X509
     import Foundation
 #endif
 
-/// An authority that has its key here, and signs certificates with it.
+/// A certificate authority (CA) with its private key, which can issue certificates.
 package struct CertificateAuthority: Sendable {
     package let certificate: Certificate
     package let key: Certificate.PrivateKey
 
-    /// An authority that was made before.
+    /// Creates a CA from an existing certificate and its private key.
     package init(certificate: Certificate, key: Certificate.PrivateKey) {
         self.certificate = certificate
         self.key = key
     }
 
-    /// Makes a new one.
+    /// Generates a new self-signed CA that is valid for `days` days.
     package init(days: Int, at now: Date = Date()) throws {
         key = Certificate.PrivateKey(P256.Signing.PrivateKey())
-        // No two have the same name, so that nobody takes one for the other while one replaces the other.
+        // Add a random suffix to the subject, so that the old and the new CA cannot be confused during a CA rotation.
         let number = String(UInt32.random(in: .min ... .max), radix: 16)
         let subject = try DistinguishedName { CommonName("Flotilla authority \(number)") }
         let publicKey = key.publicKey
@@ -37,10 +37,11 @@ package struct CertificateAuthority: Sendable {
             }, issuerPrivateKey: key)
     }
 
-    /// Makes a certificate with a new key. It serves for both sides of a connection, and ends with the authority at the
-    /// latest.
+    /// Issues a certificate with a new private key. The certificate is valid for both server and client authentication,
+    /// and expires no later than the CA.
     ///
-    /// - Parameter hosts: names and addresses for those who don't know Flotilla's own names, such as browsers.
+    /// - Parameter hosts: DNS names and IP addresses for clients that verify host names instead of `flotilla:` URIs,
+    ///   such as browsers.
     package func issue(
         _ name: CertifiedName, hosts: [GeneralName], days: Int, at now: Date = Date()
     ) throws -> IssuedCertificate {
@@ -51,7 +52,8 @@ package struct CertificateAuthority: Sendable {
             notValidBefore: now.anHourBefore,
             notValidAfter: min(now.addingTimeInterval(Double(days) * 86_400), certificate.notValidAfter),
             issuer: certificate.subject,
-            // The standard allows 64 characters. Nobody reads it but people.
+            // X.509 limits the common name to 64 characters. Truncation is harmless, because the full name is in the
+            // URI.
             subject: try DistinguishedName { CommonName(String(name.description.prefix(64))) },
             extensions: try Certificate.Extensions {
                 Critical(BasicConstraints.notCertificateAuthority)
@@ -65,23 +67,25 @@ package struct CertificateAuthority: Sendable {
     }
 }
 
-/// A new certificate, and its key.
+/// A certificate and its private key.
 package struct IssuedCertificate: Sendable {
     package let certificate: Certificate
     package let key: Certificate.PrivateKey
 
-    /// A certificate that others have made.
+    /// Wraps an existing certificate and its private key.
     package init(certificate: Certificate, key: Certificate.PrivateKey) {
         self.certificate = certificate
         self.key = key
     }
 
-    /// Writes what makes a folder a `certs-dir`.
+    /// Writes the three files of a `certs-dir` to `directory`: the CA certificates, the private key and the
+    /// certificate.
     ///
-    /// - Parameter authorities: the text of the file with the authorities that count there.
+    /// - Parameter authorities: The PEM text of the CA certificates that the directory's user trusts.
     package func write(to directory: String, authorities: String) throws {
         try SecurityFile.put(authorities, at: "\(directory)/\(CertificateFiles.authorities)")
-        // The key first: whoever starts in between hears that they don't fit, and does not show a certificate in vain.
+        // Write the key before the certificate. A process that starts between the two writes reports a key mismatch,
+        // instead of presenting a certificate that it cannot use.
         try SecurityFile.put(
             key.pem, at: "\(directory)/\(CertificateFiles.key)", isSecret: true)
         try SecurityFile.put(
@@ -90,11 +94,13 @@ package struct IssuedCertificate: Sendable {
 }
 
 extension Certificate.SerialNumber {
-    /// 16 random bytes. The library's own 20 may need one more, which the standard forbids.
+    /// A serial number of 16 random bytes. The X.509 library's default of 20 bytes can need a 21st byte in DER, which
+    /// the standard forbids.
     fileprivate static var random: Self { Self(bytes: (0..<16).map { _ in UInt8.random(in: .min ... .max) }) }
 }
 
 extension Date {
-    /// Clocks differ, and whoever gets a new certificate wants to use it at once.
+    /// The time one hour earlier. New certificates are backdated by this much, so that they are valid immediately
+    /// despite clock skew.
     fileprivate var anHourBefore: Date { addingTimeInterval(-3_600) }
 }

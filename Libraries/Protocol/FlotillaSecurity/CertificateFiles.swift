@@ -1,19 +1,20 @@
 import FlotillaWire
 
-/// The three files of a `certs-dir` as they are at one moment. They have the names that cert-manager gives them.
+/// The contents of the three files of a `certs-dir`, read at one point in time. The file names are those that
+/// cert-manager uses.
 package struct CertificateFiles: Equatable, Sendable {
     package static let authorities = "ca.crt"
     package static let certificate = "tls.crt"
     package static let key = "tls.key"
 
-    /// The authorities that count here, several while one takes the place of another.
+    /// The file with the trusted CA certificates. It contains several CAs during a CA rotation.
     private(set) var authorities: SecurityFile
-    /// The certificate, and behind it those of authorities between it and one of `authorities`.
+    /// The file with the process's own certificate, followed by any intermediate CA certificates.
     let certificate: SecurityFile
-    /// Its key.
+    /// The file with the certificate's private key.
     let key: SecurityFile
 
-    /// Reads the files.
+    /// Reads `ca.crt`, `tls.crt` and `tls.key` from `directory`.
     package init(in directory: String) throws(SecurityFileError) {
         let directory = directory.last == "/" ? directory : directory + "/"
         authorities = try SecurityFile(directory + Self.authorities)
@@ -21,14 +22,15 @@ package struct CertificateFiles: Equatable, Sendable {
         key = try SecurityFile(directory + Self.key)
     }
 
-    /// The files as they will be once `IssuedCertificate.write` has written them.
+    /// Creates in-memory files with the contents that `IssuedCertificate.write` would write, without accessing the
+    /// disk.
     package init(_ issued: IssuedCertificate, in directory: String, authorities text: String) throws {
         authorities = SecurityFile("\(directory)/\(Self.authorities)", text: text)
         certificate = SecurityFile("\(directory)/\(Self.certificate)", text: try issued.certificate.pem)
         key = SecurityFile("\(directory)/\(Self.key)", text: try issued.key.pem)
     }
 
-    /// The same certificate and key with different authorities.
+    /// Returns a copy with the same certificate and key, but with `other` as the file of trusted CAs.
     package func trusting(_ other: SecurityFile) -> CertificateFiles {
         var files = self
         files.authorities = other

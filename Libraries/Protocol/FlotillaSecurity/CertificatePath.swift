@@ -7,20 +7,21 @@ import X509
     import Foundation
 #endif
 
-/// A certificate, and the authorities above it up to a root. Each has signed the one before it.
+/// A certification path: a leaf certificate and its chain of CAs up to a root. Each CA has signed the preceding
+/// certificate.
 struct CertificatePath: Sendable {
     let leaf: Certificate
-    /// The root is the last.
+    /// The CA certificates, from the leaf's issuer to the root.
     let authorities: [Certificate]
 
-    /// When the first of them expires.
+    /// The earliest expiry time of any certificate in the path.
     var expiry: Date { authorities.reduce(leaf.notValidAfter) { min($0, $1.notValidAfter) } }
 
-    /// The authority that expires then; `nil` if the certificate ends before all of them.
+    /// The CA whose expiry determines `expiry`, or `nil` if the leaf certificate expires before all CAs.
     var limitingAuthority: Certificate? { authorities.first { $0.notValidAfter == expiry } }
 
-    /// Whether it is too early or too late for one of them. An authority that has expired comes first, as a new
-    /// certificate would not help then.
+    /// Returns a problem if any certificate in the path is expired or not yet valid at `now`. An expired CA is reported
+    /// first, because renewing the leaf certificate would not help in that case.
     func lapse(at now: Date) -> CertificateProblem? {
         if let late = authorities.last(where: { now > $0.notValidAfter }) {
             return .expiredAuthority(late.title, late.notValidAfter)
@@ -30,10 +31,11 @@ struct CertificatePath: Sendable {
     }
 }
 
-/// The libraries decide whether a certificate counts, but they don't say why not. These rules only name the cause of a refusal.
-/// So they pass over an extension that can't be parsed: the library's own words then give the cause.
+/// Diagnoses why a certificate was rejected. The TLS and X.509 libraries make the decision, but give no useful reason.
+/// These checks ignore extensions that cannot be parsed, so that the library's own error is shown in that case.
 extension CertificatePath {
-    /// What keeps BoringSSL, or a browser, from taking the certificate for one side of a connection.
+    /// Returns the key usage restriction that makes BoringSSL or a browser reject the certificate for `use`, or `nil`
+    /// if there is none.
     func restriction(for use: Trust.Use) -> CertificateProblem? {
         if leaf.lacks(use) { return .wrongUse(use.name) }
         if (try? leaf.extensions.keyUsage)?.digitalSignature == false { return .wrongUse("digitalSignature") }
@@ -46,7 +48,7 @@ extension CertificatePath {
         return nil
     }
 
-    /// A condition in one of the certificates that is not met, or that is not understood.
+    /// The first violated constraint or unsupported critical extension in the path, or `nil` if there is none.
     var unmetCondition: CertificateProblem? {
         if let name = leaf.unknownCriticalExtension {
             return .unfit("has the critical extension \(name), which is not supported")
@@ -65,7 +67,8 @@ extension CertificatePath {
         return nameConstraint
     }
 
-    /// Comes last, as it does not look whether the hosts of the certificate are allowed.
+    /// Blames the name constraints of a CA, if any CA has them. This must be the last diagnosis, because it does not
+    /// check whether the certificate's hosts actually violate the constraints.
     private var nameConstraint: CertificateProblem? {
         let limited = authorities.filter { $0.extensions[oid: .X509ExtensionID.nameConstraints] != nil }
         if let authority = limited.first(where: { !$0.limitsOnlyHosts }) {
@@ -85,7 +88,8 @@ extension CertificateProblem {
 }
 
 extension Certificate {
-    /// Whether it lists what it is made for, and this is not in the list. `anyExtendedKeyUsage` stands for nothing here.
+    /// Returns whether the certificate has an extended key usage list that omits `use`. `anyExtendedKeyUsage` is not
+    /// treated as a match.
     fileprivate func lacks(_ use: Trust.Use) -> Bool {
         (try? extensions.extendedKeyUsage)?.contains(use.usage) == false
     }

@@ -4,24 +4,26 @@
     import Foundation
 #endif
 
-/// What is wrong with a certificate that somebody shows.
+/// The reason why a certificate is not acceptable.
 package enum CertificateProblem: Error, Equatable, Sendable {
     case expired(Date)
     case notYetValid(Date, now: Date)
-    /// None of the authorities that are trusted here has signed it. This is the title of the one that is missing.
+    /// No trusted CA has signed the certificate. The string names the missing CA.
     case unknownAuthority(String)
-    /// The title of an authority above it, and when that has expired.
+    /// A CA in the certificate's chain has expired. The values are the CA's name and its expiry time.
     case expiredAuthority(String, Date)
-    /// The title of an authority above it, and when that becomes valid.
+    /// A CA in the certificate's chain is not valid yet. The values are the CA's name, the start of its validity and
+    /// the current time.
     case earlyAuthority(String, Date, now: Date)
-    /// It names neither a node nor a client, or does so in a way that is told.
+    /// The certificate does not name exactly one valid node or client. The string describes the problem.
     case badName(String)
-    /// It does not serve for something that connections need, such as `clientAuth`.
+    /// The certificate lacks a key usage that connections require, such as `clientAuth`. The string names the usage.
     case wrongUse(String)
-    /// It, or an authority above it, has something else that is not supported or not allowed. The text says what.
+    /// The certificate or one of its CAs has another unsupported or forbidden property. The string describes the
+    /// problem.
     case unfit(String)
 
-    /// Whether it is too early or too late for the certificate, or for an authority above it.
+    /// Whether the problem is that the certificate or one of its CAs is expired or not yet valid.
     var isLapse: Bool {
         switch self {
         case .expired, .notYetValid, .expiredAuthority, .earlyAuthority: true
@@ -29,11 +31,11 @@ package enum CertificateProblem: Error, Equatable, Sendable {
         }
     }
 
-    /// One line for people.
+    /// Returns a one-line error message for the problem.
     ///
     /// - Parameters:
-    ///   - subject: what has the problem, such as "the certificate of node/n1".
-    ///   - authorities: the path of the file with the authorities that are trusted.
+    ///   - subject: The description of the certificate, such as "the certificate of node/n1".
+    ///   - authorities: The path of the file with the trusted CAs.
     package func text(_ subject: String, authorities: String) -> String {
         switch self {
         case .expired(let date): "\(subject) expired on \(date.day)"
@@ -52,10 +54,10 @@ package enum CertificateProblem: Error, Equatable, Sendable {
 }
 
 extension Date {
-    /// `2026-12-17`, in UTC.
+    /// The date in UTC, formatted as `2026-12-17`.
     package var day: String { formatted(.iso8601.year().month().day()) }
 
-    /// `2026-12-17 20:14`, in UTC.
+    /// The date and time in UTC, formatted as `2026-12-17 20:14`.
     package var minute: String {
         String(
             formatted(.iso8601.year().month().day().dateTimeSeparator(.space).time(includingFractionalSeconds: false))

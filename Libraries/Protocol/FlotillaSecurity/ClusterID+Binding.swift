@@ -3,9 +3,11 @@ import FlotillaWire
 import NIOCore
 
 extension ClusterID {
-    /// An identity that follows from this one and a name, and that nobody can choose.
+    /// Derives a cluster ID by hashing this ID and `name` with SHA-256, so that a client cannot choose the resulting
+    /// ID.
     ///
-    /// Nodes of all releases must agree on it, as a client may repeat its request to start a cluster at another node.
+    /// All releases must compute the same ID, because a client may retry its request to start a cluster on another
+    /// node.
     package func bound(to name: ClusterName) -> ClusterID {
         var buffer = ByteBuffer()
         buffer.writeIdentifier(self)

@@ -9,10 +9,11 @@ import NIOSSL
 #endif
 
 extension Credentials {
-    /// Opens a connection with itself in memory. BoringSSL looks at the certificates of those who dial, and is stricter than
-    /// `Trust`.
+    /// Tests the credentials with an in-memory TLS handshake in which they are used on both sides. BoringSSL verifies
+    /// client certificates, and is stricter than `Trust`.
     ///
-    /// - Throws: if nobody could connect with these credentials, unless only their dates are wrong.
+    /// - Throws: `SecurityFileError` if the handshake fails, unless a certificate in the chain is expired or not yet
+    ///   valid.
     func shakeHandsWithItself() throws(SecurityFileError) {
         let settings: TLSSettings
         do { settings = try TLSSettings(self) } catch { throw explain(error) }
@@ -26,16 +27,17 @@ extension Credentials {
         return SecurityFileError(problem.text(files.certificate.path, authorities: authoritiesPath))
     }
 
-    /// Sends a byte from the side that dials to the side that accepts.
+    /// Connects a TLS client and a TLS server in memory, and throws unless one byte reaches the server.
     private static func connect(_ settings: TLSSettings) throws {
         let loop = EmbeddedEventLoop()
-        // `Trust` has looked at what a node shows when it accepts, and a client accepts nothing.
+        // Skip verifying the server's certificate. `Trust` has already checked a node's certificate for server use, and
+        // clients never act as servers.
         let handler = try settings.diallingHandler { _, promise in promise.succeed(.certificateVerified) }
         let dialling = EmbeddedChannel(handler: handler, loop: loop)
         let accepting = EmbeddedChannel(handler: settings.acceptingHandler(), loop: loop)
         defer {
             for channel in [dialling, accepting] { channel.close(promise: nil) }
-            // Each side waits for the other's goodbye, or for its timeout.
+            // Advance the clock past the TLS shutdown timeout, because each side waits for the other's `close_notify`.
             loop.advanceTime(by: .minutes(1))
         }
         let nowhere = try SocketAddress(unixDomainSocketPath: "memory")

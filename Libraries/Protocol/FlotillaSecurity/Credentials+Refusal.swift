@@ -9,12 +9,13 @@ import X509
 #endif
 
 extension Credentials {
-    /// What an error of a dialled connection means, where it is about certificates or TLS.
+    /// Converts a TLS error on an outgoing connection into a readable failure.
     ///
-    /// The other side looks at this side's certificate only when this side is done with the handshake: so a refusal comes as an
-    /// alert, while it waits for the first frame. swift-nio-ssl tells alerts apart by their text alone.
+    /// The server verifies this side's certificate only after this side has finished its handshake. A rejection
+    /// therefore arrives as a TLS alert while this side waits for the first frame. swift-nio-ssl exposes the kind of
+    /// alert only in the error's text.
     ///
-    /// - Returns: `nil` for every other error.
+    /// - Returns: `nil` if the error is not a recognised TLS or certificate error.
     package func refusal(by address: NodeAddress, _ error: any Error) -> TLSFailure? {
         guard error is NIOSSLError || error is BoringSSLError else { return nil }
         let text = "\(error)"
@@ -27,7 +28,7 @@ extension Credentials {
         }
         let reasons = [
             ("ALERT_UNKNOWN_CA", "it does not know its authority"),
-            // There is one alert for all of these.
+            // TLS uses this alert both for an expired certificate or CA and for one that is not valid yet.
             (
                 "ALERT_CERTIFICATE_EXPIRED",
                 "it is valid here, but not there: its authority has expired in ca.crt there, or one of the two clocks is wrong"
@@ -42,10 +43,10 @@ extension Credentials {
                 ?? "\(address) does not accept the certificate of \(name): \(reason ?? "its log says why")")
     }
 
-    /// What an error of an accepted connection means, where it is about certificates or TLS.
+    /// Converts a TLS error on an accepted connection into a readable failure.
     ///
-    /// - Parameter shown: the certificate of the other side, if it has shown one.
-    /// - Returns: `nil` for every other error.
+    /// - Parameter shown: The peer's certificate, if the peer has presented one.
+    /// - Returns: `nil` if the error is not a recognised TLS or certificate error.
     func failure(of error: any Error, shown: NIOSSLCertificate?) -> TLSFailure? {
         guard error is NIOSSLError || error is BoringSSLError else { return nil }
         let text = "\(error)"
@@ -67,7 +68,8 @@ extension Credentials {
         return reasons.first { text.contains($0.0) }.map { TLSFailure($0.1) }
     }
 
-    /// Why BoringSSL has refused a certificate. It does not tell which authorities came with it, so this side's own stand in.
+    /// Explains why BoringSSL rejected a client certificate. BoringSSL does not expose the intermediate CAs that the
+    /// peer sent, so the diagnosis uses this side's own intermediate CAs instead.
     private func reason(toRefuse shown: NIOSSLCertificate) -> String {
         let leaf: Certificate
         do { leaf = try Certificate(shown) } catch {

@@ -9,40 +9,42 @@ import X509
     import Foundation
 #endif
 
-/// What a process shows of itself, and whom it believes: the files of a `certs-dir`, read and checked.
+/// A process's certificate, private key and trusted CAs, loaded from a `certs-dir` and validated.
 package struct Credentials: Sendable {
-    /// Whom the certificate names.
+    /// The node or client that the process's certificate names.
     package let name: CertifiedName
-    /// The certificate, then those of authorities between it and one that others know.
+    /// The chain that the process presents: its certificate, followed by any intermediate CAs.
     package let chain: [Certificate]
-    /// Whose certificates count.
+    /// The CAs that the process trusts.
     package let trust: Trust
-    /// What they were read from.
+    /// The files from which the credentials were loaded.
     package let files: CertificateFiles
-    /// What stands in the files and is not used, a line for each.
+    /// One warning for each item in the certificate files that is ignored, such as a revocation list.
     package let notes: [String]
-    /// The certificate, and the authorities above it.
+    /// The certification path from the process's certificate to a trusted root CA.
     let path: CertificatePath
-    /// The key in DER.
+    /// The DER-encoded private key.
     let key: [UInt8]
-    /// When the files were checked. Of authorities that were prolonged, those of that time are used.
+    /// The time at which the files were validated. If a CA has been renewed, this time selects which of its
+    /// certificates is used.
     let checkedAt: Date
-    /// When the same files must be checked again, as a certificate in them begins or ends.
+    /// The time at which the unchanged files must be validated again, because a certificate in them becomes valid or
+    /// expires.
     let nextCheck: Date?
 
-    /// The path of the file with the authorities that count, for messages.
+    /// The path of the file with the trusted CAs, for error messages.
     var authoritiesPath: String { files.authorities.path }
 
-    /// When the certificate expires, or an authority above it if that is earlier.
+    /// The earliest expiry time of the certificate and of the CAs in its chain.
     package var expiry: Date { path.expiry }
 
-    /// The title of the authority that expires then; `nil` if it is the certificate itself.
+    /// The name of the CA whose expiry determines `expiry`, or `nil` if the certificate itself expires first.
     package var limitingAuthority: String? { path.limitingAuthority?.title }
 
-    /// Reads and checks the files, and tries them in a handshake. It is no error if the certificate or an authority above it has
-    /// expired, or is not valid yet: see `complaint`.
+    /// Parses and validates the files, and tests them in an in-memory handshake. Does not throw if the certificate or
+    /// one of its CAs is expired or not yet valid. Use `complaint(at:)` to detect that case.
     ///
-    /// - Parameter expected: whom the certificate must name; `nil` when everybody will do.
+    /// - Parameter expected: The node or client that the certificate must name, or `nil` to accept any name.
     package init(_ files: CertificateFiles, of expected: CertifiedName? = nil) async throws(SecurityFileError) {
         self.files = files
         let (file, authorities, now) = (files.certificate.path, files.authorities.path, Date())
@@ -74,7 +76,7 @@ package struct Credentials: Sendable {
         try shakeHandsWithItself()
     }
 
-    /// What whoever runs the process should know now: the certificate, or an authority above it, has expired or is not valid yet.
+    /// Returns a warning for the operator if the certificate or one of its CAs is expired or not yet valid at `now`.
     package func complaint(at now: Date) -> String? {
         guard let lapse = path.lapse(at: now) else { return nil }
         let text = lapse.text("the certificate of \(name)", authorities: authoritiesPath)
@@ -82,7 +84,8 @@ package struct Credentials: Sendable {
         return text
     }
 
-    /// Refuses to take the place of a certificate that is valid with one that nobody would believe now.
+    /// Throws if these credentials are expired or not yet valid while the credentials `inUse` are still valid. The
+    /// check prevents a reload from replacing a working certificate.
     func mayReplace(_ inUse: Credentials) throws(SecurityFileError) {
         let now = Date()
         guard inUse.complaint(at: now) == nil, let complaint = complaint(at: now) else { return }
@@ -91,7 +94,8 @@ package struct Credentials: Sendable {
 }
 
 extension Trust {
-    /// Reads a file of authorities.
+    /// Loads the trusted CAs from a PEM file. Throws if a certificate is not a CA, or if its issuer is missing from the
+    /// file.
     package init(_ file: SecurityFile) throws(SecurityFileError) {
         let all = try Credentials.certificates(file)
         for certificate in all {
@@ -99,7 +103,8 @@ extension Trust {
                 throw SecurityFileError(
                     "\(file.path) has a certificate that is not a CA certificate: \(certificate.title)")
             }
-            // BoringSSL believes nobody whose chain does not end with an authority that has signed itself.
+            // Require every issuer to be in the file, because BoringSSL accepts only chains that end in a self-signed
+            // root.
             guard all.contains(where: { $0.hasSigned(certificate) }) else {
                 throw SecurityFileError(
                     "\(file.path) lacks the authority that has signed \(certificate.title): it must hold the root")
@@ -110,11 +115,11 @@ extension Trust {
 }
 
 extension Credentials {
-    /// All certificates of a file, one at least.
+    /// Returns all certificates in a PEM file. Throws if the file has no certificate or contains a private key.
     package static func certificates(_ file: SecurityFile) throws(SecurityFileError) -> [Certificate] {
         var all: [Certificate] = []
         for block in try PEMBlock.read(file).blocks {
-            // Everybody may read this file.
+            // Reject a private key here, because certificate files are usually readable by all users.
             if block.isKey { throw SecurityFileError("\(file.path) must not contain a private key") }
             guard block.isCertificate else { continue }
             do { all.append(try Certificate(reading: block.bytes)) } catch {
@@ -126,7 +131,7 @@ extension Credentials {
         return all
     }
 
-    /// What a file of certificates has beside them, such as a list of revocations.
+    /// Returns a warning for each item in a certificate file that is ignored, such as a revocation list.
     private static func unused(in file: SecurityFile) throws(SecurityFileError) -> [String] {
         let (blocks, strayEnds) = try PEMBlock.read(file)
         return blocks.filter { !$0.isCertificate }.map {
@@ -137,7 +142,8 @@ extension Credentials {
             }
     }
 
-    /// The only key of a file that not everybody may read, and its bytes in DER.
+    /// Parses the single private key in a PEM file, and returns the key with its DER encoding. Throws if all users can
+    /// access the file, or if the key is encrypted or of an unsupported type.
     package static func key(
         _ file: SecurityFile
     ) throws(SecurityFileError) -> (key: Certificate.PrivateKey, bytes: [UInt8]) {
@@ -152,12 +158,14 @@ extension Credentials {
         let bytes: [UInt8]
         do {
             key = try Certificate.PrivateKey(pemDocument: PEMDocument(type: block.label, derBytes: block.bytes))
-            // Written anew, as BoringSSL does not read every encoding: it needs the public part in SEC1, for example.
+            // Re-encode the key, because BoringSSL cannot read every encoding. For example, it requires the public part
+            // in a SEC1 key.
             bytes = try key.serializeAsPEM().derBytes
         } catch {
             throw SecurityFileError("\(file.path) is corrupted, or is not \(Certificate.keyKinds)")
         }
-        // BoringSSL does not accept what these sign, unless it is told to on both sides.
+        // Reject P-521 and Ed25519 keys, because BoringSSL accepts their signatures only if both sides enable them
+        // explicitly.
         if P521.Signing.PublicKey(key.publicKey) != nil || Curve25519.Signing.PublicKey(key.publicKey) != nil {
             throw SecurityFileError("\(file.path) must be \(Certificate.keyKinds)")
         }
@@ -166,7 +174,7 @@ extension Credentials {
 }
 
 extension PEMBlock {
-    /// Whether it is a private key, in whatever encoding.
+    /// Whether the PEM block contains a private key, in any encoding.
     fileprivate var isKey: Bool { label.hasSuffix("PRIVATE KEY") }
     fileprivate var isCertificate: Bool { label == "CERTIFICATE" }
 }

@@ -10,7 +10,7 @@ import X509
 #endif
 
 extension GeneralName {
-    /// The name or the IP address of a host; `nil` when the text can be neither.
+    /// Creates a subject alternative name from an IP address or a DNS name. Returns `nil` if `host` is neither.
     package init?(host: String) {
         if let address = Self.address(host, AF_INET, 4) ?? Self.address(host, AF_INET6, 16) {
             self = .ipAddress(ASN1OctetString(contentBytes: address[...]))
@@ -21,7 +21,7 @@ extension GeneralName {
         }
     }
 
-    /// The host, if that is what is named.
+    /// The DNS name or IP address as a string, or `nil` for any other kind of name.
     package var host: String? {
         switch self {
         case .dnsName(let name): return name

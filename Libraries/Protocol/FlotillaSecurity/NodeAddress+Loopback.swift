@@ -1,6 +1,6 @@
 import FlotillaWire
 
 extension NodeAddress {
-    /// Whether only processes of this machine reach a port here.
+    /// Whether the host is a loopback address, which only processes on the same host can reach.
     package var isLoopback: Bool { host == "localhost" || host == "::1" || host.hasPrefix("127.") }
 }

@@ -4,21 +4,21 @@
     import Foundation
 #endif
 
-/// What stands in a file between `-----BEGIN LABEL-----` and `-----END LABEL-----`.
+/// One block of a PEM file, from `-----BEGIN LABEL-----` to `-----END LABEL-----`.
 struct PEMBlock: Equatable, Sendable {
     var label: String
-    /// What the text between them encodes.
+    /// The bytes decoded from the block's Base64 text.
     var bytes: [UInt8]
-    /// Whether these bytes are encrypted with a password.
+    /// Whether the block's contents are encrypted with a password.
     var isEncrypted: Bool
-    /// The line where the block begins, from 1 on.
+    /// The number of the block's `BEGIN` line, starting at 1.
     var line: Int
 
-    /// Reads all blocks of a file; what stands around them is for people.
+    /// Parses all PEM blocks in a file, and ignores any text between the blocks.
     ///
-    /// - Returns: also the numbers of lines that end a block which has not begun.
+    /// - Returns: The blocks, and the numbers of the `END` lines that have no matching `BEGIN` line.
     static func read(_ file: SecurityFile) throws(SecurityFileError) -> (blocks: [PEMBlock], strayEnds: [Int]) {
-        // In DER, certificates and keys begin with a sequence that is longer than 127 bytes.
+        // Detect a DER file by its header, which starts an ASN.1 sequence of more than 127 bytes.
         if file.bytes.starts(with: [0x30, 0x81]) || file.bytes.starts(with: [0x30, 0x82]) {
             throw SecurityFileError("\(file.path) is in DER, and must be in PEM: 'openssl' converts it")
         }
@@ -30,7 +30,8 @@ struct PEMBlock: Equatable, Sendable {
         for (number, line) in zip(1..., lines) {
             guard let (begun, place) = start else {
                 if label("END", line.drop(while: \.isWhitespace)) != nil { strayEnds.append(number) }
-                // Files that were joined keep the marks that some editors begin them with.
+                // Skip byte order marks, which can appear in the middle of a file that was concatenated from several
+                // files.
                 guard let label = label("BEGIN", line.drop { $0 == "\u{FEFF}" }) else { continue }
                 start = (label, number)
                 (text, isEncrypted) = ("", label.hasPrefix("ENCRYPTED"))
@@ -43,7 +44,7 @@ struct PEMBlock: Equatable, Sendable {
                 blocks.append(PEMBlock(label: begun, bytes: Array(bytes), isEncrypted: isEncrypted, line: place))
                 start = nil
             } else if line.contains(":") {
-                // An old way to encrypt keys says so before them.
+                // A legacy encrypted key has a header line such as `Proc-Type: 4,ENCRYPTED` before its Base64 text.
                 if line.contains("ENCRYPTED") { isEncrypted = true }
             } else {
                 text += line.filter { !$0.isWhitespace }

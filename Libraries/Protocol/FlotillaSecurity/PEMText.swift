@@ -2,11 +2,11 @@ import SwiftASN1
 import X509
 
 extension Certificate {
-    /// What a file has that holds the certificate alone.
+    /// The certificate as the text of a PEM file, with a trailing newline.
     package var pem: String { get throws { try serializeAsPEM().pemString + "\n" } }
 }
 
 extension Certificate.PrivateKey {
-    /// What a file has that holds the key alone.
+    /// The private key as the text of a PEM file, with a trailing newline.
     package var pem: String { get throws { try serializeAsPEM().pemString + "\n" } }
 }

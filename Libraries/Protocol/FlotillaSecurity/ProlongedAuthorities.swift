@@ -6,15 +6,18 @@ import X509
     import Foundation
 #endif
 
-/// An authority is prolonged by a second certificate with the same name and key, and files often keep both. BoringSSL takes the
-/// first that fits, whatever its dates. So it must not get one that is about to expire, or not valid yet, beside a better one.
+/// Selects among renewed CA certificates. A CA is renewed by issuing a second certificate with the same name and key,
+/// and files often contain both. BoringSSL uses the first match regardless of its dates, so it must not be given a
+/// certificate that is about to expire or not yet valid if a better one exists.
 extension [Certificate] {
-    /// How long before its end an authority gives way to its successor. Files are looked at more often than that.
+    /// The number of seconds before its expiry at which a CA certificate is replaced by its renewal. The files are
+    /// polled more often than this.
     ///
-    /// It stays until then, as certificates may name their authority by its serial number.
+    /// The old certificate is used until then, because issued certificates may identify their CA by its serial number.
     private static let handover: TimeInterval = 60
 
-    /// These authorities, without those that have given way to others.
+    /// Returns these CA certificates, omitting any that is invalid or about to expire if a better certificate for the
+    /// same CA is present.
     func current(at now: Date) -> [Certificate] {
         filter { authority in
             if authority.lapse(at: now) == nil, authority.notValidAfter > now + Self.handover { return true }
@@ -22,12 +25,13 @@ extension [Certificate] {
         }
     }
 
-    /// The next time at which one of them begins, gives way or ends; `nil` if all have ended.
+    /// Returns the next time at which one of the certificates becomes valid, is due to be replaced by its renewal, or
+    /// expires. Returns `nil` if all certificates have expired.
     func nextChange(after now: Date) -> Date? {
         flatMap { [$0.notValidBefore, $0.notValidAfter - Self.handover, $0.notValidAfter] }.filter { $0 >= now }.min()
     }
 
-    /// Those that are valid first, and of these the one that lasts longest.
+    /// Returns the certificates with the currently valid ones first, and within each group by descending expiry time.
     package func bestFirst(at now: Date) -> [Certificate] { sorted { $0.outlasts($1, at: now) } }
 }
 

@@ -7,12 +7,13 @@
 #endif
 
 extension SecurityFile {
-    /// Puts a file in its place, whole or not at all.
+    /// Creates or replaces a file atomically.
     ///
-    /// A file that was there hands on its owner, its group, and who may read it: whoever renews certificates is seldom whoever
-    /// uses them.
+    /// A replaced file keeps its owner, group and permissions, because the user who renews certificates is rarely the
+    /// user who reads them.
     ///
-    /// - Parameter isSecret: whether a new file is for its owner only. Others, as opposed to the group, never get to read it.
+    /// - Parameter isSecret: Whether a new file is accessible only to its owner. A secret file that replaces another
+    ///   file can keep its group permissions, but never has permissions for other users.
     package static func put(_ text: String, at path: String, isSecret: Bool = false) throws(SecurityFileError) {
         let new = path + ".new"
         unlink(new)
@@ -29,10 +30,11 @@ extension SecurityFile {
         }
     }
 
-    /// Returns whether the file is durable now.
+    /// Flushes the file to stable storage, and returns whether the flush succeeded.
     private static func sync(_ file: Int32) -> Bool {
         #if canImport(Darwin)
-            // There `fsync` leaves the data in the drive's cache. But some network file systems have nothing else.
+            // On Darwin, `fsync` leaves the data in the drive's cache. Fall back to `fsync` only on file systems
+            // without `F_FULLFSYNC`, such as some network file systems.
             if fcntl(file, F_FULLFSYNC) == 0 { return true }
             guard errno == ENOTSUP else { return false }
         #endif
@@ -52,7 +54,8 @@ extension SecurityFile {
     private static func hand(_ file: Int32, _ path: String, isSecret: Bool) throws(SecurityFileError) {
         var permissions: mode_t = isSecret ? 0o600 : 0o644
         var old = stat()
-        // Without the old owner and group, what the group might do is nobody's right any more.
+        // Keep the old permissions only if the old owner and group can be kept too. Otherwise, a different group would
+        // gain access.
         if stat(path, &old) == 0, fchown(file, old.st_uid, old.st_gid) == 0 {
             permissions = old.st_mode & (isSecret ? 0o770 : 0o777)
         }

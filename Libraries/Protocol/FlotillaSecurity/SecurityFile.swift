@@ -8,22 +8,22 @@ import FlotillaWire
     import Darwin
 #endif
 
-/// What is wrong with a file of certificates, of a key or of rights, with its path.
+/// An error about a certificate, key, password or access file. The description includes the file's path.
 package struct SecurityFileError: Error, Equatable, CustomStringConvertible {
     package let description: String
     init(_ description: String) { self.description = description }
 }
 
-/// A small file as it is at one moment.
+/// The contents and permissions of a small file, such as a certificate or key file, read at one point in time.
 package struct SecurityFile: Equatable, Sendable {
     package let path: String
     package let bytes: [UInt8]
-    /// The nine bits that say who may do what with it.
+    /// The file's POSIX permission bits for the owner, the group and other users.
     package let permissions: UInt32
 
-    /// Reads all of it.
+    /// Reads the whole file at `path`. Throws if the file is not a regular file or exceeds `Limits.securityFileBytes`.
     package init(_ path: String) throws(SecurityFileError) {
-        // Nothing else than a file is waited for.
+        // Open without blocking, so that a FIFO or a device at `path` cannot make the call hang.
         let file = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
         guard file >= 0 else { throw Self.failure("read", path) }
         defer { close(file) }
@@ -35,7 +35,7 @@ package struct SecurityFile: Equatable, Sendable {
         bytes = try Self.content(of: file, path)
     }
 
-    /// A file as it will be once it is written, for its owner only.
+    /// Creates an in-memory file with the given text and owner-only permissions, without accessing the disk.
     init(_ path: String, text: String) { (self.path, bytes, permissions) = (path, Array(text.utf8), 0o600) }
 
     private static func content(of file: Int32, _ path: String) throws(SecurityFileError) -> [UInt8] {
@@ -53,21 +53,21 @@ package struct SecurityFile: Equatable, Sendable {
         }
     }
 
-    /// What stands for the error of the last system call.
+    /// Returns the error for the system call that has just failed, based on `errno`. `deed` is "read" or "written".
     static func failure(_ deed: String, _ path: String) -> SecurityFileError {
         let number = errno
         if number == ENOENT, deed == "read" { return SecurityFileError("\(path) is missing") }
         return SecurityFileError("\(path) can't be \(deed): \(String(cString: strerror(number)))")
     }
 
-    /// Refuses a file that holds a secret and that everybody can read.
+    /// Throws if the file, which holds a secret, is accessible to users other than its owner and group.
     func requireSecrecy() throws(SecurityFileError) {
         guard permissions & 0o007 == 0 else {
             throw SecurityFileError("everybody can read \(path): chmod 600 \(path)")
         }
     }
 
-    /// The text, without the mark that some editors begin a file with.
+    /// The file's contents as UTF-8 text, without a leading byte order mark.
     package var text: String {
         get throws(SecurityFileError) {
             let mark: [UInt8] = [0xef, 0xbb, 0xbf]

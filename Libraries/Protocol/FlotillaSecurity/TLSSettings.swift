@@ -11,19 +11,21 @@ import X509
     import Foundation
 #endif
 
-/// What makes connections encrypted, with some credentials. New credentials want new settings, which new connections use.
+/// The TLS contexts for incoming and outgoing connections with one set of credentials. After the credentials change,
+/// create new settings for new connections.
 ///
-/// All that is written before a flush is encrypted into one buffer, which keeps its size until the connection ends: so whoever
-/// has much to say flushes now and then.
+/// Everything that is written before a flush is encrypted into one buffer, which keeps its size until the connection
+/// closes. A writer of large amounts of data must therefore flush periodically.
 package struct TLSSettings: Sendable {
-    /// P-384 takes four times as long as these, and whoever reaches the port could ask for it.
+    /// The key exchange groups that a listening port accepts. P-384 is excluded because it is four times slower, and
+    /// any unauthenticated peer could request it.
     static let acceptedCurves: [NIOTLSCurve] = [.x25519_MLKEM768, .x25519, .secp256r1]
 
     package let credentials: Credentials
     private let accepting: NIOSSLContext
     private let dialling: NIOSSLContext
 
-    /// Settings for both sides. This takes a while: not on an event loop.
+    /// Creates the server and client TLS contexts. This is slow, so do not call it on an event loop.
     package init(_ credentials: Credentials) throws {
         self.credentials = credentials
         let (chain, key) = try credentials.forTLS
@@ -38,27 +40,29 @@ package struct TLSSettings: Sendable {
         client.certificateChain = chain
         client.privateKey = key
         client.trustRoots = roots
-        // Names of hosts say nothing about who is there: see `CertifiedName`.
+        // Skip host name verification, because peers are identified by the `flotilla:` URI in their certificate. See
+        // `CertifiedName`.
         client.certificateVerification = .noHostnameVerification
         Self.restrict(&client)
         dialling = try NIOSSLContext(configuration: client)
     }
 
-    /// What holds for all connections.
+    /// Applies the settings that all connections share: TLS 1.3 as the minimum version, and a short shutdown timeout.
     static func restrict(_ configuration: inout TLSConfiguration) {
         configuration.minimumTLSVersion = .tlsv13
-        // So long a process that stops waits for others that are dead.
+        // This timeout limits how long a stopping process waits for the `close_notify` of an unresponsive peer.
         configuration.shutdownTimeout = .milliseconds(500)
     }
 
-    /// The handler for a connection that was accepted. It asks for a certificate and lets BoringSSL look at it, whose alert
-    /// tells the other side what is wrong.
+    /// Returns the TLS handler for an accepted connection. The handler requires a client certificate and lets BoringSSL
+    /// verify it, so that the client receives a TLS alert with the reason for a rejection.
     package func acceptingHandler() -> NIOSSLServerHandler { NIOSSLServerHandler(context: accepting) }
 
-    /// Makes a connection encrypted that is being dialled, before its user is added.
+    /// Adds TLS handlers to an outgoing connection. Call this method on the connection's event loop, before adding the
+    /// application's handler.
     ///
-    /// - Parameter limit: how long the handshake may take.
-    /// - Returns: what will show who is there. To be called on the connection's event loop.
+    /// - Parameter limit: The timeout for the handshake.
+    /// - Returns: The handler that provides the peer's certificate name after the handshake.
     @discardableResult
     package func secure(
         _ channel: any Channel, to address: NodeAddress, within limit: TimeAmount
@@ -73,17 +77,18 @@ package struct TLSSettings: Sendable {
         return boundary
     }
 
-    /// What was wrong with the other side's certificate.
+    /// Passes the reason for rejecting the peer's certificate from the verification callback to the connection's error
+    /// handling.
     final class Refusal: Sendable {
         let text = Mutex<String?>(nil)
     }
 
-    /// The handler for a connection that was dialled.
+    /// Returns the TLS handler for an outgoing connection.
     ///
     /// - Parameters:
-    ///   - address: where to, for messages.
-    ///   - refused: gets what is wrong with the certificate of the other side, on any thread. The handler's own error says
-    ///     only that there is something, and comes later.
+    ///   - address: The peer's address, for error messages.
+    ///   - refused: Called on any thread with the reason if the peer's certificate is rejected. The handler's own error
+    ///     arrives later, and does not include the reason.
     package func diallingHandler(
         to address: NodeAddress, refused: @escaping @Sendable (String) -> Void
     ) throws -> NIOSSLClientHandler {
@@ -99,14 +104,15 @@ package struct TLSSettings: Sendable {
         }
     }
 
-    /// The handler for a connection that was dialled, where a closure decides whether the other side's certificate counts.
+    /// Returns the TLS handler for an outgoing connection, with `verify` deciding whether to accept the peer's
+    /// certificate.
     func diallingHandler(verify: @escaping NIOSSLCustomVerificationCallback) throws -> NIOSSLClientHandler {
         try NIOSSLClientHandler(context: dialling, serverHostname: nil, customVerificationCallback: verify)
     }
 }
 
 extension Credentials {
-    /// What this side shows of itself, for BoringSSL.
+    /// The certificate chain and the private key, converted to the types of swift-nio-ssl.
     var forTLS: (chain: [NIOSSLCertificateSource], key: NIOSSLPrivateKeySource) {
         get throws {
             (
@@ -116,24 +122,26 @@ extension Credentials {
         }
     }
 
-    /// What is wrong with what the other side of a dialled connection shows; `nil` when it counts.
+    /// Verifies the certificate chain that the server at `address` has presented. Returns the reason for rejecting the
+    /// chain, or `nil` if the chain is valid.
     fileprivate func problem(of presented: [NIOSSLCertificate], at address: NodeAddress) async -> String? {
         let chain: [Certificate]
         do { chain = try presented.map(Certificate.init) } catch {
             return error.text("a certificate of \(address)", authorities: authoritiesPath)
         }
         guard let problem = await trust.problem(of: chain, for: [.accepting]) else { return nil }
-        // Only a certificate of a known authority is right about its name, but a lapse is its owner's business.
+        // Identify the peer by its address, because the name in an unverified certificate is not trustworthy. For an
+        // expired or not yet valid certificate, use the name, so that the operator knows whose certificate to renew.
         let name = problem.isLapse ? try? chain.first?.certifiedName.description : nil
         return problem.text("the certificate of \(name ?? "\(address)")", authorities: authoritiesPath)
     }
 }
 
 extension NIOSSLCertificate {
-    /// Whom the certificate names that the other side has shown in a handshake which has succeeded.
+    /// Returns the node or client that a peer's certificate names, after a successful handshake.
     ///
-    /// Sessions may go on with a new connection for up to a week, and nobody looks at the certificate again: so its time is
-    /// looked at here.
+    /// Throws if the certificate is not valid at `now`. A TLS session can be resumed for up to a week without verifying
+    /// the certificate again, so the validity period must be checked here.
     package func certifiedName(at now: Date) throws -> CertifiedName {
         let certificate = try Certificate(self)
         if let lapse = certificate.lapse(at: now) { throw lapse }
@@ -142,14 +150,14 @@ extension NIOSSLCertificate {
 }
 
 extension Certificate {
-    /// Reads a certificate that BoringSSL has.
+    /// Converts a certificate from the representation of swift-nio-ssl.
     init(_ certificate: NIOSSLCertificate) throws(CertificateProblem) {
         let bytes: [UInt8]
         do { bytes = try certificate.toDERBytes() } catch { throw .unfit("can't be read: \(error)") }
         try self.init(reading: bytes)
     }
 
-    /// The same certificate for BoringSSL.
+    /// The certificate in the representation of swift-nio-ssl.
     var forTLS: NIOSSLCertificate {
         get throws {
             var serializer = DER.Serializer()

@@ -7,22 +7,22 @@ import X509
     import Foundation
 #endif
 
-/// The authorities whose certificates count here.
+/// The set of trusted certificate authorities (CAs), against which certificates are verified.
 package struct Trust: Sendable {
     package let authorities: [Certificate]
 
-    /// What a certificate must be made for.
+    /// The side of a connection for which a certificate must be valid.
     package enum Use: Sendable {
-        /// The side that accepts a connection.
+        /// The server side, which requires the `serverAuth` usage.
         case accepting
-        /// The side that dials.
+        /// The client side, which requires the `clientAuth` usage.
         case dialling
     }
 
-    /// Looks at a certificate and what it shows of its authorities.
+    /// Verifies a certificate chain against the trusted CAs, for each of `uses`.
     ///
-    /// - Parameter chain: the certificate first.
-    /// - Returns: the first problem; `nil` when the certificate counts.
+    /// - Parameter chain: The leaf certificate, followed by any intermediate CAs.
+    /// - Returns: The first problem found, or `nil` if the chain is valid.
     package func problem(of chain: [Certificate], for uses: [Use]) async -> CertificateProblem? {
         guard let leaf = chain.first else { return .unfit("is missing") }
         let now = Date()
@@ -36,13 +36,14 @@ package struct Trust: Sendable {
         guard case .couldNotValidate(let failures) = result else { return nil }
         let shown = Array(chain.dropFirst())
         guard let path = path(from: leaf, over: shown, at: now) else { return missingAuthority(of: leaf, over: shown) }
-        // The library's own reasons are long, and for people who know X.509.
+        // Use the X.509 library's reason only as a truncated fallback, because its messages are long and technical.
         let reason = failures.first.map { ": \($0.policyFailureReason.description.prefix(200))" } ?? ""
         return path.lapse(at: now) ?? path.unmetCondition
             ?? .unfit("does not meet the conditions of its authority\(reason)")
     }
 
-    /// The authorities for BoringSSL. It prefers these to what the other side shows, so intermediate ones must be valid.
+    /// Returns the CA certificates to give to BoringSSL. Omits intermediate CAs that are not valid at `now`, because
+    /// BoringSSL prefers these certificates to those that the peer presents.
     func current(at now: Date) -> [Certificate] {
         authorities.current(at: now).filter { $0.subject == $0.issuer || $0.lapse(at: now) == nil }
     }
@@ -51,11 +52,11 @@ package struct Trust: Sendable {
 // MARK: Paths
 
 extension Trust {
-    /// The way from a certificate to a root, by signatures alone: over authorities that are valid if there is such a way, and
-    /// over those that last longest.
+    /// Builds a certification path from `leaf` to a trusted root, without checking constraints. Prefers CAs that are
+    /// currently valid, and then CAs that expire latest.
     ///
-    /// - Parameter shown: the authorities that come with the certificate.
-    /// - Returns: `nil` if there is none.
+    /// - Parameter shown: The intermediate CAs that were presented with the certificate.
+    /// - Returns: `nil` if no path exists.
     func path(from leaf: Certificate, over shown: [Certificate], at now: Date) -> CertificatePath? {
         let all = (authorities + shown).bestFirst(at: now)
         for var candidates in [all.filter { $0.lapse(at: now) == nil }, all] {
@@ -64,7 +65,10 @@ extension Trust {
         return nil
     }
 
-    /// - Parameter candidates: each is taken out when it is tried, so that the search is short whatever is shown.
+    /// Returns the chain of CAs from the issuer of `certificate` to a trusted root, or `nil` if there is no such chain.
+    ///
+    /// - Parameter candidates: The CAs to try. Each is removed once it has been tried, which bounds the search for any
+    ///   input.
     private func signers(above certificate: Certificate, _ candidates: inout [Certificate]) -> [Certificate]? {
         while let place = candidates.firstIndex(where: { $0.isNamed(by: certificate) && $0.hasSigned(certificate) }) {
             let signer = candidates.remove(at: place)
@@ -74,7 +78,7 @@ extension Trust {
         return nil
     }
 
-    /// Why there is no way from a certificate to a root.
+    /// Returns the problem for a certificate without a path to a trusted root, which names the missing CA.
     func missingAuthority(of leaf: Certificate, over shown: [Certificate]) -> CertificateProblem {
         var (top, rest) = (leaf, shown)
         while let place = rest.firstIndex(where: { $0.hasSigned(top) }) { top = rest.remove(at: place) }
@@ -82,7 +86,8 @@ extension Trust {
         return .unknownAuthority(top.issuer.title + (isNameTaken ? " (the file has a different one of this name)" : ""))
     }
 
-    /// Whether BoringSSL can take a different authority of the same name for one on a path.
+    /// Returns a problem if BoringSSL could confuse a CA in `path` with another trusted CA that has the same name but a
+    /// different key.
     func namesake(in path: CertificatePath) -> CertificateProblem? {
         for (signed, signer) in zip([path.leaf] + path.authorities, path.authorities) {
             guard authorities.contains(where: { $0.isNamed(by: signed) && $0.publicKey != signer.publicKey }) else {
@@ -112,7 +117,8 @@ extension Trust.Use {
     }
 }
 
-/// What is looked at here, and not by the policies of the library: they refuse certificates in which it is marked critical.
+/// A verifier policy that accepts the subject alternative name and extended key usage extensions, which Flotilla checks
+/// itself. Without this policy, the X.509 library rejects certificates that mark these extensions as critical.
 struct ReadExtensions: VerifierPolicy {
     let verifyingCriticalExtensions: [ASN1ObjectIdentifier] = [
         .X509ExtensionID.subjectAlternativeName, .X509ExtensionID.extendedKeyUsage,
@@ -124,14 +130,15 @@ struct ReadExtensions: VerifierPolicy {
 }
 
 extension Certificate {
-    /// Whether it is too early or too late for the certificate.
+    /// Returns a problem if the certificate is expired or not yet valid at `now`.
     package func lapse(at now: Date) -> CertificateProblem? {
         if now > notValidAfter { return .expired(notValidAfter) }
         if now < notValidBefore { return .notYetValid(notValidBefore, now: now) }
         return nil
     }
 
-    /// Certificates that don't say what they are for serve for everything.
+    /// Returns whether the certificate's extended key usage allows `use`. A certificate without that extension allows
+    /// every use.
     func serves(for use: Trust.Use) -> Bool {
         do {
             guard let usages = try extensions.extendedKeyUsage else { return true }
@@ -141,7 +148,8 @@ extension Certificate {
         }
     }
 
-    /// Whether this is the authority that another certificate names, by all that it says about it.
+    /// Returns whether this CA matches the issuer name of `certificate`, and also its authority key identifier if it
+    /// has one.
     fileprivate func isNamed(by certificate: Certificate) -> Bool {
         guard subject == certificate.issuer else { return false }
         guard let named = try? certificate.extensions.authorityKeyIdentifier else { return true }
@@ -150,7 +158,7 @@ extension Certificate {
         return wanted == own.keyIdentifier
     }
 
-    /// Whether the key of this certificate has signed the other one.
+    /// Returns whether this certificate is the issuer of `certificate`, by checking the issuer name and the signature.
     package func hasSigned(_ certificate: Certificate) -> Bool {
         subject == certificate.issuer && publicKey.isValidSignature(certificate.signature, for: certificate)
     }

@@ -7,45 +7,51 @@ import FlotillaWire
     import Foundation
 #endif
 
-/// Files that change while a process runs, and that it looks at again and again.
+/// Polls files, such as certificates, that can be replaced while a process runs, and parses them when they change.
 ///
-/// They are read whole each time, as they are small: so it does not matter how they were replaced, or which time they bear.
+/// The files are small, so each poll reads and compares their whole contents. Detection therefore does not depend on
+/// modification times or on how the files were replaced.
 package struct WatchedFiles<Files: Equatable & Sendable, Value: Sendable>: Sendable {
-    /// What a look has shown.
+    /// The result of polling the files once.
     package enum Sight: Sendable {
-        /// What was there the last time.
+        /// The files have not changed, or are still invalid and have already been reported.
         case same
-        /// Something else than the last time: look again soon, as only what stays counts. Whoever replaces several files
-        /// does it one after the other.
+        /// The files differ from the previous poll. Poll again soon: a change is accepted only once it is stable,
+        /// because several files are usually replaced one after the other.
         case changing
-        /// New files which are good, or those in use when time has changed what they mean.
+        /// A new value, either from changed and valid files, or from unchanged files whose scheduled revalidation was
+        /// due.
         case renewed(Value)
-        /// Files that are no good, which is told once. What was there before them stays in use.
+        /// The files are invalid. Each invalid state is reported once, and the previous value stays in use.
         case refused(SecurityFileError)
     }
 
     private let read: @Sendable () throws(SecurityFileError) -> Files
     private let check: @Sendable (Files) async throws(SecurityFileError) -> Value
-    /// Refuses what a process may start with, if it should not take the place of what is in use.
+    /// Throws if a new value must not replace the value in use, even though the new value would be acceptable at
+    /// startup.
     private let compare: @Sendable (_ inUse: Value, _ new: Value) throws(SecurityFileError) -> Void
-    /// When the files of a value must be checked again, although they are the same.
+    /// Returns the time at which a value's files must be validated again even if they have not changed, or `nil` for
+    /// never.
     private let nextCheck: @Sendable (Value) -> Date?
     private var inUse: (files: Files, value: Value, nextCheck: Date?)
-    /// What counts, or was refused.
+    /// The last stable contents of the files, or the error from reading them, whether they were accepted or rejected.
     private var known: Result<Files, SecurityFileError>
-    /// Whether `known` was refused. It is checked again with each look: a certificate may only have come too early.
+    /// Whether `known` was rejected. Rejected files are validated again on every poll, because a certificate may only
+    /// be not yet valid.
     private var isRefused = false
     private var last: Result<Files, SecurityFileError>
 
-    /// Reads and checks the files for the first time.
+    /// Reads and validates the files for the first time.
     ///
-    /// Somebody may just be replacing them, one after the other, and many tools remove a file before they write it anew. So files
-    /// that are missing or no good are read again after a moment, and refused only if nothing has changed.
+    /// The files may be in the middle of being replaced, and many tools delete a file before rewriting it. Missing or
+    /// invalid files are therefore read again after a short delay, and are rejected only if they have not changed.
     ///
     /// - Parameters:
-    ///   - compare: refuses what a process may start with, if it should not take the place of what is in use.
-    ///   - nextCheck: when the files of a value must be checked again, although they are the same.
-    /// - Returns: what stands in them too.
+    ///   - compare: Throws if a new value must not replace the value in use, even though it would be acceptable at
+    ///     startup.
+    ///   - nextCheck: Returns the time at which a value's files must be validated again even if they have not changed.
+    /// - Returns: The watcher, and the value parsed from the files.
     package static func open(
         _ read: @escaping @Sendable () throws(SecurityFileError) -> Files,
         check: @escaping @Sendable (Files) async throws(SecurityFileError) -> Value,
@@ -62,7 +68,7 @@ package struct WatchedFiles<Files: Equatable & Sendable, Value: Sendable>: Senda
                     inUse: (first, value, nextCheck(value)), known: last, last: last)
                 return (files, value)
             } catch {
-                // A pause between two looks.
+                // Wait briefly and read the files again, in case they are being replaced.
                 try? await Task.sleep(for: .milliseconds(100))
                 let now = Result { () throws(SecurityFileError) -> Files in try read() }
                 guard now != last else { throw error }
@@ -71,7 +77,7 @@ package struct WatchedFiles<Files: Equatable & Sendable, Value: Sendable>: Senda
         }
     }
 
-    /// Looks at the files.
+    /// Polls the files once, and validates them if they have changed and are stable.
     package mutating func look() async -> Sight {
         if let time = inUse.nextCheck, time < Date() {
             inUse.nextCheck = nil
@@ -101,12 +107,12 @@ package struct WatchedFiles<Files: Equatable & Sendable, Value: Sendable>: Senda
         return .renewed(value)
     }
 
-    /// Looks at the files until the task is cancelled.
+    /// Polls the files until the task is cancelled.
     ///
     /// - Parameters:
-    ///   - pause: the time from one look to the next.
-    ///   - moment: that time while something is changing.
-    ///   - tell: gets new files that are good, and hears of others.
+    ///   - pause: The normal interval between polls.
+    ///   - moment: The shorter interval that is used while the files are changing.
+    ///   - tell: Called with each new valid value, or with the error if the files are invalid.
     package consuming func follow(
         every pause: Duration = .seconds(10), settling moment: Duration = .seconds(1),
         _ tell: @Sendable (Result<Value, SecurityFileError>) async -> Void
@@ -126,9 +132,9 @@ package struct WatchedFiles<Files: Equatable & Sendable, Value: Sendable>: Senda
 }
 
 extension WatchedFiles where Files == CertificateFiles, Value == Credentials {
-    /// The files of a `certs-dir`.
+    /// Loads the files of a `certs-dir`, and returns a watcher for them with the initial credentials.
     ///
-    /// - Parameter expected: whom the certificate must name; `nil` when everybody will do.
+    /// - Parameter expected: The node or client that the certificate must name, or `nil` to accept any name.
     package static func certificates(
         in directory: String, of expected: CertifiedName? = nil
     ) async throws(SecurityFileError) -> (WatchedFiles, Credentials) {
@@ -145,7 +151,7 @@ extension WatchedFiles where Files == CertificateFiles, Value == Credentials {
 }
 
 extension WatchedFiles where Files == SecurityFile, Value == AccessFile {
-    /// An access file.
+    /// Loads an access file, and returns a watcher for the file with the initial rules.
     package static func access(_ path: String) async throws(SecurityFileError) -> (WatchedFiles, AccessFile) {
         try await open { () throws(SecurityFileError) in
             try SecurityFile(path)

@@ -2,25 +2,27 @@ import FlotillaWire
 import NIOCore
 import NIOSSL
 
-/// The first handler of an accepted connection, where the port takes encrypted ones: tells the two kinds apart by their first
-/// bytes, and goes when it is known who is there.
+/// The first channel handler of a connection accepted on a TLS-enabled port. The handler detects from the first bytes
+/// whether the connection uses TLS or plaintext, paces the TLS handshake, and then removes itself from the pipeline.
 ///
-/// A plain connection begins with the length of a frame, which is 4,096 at most before hello: so its third byte is 0. In TLS it
-/// belongs to the version, and is never 0. Whoever says nothing costs little more than its socket.
+/// A plaintext connection starts with a little-endian frame length of at most 4,096, so its third byte is 0. In TLS,
+/// the third byte is part of the version, and is never 0. A connection that sends nothing costs little more than its
+/// socket.
 package final class ConnectionGate: ChannelInboundHandler, RemovableChannelHandler {
     package typealias InboundIn = ByteBuffer
     package typealias InboundOut = ByteBuffer
     package typealias OutboundOut = ByteBuffer
 
-    /// What a port does with its connections.
+    /// The callbacks with which a listening port configures its accepted connections.
     package struct Policy {
-        /// Makes connections encrypted.
+        /// Returns the current TLS settings for a new connection.
         let settings: () -> TLSSettings
-        /// Why a plain connection is refused; `nil` if it is not.
+        /// Returns the error with which to refuse a plaintext connection, or `nil` if plaintext is allowed.
         let refusalOfPlain: () -> FlotillaError?
-        /// Makes the handler that uses a connection. It has whatever shows who is there; `nil` for a plain connection.
+        /// Creates the application's handler for a connection. The argument provides the peer's certificate name, and
+        /// is `nil` for a plaintext connection.
         let user: (TLSBoundary?) -> any ChannelHandler
-        /// Hears why a connection has failed, and from where it came.
+        /// Called with the remote address and the reason when a connection fails before it is established.
         let failed: (NodeAddress?, String) -> Void
 
         package init(
@@ -38,20 +40,21 @@ package final class ConnectionGate: ChannelInboundHandler, RemovableChannelHandl
     private let policy: Policy
     private var context: ChannelHandlerContext?
     private var timer: Scheduled<Void>?
-    /// What has come and was not passed on.
+    /// The bytes that have been received but not yet passed to the next handler.
     private var held = ByteBuffer()
     private var passedBytes = 0
     private var boundary: TLSBoundary?
-    /// Whether the connection waits for the node, and not the other way round.
+    /// Whether the connection has received data and waits in the `HandshakeQueue`. If `false`, the node is waiting for
+    /// the peer.
     private(set) var isReady = false
-    /// Since when it is the other way round.
+    /// The time since which the node has been waiting for the peer to send data.
     private(set) var waitsSince = NIODeadline.now()
-    /// Whether its handshake has begun.
+    /// Whether the connection's TLS handshake has started.
     var hasBegun: Bool { boundary != nil }
-    /// Whether so much has come that nothing more is read for now.
+    /// Whether reading from the socket is paused because `held` exceeds the handshake size limit.
     private var isPaused = false
     private var isClosed = false
-    /// The time that its steps have taken.
+    /// The total time that the event loop has spent on this connection's handshake steps.
     var spent = TimeAmount.nanoseconds(0)
 
     package init(queue: HandshakeQueue, policy: Policy) {
@@ -74,7 +77,8 @@ package final class ConnectionGate: ChannelInboundHandler, RemovableChannelHandl
     }
 
     package func channelActive(context: ChannelHandlerContext) {
-        // It opens for the others when they are there.
+        // Do not forward the event yet. The later handlers are added and activated once the connection's protocol is
+        // known.
     }
 
     // MARK: Reading
@@ -83,7 +87,7 @@ package final class ConnectionGate: ChannelInboundHandler, RemovableChannelHandl
         guard !isClosed else { return }
         var arrived = unwrapInboundIn(data)
         if held.readableBytes == 0 { held = arrived } else { held.writeBuffer(&arrived) }
-        // Nothing more is read until the node has looked at this.
+        // Limit memory use by pausing reads until the handshake has processed the buffered bytes.
         if held.readableBytes > queue.limits.handshakeBytes { setReading(false) }
         guard !isReady else { return }
         do {
@@ -95,15 +99,17 @@ package final class ConnectionGate: ChannelInboundHandler, RemovableChannelHandl
     }
 
     package func channelReadComplete(context: ChannelHandlerContext) {
-        // Whatever is passed on has an end of its own.
+        // Do not forward the event, because this handler fires its own `channelReadComplete` whenever it passes on
+        // data.
     }
 
-    /// `nil` while that can't be known.
+    /// Returns whether the connection is plaintext, or `nil` if fewer than three bytes have arrived.
     private func isPlain() throws(TLSFailure) -> Bool? {
         held.getInteger(at: held.readerIndex + 2, as: UInt8.self).map { $0 == 0 }
     }
 
-    /// Whether the first record is there: only then a handshake is worth anything.
+    /// Returns whether the first TLS record has arrived completely, before which no handshake is started. Throws if the
+    /// data is not a TLS handshake record or is too long.
     private func hasWholeRecord() throws(TLSFailure) -> Bool {
         guard let length = held.getInteger(at: held.readerIndex + 3, as: UInt16.self) else { return false }
         guard Int(length) <= queue.limits.firstRecordBytes, held.getInteger(at: held.readerIndex) == UInt8(22) else {
@@ -115,7 +121,7 @@ package final class ConnectionGate: ChannelInboundHandler, RemovableChannelHandl
     private func setReading(_ isReading: Bool) {
         guard isReading == isPaused else { return }
         isPaused = !isReading
-        // This fails only on a channel that is closing.
+        // Ignore the error, because setting the option fails only on a channel that is closing.
         try? context?.channel.syncOptions?.setOption(.autoRead, value: isReading)
     }
 
@@ -137,9 +143,10 @@ package final class ConnectionGate: ChannelInboundHandler, RemovableChannelHandl
 
     // MARK: Handshakes
 
-    /// Passes on what has come, up to the end of the handshake.
+    /// Runs one step of the TLS handshake by passing the buffered bytes, up to the handshake size limit, to the TLS
+    /// handler.
     ///
-    /// - Returns: whether the handshake has succeeded.
+    /// - Returns: Whether the handshake has completed successfully.
     func step() -> Bool {
         defer { waitsSince = .now() }
         isReady = false
@@ -174,16 +181,16 @@ package final class ConnectionGate: ChannelInboundHandler, RemovableChannelHandl
             settings.credentials.failure(of: $0, shown: handler.peerCertificate)
         }
         self.boundary = boundary
-        // Behind each other, as each is put behind this one.
+        // Add the handlers in reverse order, because each is inserted directly after this handler.
         try pipeline.addHandler(policy.user(boundary), position: .after(self))
         try pipeline.addHandler(boundary, position: .after(self))
         try pipeline.addHandler(handler, position: .after(self))
         boundary.opened.assumeIsolated().whenFailure { error in self.ended("\(error)") }
     }
 
-    // MARK: End
+    // MARK: Finishing
 
-    /// Hands the connection over.
+    /// Passes any buffered bytes to the next handler, and removes this handler from the queue and from the pipeline.
     private func leave(_ context: ChannelHandlerContext) {
         timer?.cancel()
         queue.remove(self)
@@ -197,7 +204,7 @@ package final class ConnectionGate: ChannelInboundHandler, RemovableChannelHandl
         context.pipeline.syncOperations.removeHandler(self, promise: nil)
     }
 
-    /// Makes room for another connection.
+    /// Closes this unauthenticated connection to free a slot for another connection.
     func close() { fail("others wait, and nothing was known of it yet") }
 
     private func fail(_ reason: String) {
@@ -209,14 +216,14 @@ package final class ConnectionGate: ChannelInboundHandler, RemovableChannelHandl
         guard !isClosed else { return }
         isClosed = true
         queue.remove(self)
-        // Whoever only looks whether the port is open is nobody's business.
+        // Do not report a connection that sent no data, such as a health check or a port scan.
         guard passedBytes + held.readableBytes > 0 else { return }
         policy.failed(context?.channel.remoteAddress.flatMap { NodeAddress($0) }, reason)
     }
 }
 
 extension NodeAddress {
-    /// The other end of a connection; `nil` if that has no address.
+    /// Converts a socket address. Returns `nil` if the address has no IP address and port.
     package init?(_ address: SocketAddress) {
         guard let host = address.ipAddress, let port = address.port else { return nil }
         self.init(host: host, port: UInt16(clamping: port))

@@ -1,25 +1,26 @@
 import NIOCore
 
-/// How much of an event loop's time goes to handshakes: a quarter at most, as whoever reaches the port can have them begun.
+/// Limits TLS handshakes to a quarter of an event loop's time, because any unauthenticated peer can start a handshake.
 ///
-/// After a step that took some time the next one waits until four times as much has passed. A handshake that succeeds gives that
-/// back, so clients that all come back at once are served at full speed.
+/// Each handshake step delays the next step by four times its own duration. A successful handshake refunds its delays,
+/// so legitimate clients that all reconnect together are served at full speed.
 struct HandshakeBudget {
     private static let factor = 4
-    /// After a pause, or after many handshakes that have succeeded, some steps need not wait.
+    /// The maximum credit that accumulates while idle or from refunds, which lets a short burst of steps run without
+    /// delay.
     static let savings = TimeAmount.milliseconds(20)
 
-    /// When the next step may begin.
+    /// The earliest time at which the next handshake step may start.
     private(set) var next: NIODeadline
 
     init(at now: NIODeadline) { next = now }
 
-    /// A step has taken some time, until now.
+    /// Charges the budget for a handshake step that took `time` and finished at `now`.
     mutating func spend(_ time: TimeAmount, at now: NIODeadline) {
         next = max(next, now - Self.savings) + time * Self.factor
     }
 
-    /// A handshake has succeeded whose steps have taken this time.
+    /// Refunds the charges of a successful handshake whose steps took `time` in total.
     mutating func giveBack(_ time: TimeAmount, at now: NIODeadline) {
         next = max(next - time * Self.factor, now - Self.savings)
     }

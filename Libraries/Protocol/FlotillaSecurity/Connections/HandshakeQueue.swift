@@ -1,22 +1,22 @@
 import DequeModule
 import NIOCore
 
-/// The accepted connections that nobody knows yet. Bounds how many there are, how long they may take, and how much of the event
-/// loop's time they get.
+/// Tracks accepted connections that have not completed their TLS handshake. Limits their number, their duration and
+/// their share of the event loop's time.
 ///
-/// Not thread-safe: it belongs to its event loop.
+/// The class is not thread-safe, and must be used only on its event loop.
 package final class HandshakeQueue {
-    /// The limits, which tests lower.
+    /// The limits for unauthenticated connections. Tests use lower values.
     package struct Limits: Sendable {
-        /// How many connections there may be.
+        /// The maximum number of unauthenticated connections.
         package var connections = 512
-        /// How long each may take.
+        /// The time within which a connection must complete its handshake.
         package var time = TimeAmount.seconds(5)
-        /// The first record of a TLS connection, which holds the hello.
+        /// The maximum size in bytes of the first TLS record, which contains the ClientHello.
         package var firstRecordBytes = 8 << 10
-        /// All that one side sends in a handshake.
+        /// The maximum number of bytes that a peer may send during its handshake.
         package var handshakeBytes = 32 << 10
-        /// How long an answer may take from far away.
+        /// The longest expected response time of a distant peer. A handshake that waits longer is considered stalled.
         package var answerTime = TimeAmount.milliseconds(250)
 
         package init() {}
@@ -24,11 +24,12 @@ package final class HandshakeQueue {
 
     let limits: Limits
     private let loop: any EventLoop
-    /// Called when no more connections should be accepted for now, and when they should be again.
+    /// Called with `true` when the listener should stop accepting connections, and with `false` when it should resume.
     private let pause: (Bool) -> Void
-    /// In the order in which they were accepted.
+    /// All unauthenticated connections, in the order in which they were accepted.
     private var gates: [ConnectionGate] = []
-    /// Those that have sent what the next step needs. Handshakes that have begun go first: their end gives time back.
+    /// The connections that are ready for their next handshake step. Handshakes in `begun` run before those in `new`,
+    /// because completing a handshake refunds time to the budget.
     private var begun: Deque<ConnectionGate> = []
     private var new: Deque<ConnectionGate> = []
     private var budget: HandshakeBudget
@@ -42,21 +43,22 @@ package final class HandshakeQueue {
         budget = HandshakeBudget(at: .now())
     }
 
-    /// How many connections there are.
+    /// The number of connections that have not completed their handshake.
     package var count: Int { gates.count }
 
     // MARK: Connections
 
-    /// Closes the connection that has kept the node waiting longest.
+    /// Closes the connection whose peer has been silent for the longest time, among those for which the node is
+    /// waiting.
     ///
-    /// - Returns: whether there was one.
+    /// - Returns: Whether a connection was closed.
     package func makeRoom() -> Bool {
         guard let gate = gates.filter({ !$0.isReady }).min(by: { $0.waitsSince < $1.waitsSince }) else { return false }
         gate.close()
         return true
     }
 
-    /// Takes a connection.
+    /// Starts tracking a newly accepted connection. At the connection limit, first closes the longest idle connection.
     func add(_ gate: ConnectionGate) {
         if gates.count >= limits.connections { _ = makeRoom() }
         gates.append(gate)
@@ -70,8 +72,8 @@ package final class HandshakeQueue {
         checkCapacity()
     }
 
-    /// Stops accepting shortly before all room is taken, if most connections get on with their handshakes: whoever is closed to
-    /// make room only comes back. The next ones wait in the system's queue.
+    /// Pauses or resumes accepting connections. Accepting pauses shortly before the limit if most handshakes are making
+    /// progress, because evicted clients would only reconnect. Further connections wait in the listen backlog.
     private func checkCapacity() {
         let isCrowded = gates.count >= limits.connections - limits.connections / (isPaused ? 4 : 8) && isBusy
         guard isCrowded != isPaused else { return }
@@ -80,7 +82,8 @@ package final class HandshakeQueue {
         if isCrowded { checkCapacityLater() }
     }
 
-    /// Looks again, as those that get on may fall silent.
+    /// Schedules another capacity check while accepting is paused, because handshakes that are making progress can
+    /// stall.
     private func checkCapacityLater() {
         loop.assumeIsolated().scheduleTask(in: limits.answerTime) {
             guard self.isPaused else { return }
@@ -89,7 +92,8 @@ package final class HandshakeQueue {
         }
     }
 
-    /// Whether most connections wait for the node, or have kept it waiting for no longer than an answer may take.
+    /// Whether at least half of the connections are making progress: they are ready for a handshake step, or the node
+    /// has waited less than `answerTime` for their next message.
     private var isBusy: Bool {
         let earliest = NIODeadline.now() - limits.answerTime
         return 2 * gates.count { $0.isReady || $0.hasBegun && $0.waitsSince > earliest } >= gates.count
@@ -97,13 +101,14 @@ package final class HandshakeQueue {
 
     // MARK: Steps
 
-    /// Has a connection take the next step of its handshake when it is its turn.
+    /// Queues a connection for the next step of its handshake.
     func enqueue(_ gate: ConnectionGate, hasBegun: Bool) {
         if hasBegun { begun.append(gate) } else { new.append(gate) }
         schedule()
     }
 
-    /// One step in each tick, so that everything else of the loop goes on in between.
+    /// Schedules the next handshake step when the budget allows. Each step is a separate task, so that the event loop's
+    /// other work runs between steps.
     private func schedule() {
         guard !isScheduled, !begun.isEmpty || !new.isEmpty else { return }
         isScheduled = true

@@ -9,41 +9,43 @@ import NIOTLS
     import Foundation
 #endif
 
-/// Stands between TLS and whoever uses the connection.
+/// A channel handler between the TLS handler and the application's handler.
 ///
-/// For the user the connection opens only when the handshake is over, and `name` is known then. What the user writes goes on in
-/// short pieces: swift-nio-ssl encrypts all that was written before a flush into one buffer, which keeps its size until the
-/// connection ends.
+/// The application sees the connection become active only after the handshake, when `name` is known. Large writes are
+/// flushed in chunks, because swift-nio-ssl encrypts everything before a flush into one buffer, which keeps its size
+/// until the connection closes.
 package final class TLSBoundary: ChannelDuplexHandler {
     package typealias InboundIn = ByteBuffer
     package typealias InboundOut = ByteBuffer
     package typealias OutboundIn = ByteBuffer
     package typealias OutboundOut = ByteBuffer
 
-    /// How much is encrypted at a time.
+    /// The maximum number of bytes that are encrypted between two flushes.
     static let pieceBytes = 256 << 10
 
-    /// Whom the certificate of the other side names; `nil` until the handshake has succeeded.
+    /// The node or client that the peer's certificate names, or `nil` until the handshake has succeeded.
     package private(set) var name: CertifiedName?
-    /// Succeeds when the connection opens for its user, and fails with a `TLSFailure` if it never does.
+    /// Succeeds when the handshake has completed and the connection is active, and fails with a `TLSFailure` otherwise.
     package let opened: EventLoopFuture<Void>
 
     private let openedPromise: EventLoopPromise<Void>
-    /// What an error means, if it is about certificates.
+    /// Converts an error about certificates or TLS into a readable failure. Returns `nil` for other errors.
     private let explain: (any Error) -> TLSFailure?
     private let identify: (NIOSSLCertificate?) throws -> CertifiedName?
     private var isOpen = false
     private var unflushedBytes = 0
-    /// Whether the user has closed the connection. For the user it ends with that, as a plain one does, but TLS waits for the
-    /// other side's goodbye.
+    /// Whether the application has closed the connection. No data is passed on afterwards, although TLS still waits for
+    /// the peer's `close_notify` alert.
     private var isClosed = false
-    /// How long the handshake may take; `nil` where somebody else looks at that.
+    /// The timeout for the handshake, or `nil` if another handler enforces a timeout.
     private let limit: TimeAmount?
     private var timer: Scheduled<Void>?
 
+    /// Creates the handler for one connection.
+    ///
     /// - Parameters:
-    ///   - identify: reads the name from a verified certificate. If it throws, the connection does not open.
-    ///   - explain: returns `nil` for errors that need no other words.
+    ///   - identify: Reads the name from a verified certificate. If the closure throws, the connection is closed.
+    ///   - explain: Converts an error into a readable failure, or returns `nil` to keep the original error.
     init(
         on loop: any EventLoop, limit: TimeAmount? = nil,
         identify: @escaping (NIOSSLCertificate?) throws -> CertifiedName? = TLSBoundary.nameInFleet,
@@ -57,7 +59,7 @@ package final class TLSBoundary: ChannelDuplexHandler {
     }
 
     package func channelActive(context: ChannelHandlerContext) {
-        // It opens for the user later.
+        // Do not forward `channelActive` until the handshake has completed.
         guard let limit else { return }
         timer = context.eventLoop.assumeIsolated().scheduleTask(in: limit) {
             self.fail(TLSFailure("it did not respond to the TLS handshake in time", isFinal: false), context)
@@ -65,13 +67,14 @@ package final class TLSBoundary: ChannelDuplexHandler {
     }
 
     deinit {
-        // It was never added, as the connection had ended by then.
+        // Complete the promise in case the handler was never added to a pipeline, because the connection had already
+        // closed.
         openedPromise.fail(TLSFailure("the connection was closed before it was encrypted", isFinal: false))
     }
 
     package func handlerRemoved(context: ChannelHandlerContext) {
         timer?.cancel()
-        // This does nothing if it has opened, or failed before.
+        // This call has no effect if the promise has already succeeded or failed.
         openedPromise.fail(TLSFailure.hangUp)
     }
 
@@ -96,7 +99,8 @@ package final class TLSBoundary: ChannelDuplexHandler {
         return try shown.certifiedName(at: .now)
     }
 
-    /// The first error has the reason.
+    /// Fails `opened` and closes the connection. Only the first error is reported, because later errors are its
+    /// consequences.
     private func fail(_ error: any Error, _ context: ChannelHandlerContext) {
         let text = error is IOError ? "the connection broke before it was encrypted" : "\(error)"
         openedPromise.fail(explain(error) ?? error as? TLSFailure ?? TLSFailure(text, isFinal: false))
@@ -105,9 +109,11 @@ package final class TLSBoundary: ChannelDuplexHandler {
 
     package func errorCaught(context: ChannelHandlerContext, error: any Error) {
         guard isOpen else { return fail(error, context) }
-        // Its user has told why already.
+        // Do not forward errors after the application has closed the connection, because it has already reported the
+        // reason.
         guard !isClosed else { return context.close(promise: nil) }
-        // Whoever closes a connection in a hurry does not say goodbye. A frame that was cut off is noticed anyway.
+        // Ignore a shutdown without `close_notify`, which is normal when a peer closes abruptly. A truncated frame is
+        // detected anyway.
         if case .uncleanShutdown? = error as? NIOSSLError { return }
         context.fireErrorCaught(explain(error) ?? error)
     }

@@ -1,13 +1,13 @@
 import FlotillaWire
 import NIOCore
 
-/// Why a connection could not be encrypted, or why one of the two sides does not believe the other.
+/// An error that describes why a TLS handshake failed, or why one side rejected the other side's certificate.
 package struct TLSFailure: Error, Equatable, CustomStringConvertible {
     package let description: String
-    /// Whether it would fail again until somebody changes certificates or settings.
+    /// Whether a retry would fail again until an operator changes certificates or settings.
     package let isFinal: Bool
 
-    /// A failure with these words for people.
+    /// Creates a failure with a human-readable description.
     package init(_ description: String, isFinal: Bool = true) {
         self.description = description
         self.isFinal = isFinal
@@ -15,9 +15,10 @@ package struct TLSFailure: Error, Equatable, CustomStringConvertible {
 }
 
 extension Channel {
-    /// Waits until a dialled connection is encrypted, if it is to be. To be called on its event loop.
+    /// Returns a future that succeeds when this outgoing connection has completed its TLS handshake, or immediately if
+    /// `isSecured` is `false`. Call this method on the channel's event loop.
     ///
-    /// Its future fails with a `TLSFailure`.
+    /// The future fails with a `TLSFailure`.
     package func whenSecured(_ isSecured: Bool) -> EventLoopFuture<Void> {
         guard isSecured else { return eventLoop.makeSucceededVoidFuture() }
         do { return try pipeline.syncOperations.handler(type: TLSBoundary.self).opened } catch {
@@ -30,6 +31,6 @@ extension Channel {
 extension TLSFailure {
     static let hangUp = TLSFailure("the other side has closed the connection before it was encrypted", isFinal: false)
 
-    /// Whether the other side has left without a word, as probes of a port do.
+    /// Whether the peer closed the connection before the handshake without sending an alert, as port probes do.
     package var isHangUp: Bool { description == Self.hangUp.description }
 }

@@ -7,33 +7,36 @@ import X509
     import Foundation
 #endif
 
-/// What a gateway shows to its clients, and which of them it believes.
+/// The certificate and key that a gateway's port presents to clients, and the CAs that it trusts for client
+/// certificates.
 package struct PortCredentials: Sendable {
-    /// The certificates that clients need.
+    /// The requirements for client certificates.
     struct Clients {
         let trust: Trust
         let authoritiesPath: String
-        /// Whether they need a `flotilla:` URI. Otherwise their common name counts.
+        /// Whether a client certificate must have a `flotilla:` URI. If `false`, the client is identified by its common
+        /// name.
         let areOfFleet: Bool
     }
 
     let chain: [Certificate]
-    /// In DER.
+    /// The DER-encoded private key.
     let key: [UInt8]
-    /// `nil` if clients are asked for no certificate.
+    /// The requirements for client certificates, or `nil` if the port does not request client certificates.
     let clients: Clients?
-    /// Set if it is too early or too late for the gateway's certificate.
+    /// A warning if the gateway's certificate is expired or not yet valid, and otherwise `nil`.
     package let complaint: String?
 
-    /// The certificate and the authorities of the fleet.
+    /// Creates port credentials from the gateway's own `certs-dir`, so that the port trusts the fleet's CAs.
     package init(_ credentials: Credentials) async throws(SecurityFileError) {
-        // This refuses a certificate that is not made for servers.
+        // Create `PageCertificates` only for its check, which throws if the certificate lacks the `serverAuth` usage.
         _ = try await PageCertificates(credentials)
         (chain, key, complaint) = (credentials.chain, credentials.key, credentials.complaint(at: .now))
         clients = Clients(trust: credentials.trust, authoritiesPath: credentials.authoritiesPath, areOfFleet: true)
     }
 
-    /// Any certificate. Each of the authorities counts as a root, so that an intermediate one can be trusted without its siblings.
+    /// Creates port credentials from a certificate that need not belong to the fleet. Every CA in the file is trusted
+    /// as a root, so an intermediate CA can be trusted without trusting its siblings.
     fileprivate init(_ files: Files) throws(SecurityFileError) {
         chain = try Credentials.certificates(files.certificate)
         let (leaf, path, privateKey) = (chain[0], files.certificate.path, try Credentials.key(files.key))
@@ -50,7 +53,7 @@ package struct PortCredentials: Sendable {
         }
     }
 
-    /// The files as they are at one moment.
+    /// The contents of a port's certificate, key and CA files, read at one point in time.
     package struct Files: Equatable, Sendable {
         let certificate: SecurityFile
         let key: SecurityFile
@@ -59,7 +62,8 @@ package struct PortCredentials: Sendable {
 }
 
 extension WatchedFiles where Files == PortCredentials.Files, Value == PortCredentials {
-    /// The files of a port with its own certificate.
+    /// Loads the certificate, key and CA files of a gateway port, and returns a watcher for them with the initial
+    /// credentials.
     package static func port(
         certificate: String, key: String, authorities: String?
     ) async throws(SecurityFileError) -> (WatchedFiles, PortCredentials) {

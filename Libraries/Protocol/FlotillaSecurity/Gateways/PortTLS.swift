@@ -10,9 +10,9 @@ import X509
     import Foundation
 #endif
 
-/// Encrypts the connections that a gateway accepts.
+/// The TLS configuration for the client connections that a gateway accepts.
 package struct PortTLS: Sendable {
-    /// The versions of TLS that can be the oldest.
+    /// The TLS versions that can be configured as the minimum version.
     package enum Version: String, CaseIterable, Sendable {
         case tls12 = "TLS1.2"
         case tls13 = "TLS1.3"
@@ -21,9 +21,9 @@ package struct PortTLS: Sendable {
     private let context: NIOSSLContext
     private let clients: PortCredentials.Clients?
 
-    /// This takes a while: not on an event loop.
+    /// Creates the TLS context. This is slow, so do not call it on an event loop.
     ///
-    /// - Parameter protocols: what clients may choose by ALPN, the preferred one first.
+    /// - Parameter protocols: The protocols to offer through ALPN, in order of preference.
     package init(_ credentials: PortCredentials, oldest: Version, protocols: [String]) throws {
         clients = credentials.clients
         var configuration = TLSConfiguration.makeServerConfiguration(
@@ -43,10 +43,12 @@ package struct PortTLS: Sendable {
         context = try NIOSSLContext(configuration: configuration)
     }
 
-    /// Encrypts an accepted connection that is not active yet. Call it on the connection's event loop.
+    /// Adds TLS handlers to an accepted connection that is not active yet. Call this method on the connection's event
+    /// loop.
     ///
-    /// - Parameter limit: how long the handshake may take.
-    /// - Returns: a boundary, which has no name if the client needs no certificate, or its common name is no valid name.
+    /// - Parameter limit: The timeout for the handshake.
+    /// - Returns: The handler that provides the client's name. The name is `nil` if the port requires no client
+    ///   certificate, or if the certificate's common name is not a valid name.
     package func secure(_ channel: any Channel, within limit: TimeAmount) throws -> TLSBoundary {
         let refusal = TLSSettings.Refusal()
         let handler = NIOSSLServerHandler(context: context) { [clients] shown, promise in
@@ -63,13 +65,15 @@ package struct PortTLS: Sendable {
         return boundary
     }
 
-    /// BoringSSL tells its reasons only as text.
+    /// Returns a readable reason for a failed handshake, or `nil` if the error is not recognised. Matches on the
+    /// error's text, because BoringSSL exposes its reasons in no other way.
     private static func explain(_ error: any Error) -> String? {
         let reasons: KeyValuePairs = [
             "PEER_DID_NOT_RETURN_A_CERTIFICATE": "the client has shown no certificate",
             "UNSUPPORTED_PROTOCOL": "the client's version of TLS is too old",
             "WRONG_VERSION_NUMBER": "the client does not use TLS", "HTTP_REQUEST": "the client does not use TLS",
-            // OpenSSL sends its alert unencrypted, which BoringSSL takes for a damaged record.
+            // An OpenSSL client that aborts the handshake sends an unencrypted alert, which BoringSSL reports as a
+            // corrupted record.
             "BAD_PACKET_LENGTH": "the client has broken off the handshake; it may not trust the gateway's certificate",
             "ALERT_UNKNOWN_CA": "the client does not know the authority of the gateway's certificate",
             "ALERT_BAD_CERTIFICATE": "the client refuses the gateway's certificate; check its hosts and its authority",
@@ -81,9 +85,11 @@ package struct PortTLS: Sendable {
 }
 
 extension PortCredentials.Clients {
-    /// - Returns: `nil` if the certificate counts.
+    /// Verifies the certificate chain that a client has presented.
+    ///
+    /// - Returns: The reason for rejecting the chain, or `nil` if the chain is valid.
     fileprivate func problem(of shown: [NIOSSLCertificate]) async -> String? {
-        // The search for a path takes long among many certificates.
+        // Limit the length of the chain, because searching for a certification path among many certificates is slow.
         guard shown.count <= 6 else { return "the client shows more than six certificates" }
         let chain: [Certificate]
         do { chain = try shown.map(Certificate.init) } catch {
@@ -99,7 +105,7 @@ extension PortCredentials.Clients {
     fileprivate func name(in shown: NIOSSLCertificate?) throws -> CertifiedName? {
         guard !areOfFleet, let shown else { return try TLSBoundary.nameInFleet(shown) }
         let certificate = try Certificate(shown)
-        // A resumed session is not verified again.
+        // Check the validity period here, because TLS does not verify the certificate again when a session is resumed.
         if let lapse = certificate.lapse(at: .now) { throw lapse }
         return certificate.commonClientName.map(CertifiedName.client)
     }

@@ -3,23 +3,27 @@ import NIOCore
 import NIOSSL
 import Synchronization
 
-/// What pages show to browsers, to Prometheus and to whoever else looks at them. Those have no certificates, and are asked for
-/// none.
+/// The replaceable server certificate for HTTPS status and metrics pages. Clients of these pages, such as browsers and
+/// Prometheus, are not asked for a certificate.
 package final class PageCertificates: Sendable {
     private typealias Shown = (chain: [NIOSSLCertificateSource], key: NIOSSLPrivateKeySource)
     private let shown: Mutex<Shown>
-    /// Whether there is no `complaint` about what is shown.
+    /// Whether browsers would accept the current certificate, which means that `complaint(about:)` returned `nil` for
+    /// it.
     private let isFit: Atomic<Bool>
 
-    /// - Throws: if browsers would not accept the certificate for a page.
+    /// Uses the certificate of `credentials` for HTTPS.
+    ///
+    /// - Throws: `SecurityFileError` if the certificate lacks the `serverAuth` usage.
     package init(_ credentials: Credentials) async throws(SecurityFileError) {
         shown = Mutex(try await Self.check(credentials))
         isFit = Atomic(Self.complaint(about: credentials) == nil)
     }
 
-    /// Shows another certificate from now on.
+    /// Replaces the certificate for all future connections.
     ///
-    /// - Throws: if browsers would not accept it, unless that is so with the one in use too.
+    /// - Throws: `SecurityFileError` if the new certificate lacks the `serverAuth` usage, or if browsers would reject
+    ///   the new certificate but accept the current one.
     package func use(_ credentials: Credentials) async throws(SecurityFileError) {
         let new = try await Self.check(credentials)
         let complaint = Self.complaint(about: credentials)
@@ -28,7 +32,8 @@ package final class PageCertificates: Sendable {
         shown.withLock { $0 = new }
     }
 
-    /// What makes the connections of a server encrypted, each with the certificate of its time.
+    /// The TLS configuration for an HTTPS server. Each new connection uses the certificate that is current at that
+    /// time.
     package var configuration: TLSConfiguration {
         let now = shown.withLock { $0 }
         var configuration = TLSConfiguration.makeServerConfiguration(certificateChain: now.chain, privateKey: now.key)
@@ -41,7 +46,8 @@ package final class PageCertificates: Sendable {
         return configuration
     }
 
-    /// Why browsers would refuse pages with a certificate that nodes take. It keeps no process from starting.
+    /// Returns a warning if browsers would reject the certificate for HTTPS even though nodes accept it. The warning
+    /// does not prevent a process from starting.
     package static func complaint(about credentials: Credentials) -> String? {
         credentials.path.restriction(for: .accepting).map {
             $0.text("the certificate of \(credentials.name)", authorities: "") + ", which HTTPS requires"

@@ -1,12 +1,13 @@
 import Crypto
 import FlotillaWire
 
-/// The password of pages, as a file holds it.
+/// The password that protects the HTTP status and metrics pages, loaded from a file.
 package struct PagePassword: Sendable {
     private let key = SymmetricKey(size: .bits256)
     private let code: HMAC<SHA256>.MAC
 
-    /// Takes the only line of a file that not everybody may read. Spaces around it don't count, as they don't for Prometheus.
+    /// Reads the password from a one-line file that must not be accessible to all users. Surrounding whitespace is
+    /// ignored, as Prometheus ignores it.
     package init(_ file: SecurityFile) throws(SecurityFileError) {
         try file.requireSecrecy()
         let characters = try file.text.unicodeScalars
@@ -20,14 +21,15 @@ package struct PagePassword: Sendable {
         code = HMAC<SHA256>.authenticationCode(for: Array(password.utf8), using: key)
     }
 
-    /// Whether somebody has given the password. The time that this takes tells nothing about it.
+    /// Returns whether `given` is the password. The comparison takes constant time, so its timing reveals nothing about
+    /// the password.
     package func matches(_ given: [UInt8]) -> Bool {
         HMAC<SHA256>.isValidAuthenticationCode(code, authenticating: given, using: key)
     }
 }
 
 extension WatchedFiles where Files == SecurityFile, Value == PagePassword {
-    /// A file with a password.
+    /// Loads a password file, and returns a watcher for the file with the initial password.
     package static func password(_ path: String) async throws(SecurityFileError) -> (WatchedFiles, PagePassword) {
         try await open { () throws(SecurityFileError) in
             try SecurityFile(path)

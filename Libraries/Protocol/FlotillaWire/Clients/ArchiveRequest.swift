@@ -22,7 +22,8 @@ public enum ArchiveRequest: Equatable, Sendable {
     /// Uploads a snapshot chunk to a member that `restoreServer` created. The response is `restored`, which gives the
     /// position of the next chunk.
     case restorePart(ServerUID, SnapshotName, SnapshotPosition, SnapshotPart.Content)
-    /// Appends consecutive entries that follow the snapshot. The response is `done` once they are applied.
+    /// Appends consecutive log entries that follow the restored snapshot. The response is `done` once the entries are
+    /// applied.
     ///
     /// The last entry of a restore must be a configuration that makes the member a voter. The member can then become
     /// leader.

@@ -1,4 +1,5 @@
-/// How a client calls a member's auxiliary state (Ra's aux machine), which is local to the member and not replicated.
+/// How a client calls the `Aux` value of a state machine, which is auxiliary state that is local to one member and not
+/// replicated.
 @_documentation(visibility: internal)
 public enum AuxCall: UInt8, Sendable, CaseIterable {
     /// Sends a command without waiting for a reply.

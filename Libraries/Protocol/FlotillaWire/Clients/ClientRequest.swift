@@ -58,9 +58,10 @@ public enum ClientRequest: Equatable, Sendable {
     /// Asks the node to connect to another node, so that both can host members of the same clusters. The response is
     /// `done` once the nodes are connected.
     case meetNode(NodeName, NodeAddress, timeoutMilliseconds: UInt32)
-    /// Marks the given IDs of a permanently removed node as forgotten. The response is `done` once the marks are
-    /// durable. The request fails with `refused` if a node with one of the IDs is up, or hosts a member of a cluster
-    /// that the receiver knows. `isTrial` requests a dry run, which has the same response but changes nothing.
+    /// Marks the given IDs of a permanently removed node as forgotten, for `flotilla node forget`. The response is
+    /// `done` once the marks are durable. The request fails with `refused` if a node with one of the IDs is up, or
+    /// hosts a member of a cluster that the receiver knows. `isTrial` requests a dry run, which has the same response
+    /// but changes nothing.
     ///
     /// If the list is empty, the response is `identities`, with the IDs that the receiver knows under the name and that
     /// are down. The request fails with `invalidArgument` if there is no such ID.

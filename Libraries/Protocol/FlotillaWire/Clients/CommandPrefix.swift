@@ -5,21 +5,21 @@ import NIOCore
 public enum ReplyMode: UInt8, Sendable, CaseIterable {
     /// No member replies.
     case none = 0
-    /// The leader, once the command is committed and applied.
+    /// The leader replies once the command is committed and applied.
     case leader = 1
-    /// The voter on the client's own node, once it has applied the command.
+    /// The voter on the client's own node replies once that voter has applied the command.
     case local = 2
-    /// A named member, once it has applied the command.
+    /// A member that the client names replies once that member has applied the command.
     case member = 3
-    /// The leader, as soon as it has appended the command to its log.
+    /// The leader replies as soon as it has appended the command to its log.
     case afterAppend = 4
 }
 
-/// The bytes before the state machine's command in an entry's body.
+/// The header that precedes the state machine's command in the body of a log entry.
 ///
 /// Byte 0 is the reply mode, byte 1 has a flag for each optional part that follows, and bytes 2 and 3 are zero. Bit 0
-/// of the flags announces the session ID, the serial and the lowest open serial. Bit 1 announces the origin, which is a
-/// client number and a correlation ID. All of these numbers have 64 bits.
+/// of the flags announces the session ID, the command's serial number and the lowest unacknowledged serial number. Bit
+/// 1 announces the origin, which is a client number and a correlation ID. All of these numbers have 64 bits.
 @_documentation(visibility: internal)
 public struct CommandPrefix: Equatable, Sendable {
     /// The length of a prefix without optional parts.
@@ -62,7 +62,7 @@ public struct CommandPrefix: Equatable, Sendable {
     /// Identifies the client that sent a command, so that a later leader could reply. Nodes do not accept this part
     /// yet.
     public struct Origin: Equatable, Sendable {
-        /// The random number of the client.
+        /// The random number that identifies the client.
         public var client: UInt64
         /// The correlation ID that the client gave the command.
         public var correlation: UInt64

@@ -9,9 +9,11 @@ package struct HealingRequest: Equatable, Sendable {
         /// Waits until the node is ready and its member of `store` has caught up. At the timeout, a `notUpToDate` error
         /// says what is missing.
         case awaitReadiness(store: ClusterName?)
-        /// Asks the leader to commit an intent. The response is `memberChanged`.
+        /// Asks the leader to commit a new `Intent`, which sets the cluster's target number of voters and whether the
+        /// cluster is managed. The response is `memberChanged`.
         case setIntent(ServerUID, Intent)
-        /// Releases a registered cluster name that no node holds. All nodes must respond unless `isForced` is true.
+        /// Removes a cluster name from the catalogue if no node hosts a member with that name. All nodes must respond
+        /// unless `isForced` is true.
         case forgetCluster(ClusterName, isForced: Bool)
         /// Makes a member the only member of its cluster, even if the member can reach a leader or a majority.
         case forceShrink(ClusterName, ServerUID?)

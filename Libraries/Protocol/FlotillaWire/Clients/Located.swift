@@ -35,7 +35,7 @@ public struct Located: Equatable, Sendable, WireCodable {
     /// Up to `Limits.members` other clusters that have the same name and are hosted on connected nodes.
     public var namesakes: [Namesake] = []
 
-    /// Creates a cluster's location, with an empty list of namesakes.
+    /// Creates a cluster's location, with an empty list of other clusters that have the same name.
     public init(
         cluster: ClusterID, machine: String, local: ServerUID, leader: ServerUID?, term: Term,
         configuration: ClusterConfiguration

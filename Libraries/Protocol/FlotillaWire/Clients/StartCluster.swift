@@ -5,10 +5,11 @@ extension ClientRequest {
     public struct StartCluster: Equatable, Sendable {
         /// How strictly the name is checked for uniqueness before the cluster elects its first leader.
         public enum Mode: UInt8, Sendable, CaseIterable {
-            /// The fleet chose the nodes. No reachable node may hold the name, and the catalogue must grant the name.
+            /// The fleet chose the nodes. No reachable node may host another cluster with the name, and the name must
+            /// be registered in the catalogue successfully.
             case chosen = 0
-            /// The caller chose the nodes. No reachable node may hold the name. If the catalogue is reachable, the
-            /// catalogue must not contain the name either.
+            /// The caller chose the nodes. No reachable node may host another cluster with the name. If the catalogue
+            /// is reachable, the catalogue must not contain the name either.
             case named = 1
             /// The cluster belongs to one node. Other nodes may have their own clusters with the same name.
             case `private` = 2

@@ -2,8 +2,8 @@ import NIOCore
 
 /// The highest version of each state machine that a node supported at its last start.
 ///
-/// The list must fit into a roster row, so it stores hashes instead of names, and omits state machines that have only
-/// version 0.
+/// The list must fit into the node's row in the `Roster`, the fleet's table of nodes. It therefore stores hashes
+/// instead of names, and omits state machines that have only version 0.
 package struct AnnouncedVersions: Equatable, Sendable, WireCodable {
     private struct Entry: Equatable {
         var key: UInt32

@@ -4,8 +4,8 @@ import NIOCore
 package struct Registration: Hashable, Sendable, WireCodable {
     package var name: ClusterName
     package var cluster: ClusterID
-    /// The node that may withdraw the registration by abandoning the cluster's creation, or `nil` once the cluster is
-    /// established.
+    /// The node that is creating the cluster, and that may withdraw the registration by abandoning the creation. `nil`
+    /// once the creation can no longer be abandoned.
     package var claimant: NodeID?
 
     package init(name: ClusterName, cluster: ClusterID, claimant: NodeID? = nil) {

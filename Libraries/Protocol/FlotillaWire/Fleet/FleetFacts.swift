@@ -17,7 +17,7 @@ package struct Ballot: Hashable, Comparable, Sendable, WireCodable {
     package var number: UInt64
     package var catalogue: ClusterID
 
-    /// Lower than the ballot of any census.
+    /// The initial ballot, which is lower than the ballot of any attempt to create the catalogue.
     package static let zero = Ballot(number: 0, catalogue: .none)
 
     package init(number: UInt64, catalogue: ClusterID) {
@@ -39,19 +39,22 @@ package struct Ballot: Hashable, Comparable, Sendable, WireCodable {
     }
 }
 
-/// The information about the fleet that a node records in its roster row. Each value changes in only one direction, so
-/// copies can be merged in any order.
+/// The information about the fleet that a node records in its row of the `Roster`, the fleet's table of nodes. Each
+/// value changes in only one direction, so copies can be merged in any order.
 package struct FleetFacts: Equatable, Sendable, WireCodable {
-    /// The fleet that the node has founded or adopted.
+    /// The ID of the fleet that the node has founded or joined, if any.
     package var fleet: FleetID?
     /// Orders the data directories that have had the node's name. The generation is 0 until no other directory with the
     /// name may host members.
     package var generation: UInt64 = 0
-    /// The last census that the node has taken part in.
+    /// The ballot of the last census in which the node has taken part. A census collects the cluster names from all
+    /// nodes to create the catalogue.
     package var promised = Ballot.zero
-    /// The last census that the node completed as the coordinator.
+    /// The ballot of the last census, the collection of all cluster names for a new catalogue, that this node completed
+    /// as the coordinator.
     package var finished = Ballot.zero
-    /// The number of fleet IDs that the fleet had at the census `finished`.
+    /// The number of fleet IDs that the fleet had when the catalogue of the ballot `finished` was created. A fleet has
+    /// several IDs after a merge.
     package var fleetsCovered: UInt32 = 0
 
     package init() {}
@@ -83,15 +86,16 @@ package struct FleetFacts: Equatable, Sendable, WireCodable {
 }
 
 extension Roster {
-    /// The IDs of the fleet. The set is empty before the fleet's first census.
+    /// The IDs of the fleet, of which there are several after fleets have merged. Empty until the fleet starts to
+    /// create its first catalogue.
     package var fleets: Set<FleetID> { Set(nodes.compactMap(\.facts.fleet)) }
 
     /// Returns the data directory that currently represents a node name. Other directories with the name are called
     /// candidates.
     package func currentDisk(of name: NodeName) -> Node? { Self.currentDisk(among: nodes.filter { $0.name == name }) }
 
-    /// The data directories that are not current. A fleet without a fleet ID does not assign generations to
-    /// directories, and so has no candidates.
+    /// The data directories that are not the current directory for their node name. A fleet without a fleet ID does not
+    /// assign generations to directories, and so has no candidates.
     package var candidates: Set<NodeID> {
         guard !fleets.isEmpty else { return [] }
         let current = Dictionary(grouping: nodes, by: \.name).values.compactMap { Self.currentDisk(among: $0)?.id }

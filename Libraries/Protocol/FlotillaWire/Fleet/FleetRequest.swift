@@ -4,7 +4,7 @@ import NIOCore
 @_documentation(visibility: internal)
 public enum FleetRequest: Equatable, Sendable {
     /// Asks the node to search all nodes for a cluster name. The response is `search`, which is sent as soon as a
-    /// member of an established cluster is found. If no member is found, the response proposes `size` nodes for a new
+    /// member of a fully created cluster is found. If no member is found, the response proposes `size` nodes for a new
     /// cluster.
     case findCluster(ClusterName, size: UInt8)
     /// Lists one page of the node's members, whether or not they are running. The page is sorted by cluster name and
@@ -13,10 +13,10 @@ public enum FleetRequest: Equatable, Sendable {
     /// Lists the node's members for one cluster name, and asks whether the node knows that the cluster with the given
     /// ID was deleted. The response is `servers`.
     case inspectCluster(ClusterName, ClusterID?)
-    /// Asks for the node's copy of the roster. The response is `roster`.
+    /// Asks for the node's copy of the `Roster`, the fleet's table of nodes. The response is `roster`.
     case readRoster
-    /// Sets a node's mark to `active`, `leaving` or `empty`. The response is `roster` once the mark is durable on the
-    /// receiver.
+    /// Sets a node's administrative state (its mark) to `active`, `leaving` or `empty`. The response is `roster` once
+    /// the mark is durable on the receiver.
     ///
     /// If `count` is 0, the mark overwrites the mark in the receiver's roster. Otherwise the mark is merged as if a
     /// peer had sent it. Only a leaving node without members can be marked as empty, and the request must be sent to

@@ -48,7 +48,8 @@ public struct ClusterSearch: Equatable, Sendable, WireCodable {
     public var hasOlderNodes: Bool
     /// The reason why a cluster cannot currently be created on the proposed nodes, or an empty string.
     public var obstacle: String
-    /// Whether the name is registered in the catalogue although none of the responding nodes holds the name.
+    /// Whether the name is registered in the catalogue although none of the responding nodes hosts a cluster with the
+    /// name.
     package var isRegistered = false
     /// Whether the node has neither peers nor members. Such a node may be new, or may have lost its data directory and
     /// therefore all knowledge of its fleet.

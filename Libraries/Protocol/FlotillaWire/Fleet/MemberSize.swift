@@ -2,7 +2,7 @@ import NIOCore
 
 /// The memory and the disk space that one member of a cluster needs.
 package struct MemberSize: Equatable, Sendable, WireCodable {
-    /// Keeps sums of sizes from overflowing.
+    /// The upper bound to which each size is clamped, so that sums of sizes cannot overflow.
     private static let bytesMax = 1 << 56
 
     package let memoryBytes: Int

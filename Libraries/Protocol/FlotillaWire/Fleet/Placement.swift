@@ -14,10 +14,12 @@ package struct Placement: Sendable {
     private let tight: Set<NodeName>
     private let zones: [NodeName: String]
 
+    /// Creates a placement that chooses among `nodes`.
+    ///
     /// - Parameters:
-    ///   - down: the nodes that are down.
-    ///   - tight: the nodes that would have to use their reserve of memory or disk space.
-    ///   - zones: the zones of `nodes`, and of any other nodes that host members.
+    ///   - down: The nodes that are down.
+    ///   - tight: The nodes that would have to use their reserve of memory or disk space.
+    ///   - zones: The zones of `nodes`, and of any other nodes that host members.
     package init(
         on nodes: [NodeName], down: Set<NodeName> = [], tight: Set<NodeName> = [], zones: [NodeName: String],
         counts: [NodeName: Int]? = nil

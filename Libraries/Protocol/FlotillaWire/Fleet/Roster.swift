@@ -53,7 +53,8 @@ public struct Roster: Equatable, Sendable {
         public var level = FormatLevel.original
         /// The node's administrative state.
         public var mark = NodeMark.active
-        /// The number of times that the mark has changed.
+        /// The number of times that `mark` has changed. When copies of the row are merged, the mark with the higher
+        /// count wins.
         public var markCount: UInt64 = 0
         package var facts = FleetFacts()
         package var versions = AnnouncedVersions()
@@ -73,7 +74,8 @@ public struct Roster: Equatable, Sendable {
                 offeredLevel = other.offeredLevel
                 versions = other.versions
             }
-            // Nodes of release 0.3 forward rows without the versions.
+            // Fill in missing state machine versions from a copy with the same incarnation, because nodes of release
+            // 0.3 forward rows without the versions.
             if other.incarnation == incarnation, versions.isEmpty { versions = other.versions }
             facts.merge(other.facts)
             isUsed = isUsed || other.isUsed

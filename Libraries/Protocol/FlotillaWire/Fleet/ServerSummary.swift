@@ -51,7 +51,8 @@ public struct ServerSummary: Equatable, Sendable {
     public var lastTerm = Term.zero
     /// The index of the last entry that the member has applied.
     public var applied = LogIndex.zero
-    /// The cluster's intent. This field and the following fields are transmitted only as part of a `ServerPage`.
+    /// The cluster's target number of voters, and whether the cluster is managed. This field and the following fields
+    /// are transmitted only as part of a `ServerPage`.
     public var intent: Intent?
     /// On the leader of an under-replicated cluster, a description of how many voters the cluster has and what the
     /// leader is waiting for. Otherwise an empty string.
@@ -62,7 +63,7 @@ public struct ServerSummary: Equatable, Sendable {
     /// Whether the cluster was restored from an archive.
     package var isRestored = false
 
-    /// Creates a summary of a member that has an empty log and belongs to an established cluster.
+    /// Creates a summary of a member that has an empty log and belongs to a fully created cluster.
     public init(
         name: ClusterName, node: NodeName, cluster: ClusterID, uid: ServerUID, machine: String, state: State,
         configuration: ClusterConfiguration
@@ -84,7 +85,7 @@ public struct ServerSummary: Equatable, Sendable {
     /// The name of a deleted cluster is available immediately, even if a node with a slow disk still hosts a member.
     public var holdsName: Bool { state != .removed && state != .ending }
 
-    /// Whether the cluster is established and the member can serve clients, either now or after a restart.
+    /// Whether the cluster is fully created and the member can serve clients, either now or after a restart.
     public var isAlive: Bool { isEstablished && state.rawValue <= State.stopped.rawValue }
 }
 

@@ -18,7 +18,7 @@ extension WireReader {
     /// Consumes the next byte and returns `true` if the byte is `tag`. Otherwise consumes nothing.
     mutating func consumeTag(_ tag: FieldTag) -> Bool {
         var rest = self
-        // Reading one byte can't fail while a byte remains.
+        // `try?` hides no error, because reading one byte cannot fail while a byte remains.
         guard remaining > 0, (try? rest.integer(as: UInt8.self)) == tag.rawValue else { return false }
         self = rest
         return true

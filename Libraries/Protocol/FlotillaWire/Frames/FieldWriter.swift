@@ -36,7 +36,7 @@ struct FieldWriter {
     /// Writes one byte, 0 or 1.
     mutating func write(_ value: Bool) { write(UInt8(value ? 1 : 0)) }
 
-    /// Writes 16 bytes of an ID.
+    /// Writes a node, cluster or member ID as 16 bytes.
     @inline(__always)
     mutating func write(_ identifier: some UniqueIdentifier) {
         write(identifier.high)

@@ -19,12 +19,12 @@
 /// an unknown type from another node.
 @_documentation(visibility: internal)
 public enum FrameType: UInt8, Sendable, CaseIterable {
-    // Every connection.
+    // Frames for the handshake and for errors, which every connection uses.
     case hello = 1
     case welcome = 2
     case error = 3
 
-    // Between nodes, about a node as a whole.
+    // Frames between nodes that concern a node as a whole.
     case ping = 16
     case pong = 17
     case leaderships = 18
@@ -42,7 +42,7 @@ public enum FrameType: UInt8, Sendable, CaseIterable {
     case addresses = 30
     case deletionsHeard = 31
 
-    // Between nodes, from one member to another.
+    // Frames from one member of a cluster to another, including the Raft messages.
     case appendEntries = 32
     case appendReply = 33
     case commitNotice = 34
@@ -65,19 +65,19 @@ public enum FrameType: UInt8, Sendable, CaseIterable {
     case progressQuery = 51
     case progressReport = 52
 
-    // Between nodes, about the fleet.
+    // Frames between nodes that concern the fleet's list of nodes and its cluster names.
     case roster = 53
     case whoHas = 54
     case nameHolders = 55
 
-    // Between client and node: commands and queries.
+    // Frames for commands and queries between a client and a node.
     case commands = 64
     case results = 65
     case rejections = 66
     case queries = 67
     case answers = 68
 
-    // Between client and node: all other requests. Each request has one response.
+    // Frames for all other requests from a client to a node. Each request has one response.
     case locate = 80
     case located = 81
     case startCluster = 82

@@ -3,15 +3,15 @@ import NIOCore
 /// The version of a protocol or file format. Versions with the same major number are compatible.
 @_documentation(visibility: internal)
 public struct FormatVersion: Equatable, Sendable, CustomStringConvertible {
-    /// Increases with changes that older readers would misinterpret.
+    /// The major version, which increases with changes that older readers would misinterpret.
     public var major: UInt16
-    /// Increases with additions that older readers can skip.
+    /// The minor version, which increases with additions that older readers can skip.
     public var minor: UInt16
     public init(major: UInt16, minor: UInt16) {
         self.major = major
         self.minor = minor
     }
-    /// `major.minor`.
+    /// The version in the form `major.minor`.
     public var description: String { "\(major).\(minor)" }
     /// The version of the wire protocol that this library implements.
     public static let wire = FormatVersion(major: 1, minor: 0)
@@ -23,10 +23,10 @@ public struct FormatVersion: Equatable, Sendable, CustomStringConvertible {
 /// has the same layout, or sends `error` and closes the connection.
 @_documentation(visibility: internal)
 public struct Hello: Equatable, Sendable {
-    /// "FLTL" as bytes on the wire.
+    /// The magic number that starts a handshake message. Its bytes on the wire spell "FLTL".
     public static let magic: UInt32 = 0x4c54_4c46
 
-    /// What a connection between nodes is used for.
+    /// The kind of traffic that a connection between two nodes carries.
     public enum Lane: UInt8, Sendable, CaseIterable {
         /// All traffic between nodes.
         case log = 0
@@ -71,11 +71,11 @@ public struct Hello: Equatable, Sendable {
 
     /// The kind of sender and receiver, with the information that identifies the sender.
     public enum Role: Equatable, Sendable {
-        /// A node, to another node.
+        /// The sender and the receiver are both nodes.
         case peer(Node, Lane, Start)
-        /// A client, identified by a random number that the client generated.
+        /// The sender is a client, identified by a random number that the client generated.
         case client(UInt64)
-        /// A node, in its welcome to a client.
+        /// The sender is a node that responds to a client's `hello`.
         case server(Node)
     }
 
@@ -85,17 +85,19 @@ public struct Hello: Equatable, Sendable {
     /// A bit for each optional feature that the sender understands.
     public var features: UInt64
 
-    /// Set by nodes that keep a roster, and that respond to queries about cluster names and their members' progress.
+    /// The feature bit of nodes that keep a `Roster` of the fleet's nodes, and that respond to queries about cluster
+    /// names and their members' progress.
     public static let fleetFeature: UInt64 = 1
-    /// Set by nodes that accept snapshot chunks before requesting them.
+    /// The feature bit of nodes that accept snapshot chunks that they have not requested yet.
     package static let earlyChunksFeature: UInt64 = 2
-    /// Set by clients that allow the queries of one frame to be answered from different states.
+    /// The feature bit of clients that allow the queries of one frame to be answered from different states.
     package static let separateQueriesFeature: UInt64 = 4
-    /// Set by nodes that support `HealingMessage` and fleet IDs.
+    /// The feature bit of nodes that support `HealingMessage` and fleet IDs.
     package static let healingFeature: UInt64 = 8
-    /// Set by clients that understand the error `noRoom`. Other clients receive `busy` instead.
+    /// The feature bit of clients that understand the error `noRoom`. Other clients receive `busy` instead.
     package static let noRoomFeature: UInt64 = 16
-    /// Set by nodes that let a fleet with a fleet ID claim an unused node by connecting to that node.
+    /// The feature bit of nodes that, while still unused, join a fleet with a fleet ID when a node of that fleet
+    /// connects to them.
     package static let claimsFeature: UInt64 = 32
     /// The features that a client of this release announces.
     package static let clientFeatures = separateQueriesFeature | noRoomFeature

@@ -10,8 +10,8 @@ import NIOCore
 /// fields there.
 public struct WireReader: Sendable {
     @usableFromInline var unread: ByteBuffer
-    /// Whether the bytes are a command that the leader did not check, as below format level 1. Such a command must be
-    /// decoded by the rules that applied when the command was appended.
+    /// Whether the bytes are a logged command that the leader did not validate, which is always the case below format
+    /// level 1. Such a command must be decoded by the rules that applied when the command was appended.
     package var isOfUncheckedEntry = false
     package var unknownFields = UnknownFields.skipped
 

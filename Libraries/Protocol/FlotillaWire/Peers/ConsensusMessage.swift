@@ -20,15 +20,15 @@ public enum ConsensusMessage: Equatable, Sendable {
     case installSnapshot(InstallSnapshot)
 }
 
-/// Asks a follower to append entries after a position at which both logs must agree (Raft, section 5.3). Without
-/// entries it only asks whether the logs agree there.
+/// Asks a follower to append entries after a position at which both logs must agree (Raft, section 5.3). A message
+/// without entries only checks whether the logs agree at that position.
 @_documentation(visibility: internal)
 public struct AppendEntries: Equatable, Sendable {
     /// The leader's term.
     public var term: Term
     /// The index before the first entry.
     public var previousIndex: LogIndex
-    /// The term of the entry at that index.
+    /// The term of the entry at `previousIndex`.
     public var previousTerm: Term
     /// The leader's commit index.
     public var commitIndex: LogIndex
@@ -51,7 +51,7 @@ public struct AppendEntries: Equatable, Sendable {
 @_documentation(visibility: internal)
 public struct AppendReply: Equatable, Sendable {
     public enum Outcome: Equatable, Sendable {
-        /// The follower's log matches the leader's up to this index, and is durable there.
+        /// The follower's log matches the leader's log up to this index, and those entries are durable.
         case matched(LogIndex)
         /// The logs do not agree at the previous index. `probe` is the index at which the leader should try next: the
         /// follower's entries after it are known to differ or to be missing. `probeTerm` is the follower's term at
@@ -104,7 +104,7 @@ public struct VoteRequest: Equatable, Sendable {
     public var term: Term
     /// The index of the last entry in the sender's log.
     public var lastIndex: LogIndex
-    /// The term of that entry.
+    /// The term of the last entry in the sender's log.
     public var lastTerm: Term
 
     public init(kind: Kind, term: Term, lastIndex: LogIndex, lastTerm: Term) {
@@ -137,7 +137,7 @@ public struct VoteReply: Equatable, Sendable {
 public struct ReadRound: Equatable, Sendable {
     /// The leader's term; in a reply, the follower's.
     public var term: Term
-    /// The number of the round in that term.
+    /// The sequence number of this leadership confirmation within the leader's term.
     public var round: UInt64
 
     public init(term: Term, round: UInt64) {
@@ -151,7 +151,7 @@ public struct ReadRound: Equatable, Sendable {
 public struct ReadIndexRequest: Equatable, Sendable {
     /// The follower's term.
     public var term: Term
-    /// The number that the follower gave the request.
+    /// The ID that the follower assigned to the request, which the reply repeats.
     public var id: UInt64
 
     public init(term: Term, id: UInt64) {
@@ -165,7 +165,7 @@ public struct ReadIndexRequest: Equatable, Sendable {
 public struct ReadIndexReply: Equatable, Sendable {
     /// The leader's term.
     public var term: Term
-    /// The number that the follower gave the request.
+    /// The ID of the `ReadIndexRequest` to which this message responds.
     public var id: UInt64
     /// The index that the follower must have applied; `nil` if the receiver of the request is not the leader.
     public var index: LogIndex?
@@ -192,8 +192,7 @@ public struct TimeoutNow: Equatable, Sendable {
 public struct Removed: Equatable, Sendable {
     /// The sender's term.
     public var term: Term
-    /// The sender knows that the log is committed up to this index, and the configuration in force there does not
-    /// contain the receiver.
+    /// A committed log index at which the cluster's configuration no longer contains the receiver.
     public var committedIndex: LogIndex
 
     public init(term: Term, committedIndex: LogIndex) {
@@ -210,9 +209,9 @@ public struct Removed: Equatable, Sendable {
 public struct InstallSnapshot: Equatable, Sendable {
     /// The leader's term.
     public var term: Term
-    /// The last entry that the snapshot covers.
+    /// The index of the last entry that the snapshot covers.
     public var index: LogIndex
-    /// The term of that entry.
+    /// The term of the last entry that the snapshot covers.
     public var indexTerm: Term
 
     public init(term: Term, index: LogIndex, indexTerm: Term) {

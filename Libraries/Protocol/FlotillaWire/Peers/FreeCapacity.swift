@@ -10,7 +10,7 @@ package struct FreeCapacity: Equatable, Sendable {
         package var freeBytes: Int
         /// The bytes that may be added including the reserve, which is for small clusters and new members.
         package var bytesWithReserve: Int
-        /// The size up to which a cluster is considered small.
+        /// The size in bytes up to which a cluster is considered small, and may therefore use the node's reserve.
         package var smallBytes: Int
         /// The history size above which a cluster should compact its history, or 0 if no cluster needs to compact.
         package var historyBytes = 0

@@ -6,9 +6,10 @@ package struct NodeReport: Equatable, Sendable, WireCodable {
     package var silent: [NodeID] = []
     /// Whether the sender lacks memory or disk space, or has a slow disk.
     package var isTroubled = false
-    /// A hash of the nodes that must take part in a census, or 0 while the sender cannot take part.
+    /// A hash of the nodes that must take part in a census, which collects all cluster names to create the catalogue.
+    /// The value is 0 while the sender cannot take part.
     package var electorate: UInt64 = 0
-    /// The catalogue whose leader is on the sender, if any.
+    /// The cluster ID of the catalogue if the sender hosts the catalogue's leader, and otherwise `nil`.
     package var catalogue: ClusterID?
     /// The term of the catalogue's leader.
     package var term = Term.zero
@@ -37,7 +38,8 @@ package struct Stray: Equatable, Sendable, WireCodable {
     package var cluster: ClusterID
     package var server: ServerUID
     package var term: Term
-    /// The member's history ID, which is encoded separately, after the list of strays.
+    /// The ID that distinguishes the member's log after a recovery from quorum loss, if any. Encoded separately, after
+    /// the list of `Stray` values.
     package var history: HistoryID?
 
     package init(cluster: ClusterID, server: ServerUID, term: Term, history: HistoryID? = nil) {
@@ -60,7 +62,8 @@ package struct Stray: Equatable, Sendable, WireCodable {
 
 /// A cluster that expects to have a member on a particular node.
 package struct Duty: Hashable, Sendable, WireCodable {
-    /// The maximum number of duties that a node reports. This many fit into a frame even with names of maximum length.
+    /// The maximum number of `Duty` values that a node reports. This many fit into a frame even with names of maximum
+    /// length.
     package static let limit = 60_000
 
     package var cluster: ClusterName
@@ -82,7 +85,8 @@ package struct Duty: Hashable, Sendable, WireCodable {
     }
 }
 
-/// A page of the cluster names that a node reports in a census.
+/// A page of the cluster names that a node reports in a census, which collects the names from all nodes to create the
+/// catalogue.
 package struct CensusPage: Equatable, Sendable, WireCodable {
     package var number: UInt32 = 0
     package var isLast = false

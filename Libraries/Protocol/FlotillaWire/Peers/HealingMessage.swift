@@ -3,21 +3,23 @@ import NIOCore
 /// A message between nodes that announce `Hello.healingFeature`. All cases share one frame type, and the first byte of
 /// the body identifies the case.
 package enum HealingMessage: Equatable, Sendable {
-    /// Sent after connecting, and after each change.
+    /// The sender's health and view of the fleet. Sent after connecting, and whenever the report changes.
     case report(NodeReport)
-    /// An operator has chosen this member as the leader of a term.
+    /// Announces that an operator has chosen this member as the leader for the given term.
     case chosenLeader(ServerUID, Term)
-    /// Members on the sender that have no leader. A leader answers with `removed` or `obsolete`, or not at all.
+    /// Lists members on the sender that have no leader. A leader of such a member's cluster responds with `removed` or
+    /// `obsolete`, or not at all.
     case strays([Stray])
     /// Members on the receiver that their managed clusters no longer need.
     case obsolete([ServerUID])
     /// Asks which clusters expect a member on a node with the sender's name.
     case dutyQuery(round: UInt64)
     case duties([Duty], round: UInt64)
-    /// Asks the receiver to record a ballot as promised, and to return a page of its cluster names.
+    /// Asks for a page of the receiver's cluster names, from which the sender creates a new catalogue. The receiver
+    /// also records the ballot as promised.
     case censusQuery(Ballot, electorate: UInt64, page: UInt32)
     case censusPage(Ballot, CensusPage)
-    /// Asks the leader of a catalogue to commit changes, and then to look names up.
+    /// Asks the catalogue's leader to commit a batch of changes, and then to look up the given cluster names.
     case catalogueRequest(ClusterID, CatalogueBatch, [ClusterName])
     /// The clusters that are registered under each requested name, or `nil` if the sender is not the catalogue's
     /// leader. The changes may have been committed even if the list is `nil`.

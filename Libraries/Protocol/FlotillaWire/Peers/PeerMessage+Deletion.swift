@@ -4,11 +4,12 @@ extension PeerMessage {
     /// A deleted cluster, and the log entry that deleted the cluster.
     public struct DeletedCluster: Equatable, Sendable {
         public var cluster: ClusterID
-        /// The index of that entry.
+        /// The index of the log entry that deleted the cluster.
         public var index: LogIndex
-        /// The term of that entry.
+        /// The term of the log entry that deleted the cluster.
         public var term: Term
-        /// The history to which the deletion entry belongs. Only `clustersDeleted` transmits this field.
+        /// The ID of the log that contains the deletion entry, if the cluster was recovered from quorum loss. Only
+        /// `clustersDeleted` transmits this field.
         package var history: HistoryID?
 
         public init(cluster: ClusterID, index: LogIndex, term: Term) {

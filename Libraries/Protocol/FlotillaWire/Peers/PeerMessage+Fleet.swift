@@ -13,13 +13,14 @@ public enum Willingness: UInt8, Sendable, CaseIterable, Comparable {
 }
 
 extension PeerMessage {
-    /// Rows of the sender's roster. The first frame after the handshake contains all rows, and later frames report
-    /// changes.
+    /// Rows of the sender's `Roster`, the fleet's table of nodes. The first frame after the handshake contains all
+    /// rows, and later frames report changes.
     public struct RosterUpdate: Equatable, Sendable {
         public var roster: Roster
-        /// How willing the sender is to lead.
+        /// The sending node's preference for hosting leaders.
         public var willingness: Willingness
-        /// The sender's introduction, which is present only while the nodes are establishing the connection.
+        /// The information that the receiver needs to decide whether to accept the connection. Present only while the
+        /// nodes are establishing the connection.
         public var introduction: Introduction?
 
         public init(roster: Roster, willingness: Willingness, introduction: Introduction? = nil) {
@@ -44,7 +45,7 @@ extension PeerMessage {
         }
 
         public var reason: Reason
-        /// Whether the sender's settings name other nodes.
+        /// Whether the sender's `peers` setting lists other nodes.
         public var hasPeers: Bool
         /// The nodes that the sender sees as up, including itself.
         public var up: [NodeID]
@@ -56,10 +57,10 @@ extension PeerMessage {
         }
     }
 
-    /// Asks whether the receiver holds a name for another cluster.
+    /// Asks whether the receiver hosts a different cluster with the given name.
     public struct NameQuestion: Equatable, Sendable {
         public var name: ClusterName
-        /// The cluster for which the sender holds the name, or `nil` for a simple lookup.
+        /// The ID of the sender's own cluster with this name, or `nil` for a simple lookup.
         public var cluster: ClusterID?
         /// Whether the sender's member has won a pre-vote, so that its cluster is about to elect its first leader.
         public var isElecting: Bool

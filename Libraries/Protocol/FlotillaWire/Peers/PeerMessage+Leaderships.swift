@@ -7,9 +7,9 @@ extension PeerMessage {
             public var cluster: ClusterID
             /// The sender's member of the cluster.
             public var server: ServerUID
-            /// That member's term.
+            /// The current term of the sender's member.
             public var term: Term
-            /// The leader that this member follows, or the member itself if it is the leader.
+            /// The leader that the sender's member follows, or that member itself if it is the leader.
             public var leader: ServerUID?
             package var history: HistoryID?
 
@@ -21,7 +21,7 @@ extension PeerMessage {
             }
         }
 
-        /// Whether the receiver should send its own pages.
+        /// Whether the receiver should respond with its own list of leaders.
         public var wantsAnswer: Bool
         /// Whether this is the last page. The receiver must not consider a cluster missing before the last page
         /// arrives.

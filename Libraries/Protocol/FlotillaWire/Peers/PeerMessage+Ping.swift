@@ -6,11 +6,11 @@ extension PeerMessage {
     /// The digest lets two nodes detect that they disagree about the leaders of their shared clusters. The digest is a
     /// sum, so the order of the clusters does not matter, and an update costs one subtraction and one addition.
     public struct Ping: Equatable, Sendable {
-        /// A number that the pong repeats.
+        /// The ping's sequence number, which the pong repeats.
         public var sequence: UInt64
         /// The sum, with wrap-around, of a hash of each shared cluster's ID, term and leader.
         public var digest: UInt64
-        /// How many clusters are in the sum.
+        /// The number of clusters that `digest` covers.
         public var count: UInt32
         /// The number of the newest durable batch in the sender's write-ahead log. The number never decreases. A node
         /// that reports a lower number after a restart has lost part of its log, including votes and acknowledgements.

@@ -32,7 +32,7 @@ public enum PeerMessage: Equatable, Sendable {
     /// A command that the auxiliary state of a member on the sender wants to append. The member ID identifies the
     /// receiver's member, which the sender believes to be the leader. There is no response.
     case forwardedCommand(ServerUID, ClusterID, ByteBuffer)
-    /// These members on the sender are corrupt. They never vote or acknowledge entries again.
+    /// These members on the sender have corrupted files. They never vote or acknowledge entries again.
     case serversLost([ServerUID])
     /// These members were excluded when `server shrink` made another member the only member of their cluster. They must
     /// never vote or become leader again.
@@ -53,18 +53,18 @@ public enum PeerMessage: Equatable, Sendable {
     case entriesReply(EntriesReply)
     /// A checksum of what a member on the sender has computed, for the other members to compare.
     case memberDigest(MemberDigest)
-    /// A damaged member asks its leader to replace it.
+    /// Asks a leader to replace a member whose state is permanently unusable.
     case replacement(Replacement)
     /// A leader asks a member how much of the log the member has applied.
     case progressQuery(ConsensusAddress)
     /// The response to `progressQuery`.
     case progressReport(ProgressReport)
-    /// Rows of the sender's roster.
+    /// Rows of the sender's `Roster`, the fleet's table of nodes.
     case roster(RosterUpdate)
-    /// Asks which of the given cluster names the receiver holds.
+    /// Asks for which of the given cluster names the receiver hosts a member.
     case whoHas([NameQuestion])
-    /// The response to `whoHas`, with the same correlation ID: one member for each name that the sender holds for
-    /// another cluster.
+    /// The response to `whoHas`, with the same correlation ID. Lists one member for each requested name under which the
+    /// sender hosts a different cluster.
     case nameHolders([ServerSummary])
 
     public var frameType: FrameType {

@@ -1,6 +1,7 @@
-/// The pings and pongs between this node and another. They share one ordered stream with all other frames.
+/// Tracks the sequence numbers of the pings and pongs between this node and one peer. Pings share one ordered stream
+/// with all other frames, so a pong shows that all frames before its ping have arrived.
 package struct PingExchange {
-    /// A place in the stream to the other node.
+    /// A position in the stream of frames to the peer, identified by the last ping that was sent before the position.
     package struct Mark {
         fileprivate var sequence: UInt64
     }
@@ -8,17 +9,17 @@ package struct PingExchange {
     private var lastSent: UInt64 = 0
     private var lastAnswered: UInt64 = 0
     private var lastReceived: UInt64 = 0
-    /// Whether a ping, and whether bulk data, has come since this node's last ping.
+    /// Whether a ping, and whether bulk data, has arrived from the peer since this node sent its last ping.
     private var hasPing = false
     private var hasBulk = false
 
     package init() {}
 
-    /// The place after everything that has been sent.
+    /// The current end of the stream to the peer, after all frames that have been sent so far.
     package var mark: Mark { Mark(sequence: lastSent) }
 
-    /// Whether nothing before a place is still on its way, since a later ping was answered. Until then, a second copy
-    /// would only queue behind the first.
+    /// Returns whether no frame sent before `mark` is still in flight, because the peer has answered a later ping.
+    /// Until then, a retransmission would only queue behind the original.
     package func hasPassed(_ mark: Mark) -> Bool { lastAnswered > mark.sequence }
 
     package mutating func received(ping sequence: UInt64) { (lastReceived, hasPing) = (sequence, true) }
@@ -27,8 +28,10 @@ package struct PingExchange {
 
     package mutating func receivedBulk() { hasBulk = true }
 
-    /// The number of the next ping, and of a pong to repeat with it. The other node's pings may be waiting behind the bulk
-    /// data that arrives here, and it must still hear answers.
+    /// Returns the sequence number for the next ping, and the number of a pong to resend with it, if any.
+    ///
+    /// The last pong is repeated if bulk data but no ping has arrived. The peer's pings may be queued behind that data,
+    /// and the peer must still receive responses.
     package mutating func next() -> (ping: UInt64, pong: UInt64?) {
         defer { (hasPing, hasBulk) = (false, false) }
         lastSent += 1

@@ -23,7 +23,8 @@ public struct SnapshotName: Hashable, Comparable, Sendable, CustomStringConverti
     public var description: String { "\(index) of term \(term)" }
 }
 
-/// A position in a snapshot transfer, which consists of the snapshot file followed by the live entries in index order.
+/// A position in a snapshot transfer. A transfer consists of the snapshot file, followed by the live entries in index
+/// order, which are older log entries that the state still references.
 @_documentation(visibility: internal)
 public enum SnapshotPosition: Equatable, Sendable {
     /// An offset in the file.

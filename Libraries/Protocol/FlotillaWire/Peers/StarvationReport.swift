@@ -2,9 +2,10 @@ import NIOCore
 
 /// Tells a leader that a member is stuck because its node lacks memory or disk space.
 package struct StarvationReport: Equatable, Sendable, WireCodable {
-    /// The sender, which may not know yet that it was removed.
+    /// The member that sends the report, which may not know yet that it was removed from its cluster.
     package let member: Stray
-    /// The sender's progress. It is zero if applying entries does not help, because the sender cannot reclaim disk space.
+    /// The index of the last entry that the member has applied. Zero if the member cannot reclaim disk space, so that
+    /// applying further entries would not help.
     package let applied: LogIndex
     /// The size of the largest new member that would fit on the node in place of the sender.
     package let capacity: MemberSize

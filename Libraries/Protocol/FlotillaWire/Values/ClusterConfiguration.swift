@@ -77,7 +77,7 @@ public struct ClusterConfiguration: Hashable, Sendable {
     /// and if the cluster was never shrunk.
     package var history: HistoryID?
 
-    /// Creates a configuration with the original format level, and without a move or an intent.
+    /// Creates a configuration with the original format level, no move in progress and no target size.
     public init(members: [Member]) { self.members = members }
 
     /// The number of members, counting the old and the new member of a move as one member.
@@ -152,13 +152,15 @@ extension ClusterConfiguration: WireCodable {
 }
 
 extension ClusterConfiguration {
-    /// Reads the members and the additions. No other field may follow the configuration, as in the body of an entry.
+    /// Reads the members, followed by the optional format level, move, intent and history ID. No other field may follow
+    /// the configuration, as in the body of a log entry.
     package init(whole reader: inout WireReader) throws(WireError) {
         try self.init(from: &reader)
         try readAdditions(from: &reader)
     }
 
-    /// Writes the members and the additions. No other field may follow the configuration, as in the body of an entry.
+    /// Writes the members, followed by the optional format level, move, intent and history ID. No other field may
+    /// follow the configuration, as in the body of a log entry.
     package func encodeWhole(into buffer: inout ByteBuffer) {
         encode(into: &buffer)
         encodeAdditions(into: &buffer)

@@ -10,9 +10,9 @@ public enum EntryKind: UInt8, Sendable, CaseIterable {
     case configuration = 3
     /// Registers a client session.
     case sessionRegister = 4
-    /// Ends the sessions that are listed in the body.
+    /// Closes or expires the client sessions that are listed in the body.
     case sessionExpire = 5
-    /// Tells the state machine that a client session which it monitors has ended.
+    /// Tells the state machine that a client session which it monitors has been closed or has expired.
     case down = 6
     /// Tells the state machine that a node which it monitors is up.
     case nodeUp = 7

@@ -17,7 +17,8 @@ package struct HistoryID: Hashable, Sendable {
 }
 
 extension ByteBuffer {
-    /// Appends the histories of the elements of a preceding list. Appends nothing if no element has a history.
+    /// Appends one history ID for each element of a list that was written earlier, with zero for `nil`. Appends nothing
+    /// if all IDs are `nil`.
     mutating func writeHistories(_ histories: [HistoryID?]) {
         guard histories.contains(where: { $0 != nil }) else { return }
         write(.histories)

@@ -42,7 +42,8 @@ extension ClusterConfiguration {
     /// majority, and so fails twice as often as a cluster with one voter.
     package var promotesInPairs: Bool { isManaged && wantedVoters >= 3 && seats == 1 }
 
-    /// Makes the cluster unmanaged at its current size, if the cluster's format level can record an intent.
+    /// Makes the cluster pinned (unmanaged) at its current size. Does nothing below `FormatLevel.healing`, which cannot
+    /// record this setting.
     package mutating func pin() {
         if formatLevel >= .healing { intent = Intent(voters: intendedVoters, isManaged: false) }
     }

@@ -81,7 +81,7 @@ extension LiveIndexes {
     public mutating func append(encoded piece: ByteBuffer) throws(WireError) {
         var reader = WireReader(piece)
         let count = Int(try reader.integer(as: UInt32.self))
-        // Each index but the first takes at least a byte.
+        // Every index after the first needs at least one byte, so reject a count that the remaining bytes cannot hold.
         guard count > 0, count <= Self.pieceCount, count - 1 <= reader.remaining else {
             throw WireError(.malformed, "\(count) live indexes in \(piece.readableBytes) bytes")
         }

@@ -18,9 +18,10 @@ public struct Release: Comparable, Sendable, CustomStringConvertible {
 
     /// The release of this library. Nodes of release 0.1 do not report their release.
     public static let current = Release(major: 0, minor: 5)
-    /// Patch releases change no format or protocol, so nodes do not exchange this number.
+    /// The patch number of this release. Nodes do not exchange this number, because patch releases change no format or
+    /// protocol.
     package static let currentPatch = 0
-    /// What `--version` prints.
+    /// The full version string, `major.minor.patch`, which `--version` prints.
     package static var currentVersion: String { "\(current).\(currentPatch)" }
 
     /// The highest format level that both this release and the current release know.

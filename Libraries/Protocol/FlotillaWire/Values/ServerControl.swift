@@ -10,7 +10,7 @@ public enum ServerControl: UInt8, Sendable, CaseIterable {
     case stop = 1
     /// Restarts the member.
     case restart = 2
-    /// Restarts the member, and retries the log entries that have crashed the node twice.
+    /// Restarts the member, and lets it try again to apply the log entries that have crashed the node twice.
     case retryApply = 3
     /// Deletes the member with all its data.
     case delete = 4
