@@ -1,5 +1,5 @@
 extension Array where Element: CustomStringConvertible {
-    /// The first few elements and the number of the others, for a line in the log.
+    /// A description for a log message that lists the first seven elements and counts the remaining elements.
     package var abridged: String {
         prefix(7).map(\.description).joined(separator: ", ") + (count > 7 ? " and \(count - 7) more" : "")
     }

@@ -3,23 +3,25 @@ import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
-/// What tests and the simulator ask a kernel. None of it changes anything.
+/// Read-only access to the kernel's state for tests and the simulator.
 extension Kernel {
-    /// The servers of this node, running or stopped. Nothing of them may be changed.
+    /// The running and stopped members on this node. The caller must not modify the members.
     package var hostedServers: [HostedServer] { Array(servers) }
 
-    /// Whether the log has reached `wal-max-total-bytes`, and takes no more until a file is released.
+    /// Whether the write-ahead log has reached `wal-max-total-bytes`, so that the log cannot grow until a file is
+    /// released.
     package var isLogAtLimit: Bool { walStatus.limitReached }
-    /// How many full files of the write-ahead log are kept, because some server still needs them.
+    /// The number of closed write-ahead log files that are retained because a member still needs their records.
     package var fullLogFiles: Int { logs.closedFileCount }
-    /// Whether some of them are kept for a server whose files the disk refused to read at the start. The next start may
-    /// find the server whole.
+    /// Whether write-ahead log files are retained for a member whose files could not be read at startup. The files may
+    /// be readable again after the next restart.
     package var keepsLogOfUnread: Bool { !unreadServers.isEmpty }
-    /// Those servers, as they were created.
+    /// The creation records of the members whose files could not be read at startup because of a file system error.
     package var unreadServers: [ServerCreation] { lost.values.filter(\.mayComeBack).compactMap(\.creation) }
 
-    /// The servers that have had no machine for some time, because the disk refuses to read their own snapshot. They
-    /// keep their votes and their logs. Nobody replaces them before an operator deletes them.
+    /// Returns the members that have had no state machine for at least `time`, because a file system error prevents
+    /// them from reading their snapshot. Such members keep their votes and Raft logs, and are not replaced until an
+    /// operator deletes them.
     package func serversWithoutReadableSnapshot(for time: Duration) -> [HostedServer] {
         hostedServers.filter { server in
             guard let since = server.restore.unreadSince else { return false }
@@ -27,39 +29,39 @@ extension Kernel {
         }
     }
 
-    /// Whether a node is up and connected.
+    /// Returns whether `node` is up and has a connection to this node.
     package func isConnected(to node: NodeName) -> Bool {
         peers.contains { $0.name == node && $0.isUp && $0.link != nil }
     }
 
-    /// The disks of the other nodes that are up.
+    /// The IDs of the other nodes that are up.
     package var nodesUp: [NodeID] { peers.filter(\.isUp).compactMap(\.id) }
 
-    /// Whether the roster is on disk as it is now.
+    /// Whether the current version of the roster, the list of the fleet's nodes, is saved on disk.
     package var isRosterSaved: Bool { rosterBook.isSaved }
 
-    /// How many bytes of entries are in memory.
+    /// The total size of the log entries that this node holds in memory, in bytes.
     package var bytesInMemory: Int { entryMemory.bytes }
 
-    /// The same number, computed from all tables and queues.
+    /// The value of `bytesInMemory`, recomputed from all memory tables and command queues to check the accounting.
     package var recountedBytesInMemory: Int {
         servers.reduce(0) { $0 + $1.table.byteCount + $1.delayed.bytes + $1.lowPriority.bytes }
     }
 
-    /// How many bytes are reserved for requests that wait, for their reads and for their answers.
+    /// The bytes of memory that are reserved for waiting client requests, their disk reads and their responses.
     package var bytesForAnswers: Int { answerBudget.usedBytes }
 
-    /// Whether the node has a server of a cluster, running, stopped or lost.
+    /// Returns whether this node has a running, stopped or `lost` member of `cluster`.
     package func hasAnything(of cluster: ClusterID) -> Bool {
         servers[cluster] != nil || stopped[cluster] != nil
             || lost.values.contains { $0.creation?.clusterID == cluster }
     }
 
-    /// How many deleted clusters the node remembers.
+    /// The number of deleted clusters of which this node keeps a record.
     package var rememberedEnds: Int { deletions.endCount }
-    /// Whether the node remembers that a cluster was deleted.
+    /// Returns whether this node has a record that `cluster` was deleted.
     package func remembersEnd(of cluster: ClusterID) -> Bool { deletions.end(of: cluster) != nil }
 
-    /// The identities of the other nodes that this one knows, up or not, in their order.
+    /// The sorted IDs of all other nodes that this node knows, including nodes that are down.
     package var knownNodes: [NodeID] { peersByID.keys.sorted() }
 }

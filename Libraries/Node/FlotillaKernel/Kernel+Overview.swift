@@ -4,11 +4,14 @@ import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
 
-/// The answer to `ClientRequest.overview`: metrics and state of the node, of other nodes and of servers.
+/// Builds the response to `ClientRequest.overview`, which contains the metrics and state of this node, its peers and
+/// its members.
 extension Kernel {
+    /// Returns the overview of this node, with one page of its members sorted by name.
+    ///
     /// - Parameters:
-    ///   - last: only servers after this one, in the order of their names.
-    ///   - limit: how many servers at most; 0 for all.
+    ///   - last: The last member of the previous page, or `nil` for the first page.
+    ///   - limit: The maximum number of members in the page, or 0 for no limit.
     func overview(after last: ServerID? = nil, limit: UInt32 = 0) -> NodeOverview {
         func isWanted(_ id: ServerID) -> Bool { last.map { id > $0 } ?? true }
         var rest: [(id: ServerID, show: () -> NodeOverview.Server)] = []
@@ -21,7 +24,8 @@ extension Kernel {
         }
         rest.sort { $0.id < $1.id }
         var count = limit == 0 ? rest.count : min(Int(limit), rest.count)
-        // A page never ends between two servers of one name, since the next page begins after that name.
+        // Keep members with the same name in one page. The next page starts after that name, and would skip the
+        // remaining members.
         while count > 0, count < rest.count, rest[count].id == rest[count - 1].id { count += 1 }
         let empty = findEmptyNodes()
         var result = NodeOverview(
@@ -42,7 +46,8 @@ extension Kernel {
         return result
     }
 
-    /// `nil` for a server whose record of creation can't be read. Such servers are only counted.
+    /// Returns the overview of a `lost` member, or `nil` if the member's creation record is unreadable. Such a member
+    /// appears only in the `lost_servers` count.
     private func overview(ofLost server: LostServer) -> NodeOverview.Server? {
         server.creation.map { creation in
             NodeOverview.Server(
@@ -89,7 +94,7 @@ extension Kernel {
         ] + capacityValues + catalogueValues + hostValues + walStatus.values
     }
 
-    /// How many connections that are in use show nobody's certificate.
+    /// The number of active connections whose other end is not authenticated by a certificate.
     private var plainConnections: Int {
         links.all.count { link in
             if case .refused = link.role { return false }
@@ -114,7 +119,8 @@ extension Kernel {
         ].compactMap { $0 }
     }
 
-    /// What is wrong with a server, or with other members of its cluster as far as it knows.
+    /// Returns a description of the problems of `server` and the known problems of its cluster, or an empty string if
+    /// there are none.
     private func note(on server: HostedServer) -> String {
         if let trouble = server.failure?.description ?? knownDifference(of: server)?.description { return trouble }
         let members =
@@ -131,7 +137,7 @@ extension Kernel {
         return switch server.core.configuration.member(server.uid)?.role {
         case .voter: "follower"
         case .promotable: "promotable"
-        // A server that is in no configuration yet has no vote either.
+        // Report a member that is not in any configuration yet as a non-voter, because the member cannot vote.
         case .nonVoter, nil: "nonVoter"
         }
     }
@@ -171,15 +177,15 @@ extension Kernel {
     }
 }
 
-/// Metrics of the node as a whole.
+/// Counters for the metrics of the whole node.
 struct NodeCounters {
     var framesReceived: UInt64 = 0
-    /// Frames of types that this release does not know, or that the sender may not send.
+    /// The number of received frames whose type is unknown to this release or is not permitted for the sender.
     var unknownFrames: UInt64 = 0
     var refusedConnections: UInt64 = 0
-    /// Frames that broke the protocol, and so their connection.
+    /// The number of frames that violated the protocol and caused their connection to be closed.
     var brokenFrames: UInt64 = 0
-    /// Consensus messages for servers that are not on this node.
+    /// The number of Raft messages that were addressed to members that this node does not host.
     var unknownServerMessages: UInt64 = 0
     var serversRecovered: UInt64 = 0
     var clockJumps: UInt64 = 0

@@ -1,27 +1,28 @@
 import FlotillaWire
 
-/// The clean stop of a node. The owner calls `stop`, `refuseReads` and `endTurn`, then `sayGoodbye`, and carries out
-/// `output` a last time.
+/// Shuts a node down cleanly. The kernel's owner calls `stop`, `refuseReads`, `endTurn` and `sayGoodbye` in that order,
+/// and then processes `output` one last time.
 extension Kernel {
-    /// Prepares for the end: from now on the node dials nobody and takes no commands. It writes down how far its
-    /// servers have applied their logs.
+    /// Begins the shutdown. The node stops dialling other nodes, rejects new commands, and records the applied index of
+    /// each member in the write-ahead log.
     public func stop() {
         isStopping = true
-        // Also of those whose turn has not ended yet.
+        // Visit all members, because `unrecordedServers` does not yet include the members that applied entries in this
+        // turn.
         for server in servers {
             recordApplied(of: server)
             if !server.delayed.isEmpty { markDirty(server) }
         }
     }
 
-    /// Tells the other nodes that this one stops, so that they elect other leaders at once. Nothing may be sent to them
-    /// afterwards.
+    /// Tells the other nodes that this node is stopping, so that they elect new leaders immediately. No further
+    /// messages may be sent to those nodes after this call.
     public func sayGoodbye() {
         for peer in peers { send(.goodbye, to: peer) }
     }
 
-    /// Breaks the cycles of references between servers, peers and connections, which would keep all of them in memory.
-    /// The kernel can't be used afterwards.
+    /// Breaks the reference cycles between members, peers and connections, so that they can be deallocated. The kernel
+    /// must not be used after this call.
     package func tearDown() {
         for server in hostedServers {
             server.members.removeAll()

@@ -6,89 +6,92 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// A node without its threads, sockets and files: the Raft servers on it with their state machines, and what it knows
-/// of other nodes and of clients.
+/// The core of a node, without threads, sockets or files. The kernel holds the node's cluster members with their state
+/// machines, and the state of its peers and clients.
 ///
-/// The kernel never waits, never reads a clock and does no I/O. So the same code runs in a node, in the simulator and
-/// in tests. It is not thread-safe: one thread owns it.
+/// The kernel never blocks, reads a clock or performs I/O, so the same code runs in a node, in the simulator and in
+/// tests. The kernel is not thread-safe, and must be owned by a single thread.
 ///
 /// ## The main loop
 ///
-/// The owner of the kernel, such as `NodeRuntime`, runs it in turns:
+/// The kernel's owner, such as `NodeRuntime`, runs an event loop. Each iteration is called a *turn*, and has three
+/// steps:
 ///
-/// 1. It calls `setTime` and reports all that has happened: bytes that have arrived (`receive`), records that are
-///    durable (`walCompleted`), background jobs that have ended (`jobEnded`), a deadline that has passed (`advance`).
-/// 2. It calls `endTurn`. Each server to which something has happened writes and sends its new entries, applies
-///    committed ones to its state machine, and answers clients.
-/// 3. It carries out `output`: writes records to the write-ahead log, sends frames, starts jobs, connects to nodes. How
-///    that ends is reported in a later turn.
+/// 1. The owner calls `setTime` and reports all events: received bytes (`receive`), durable records (`walCompleted`),
+///    finished background jobs (`jobEnded`) and expired deadlines (`advance`).
+/// 2. The owner calls `endTurn`. Each member that was affected by an event writes and sends its new entries, applies
+///    committed entries to its state machine, and responds to clients.
+/// 3. The owner processes `output`: it writes records to the write-ahead log, sends frames, starts jobs and connects to
+///    nodes. The owner reports the results in a later turn.
 ///
-/// So the commands that arrive together share a write to the disk and a message to each follower.
+/// Commands that arrive in the same turn therefore share one disk write and one message to each follower.
 ///
-/// ## One command
+/// ## The path of a command
 ///
-/// `receiveCommands` appends a client's command to the open batch. `endTurn` puts the batch into `output`
-/// and has the consensus send it to the followers. Once a majority has it on disk, `applyCommitted` applies it and
-/// writes the reply to the client's connection.
+/// `receiveCommands` appends a client's command to the open batch. `endTurn` adds the batch to `output`, and lets the
+/// Raft core send the batch to the followers. When the command is durable on a majority, `applyCommitted` applies the
+/// command and writes the reply to the client's connection.
 ///
-/// ## Where things are
+/// ## Source layout
 ///
 /// The kernel is one class with an extension for each topic. The folders are:
 ///
-/// - `Turn`: the end of a turn and its budget of time, deadlines, periodic checks
-/// - `Clocks`: wall clocks, and the times that entries carry
-/// - `Connections`: the handshake, and frames in and out
-/// - `Sending`: how clusters share the connection to another node
-/// - `Answers`: how they share the memory for answers, and the work that waits for it
-/// - `Capacity`: how they share the node's memory and disk space, and backpressure near a limit
-/// - `Access`: who may send them
-/// - `Peers`: other nodes, and whether they are up
-/// - `Fleet`: the roster of all nodes, their marks and format levels
-/// - `Names`, `Catalogue`: which cluster has a name, by the nodes and by the catalogue
-/// - `Compatibility`: what each release, format level and founding state permits
+/// - `Turn`: the end of a turn, the time budget of a turn, deadlines and periodic checks
+/// - `Clocks`: wall clocks and the timestamps of log entries
+/// - `Connections`: the handshake, and incoming and outgoing frames
+/// - `Sending`: sharing the connection to another node among clusters
+/// - `Answers`: sharing the memory for responses among clusters, and queueing work until memory is available
+/// - `Capacity`: sharing the node's memory and disk space among clusters, and backpressure near a limit
+/// - `Access`: authorization of requests
+/// - `Peers`: other nodes and failure detection
+/// - `Fleet`: the roster, which lists all nodes with their statuses and format levels
+/// - `Names`, `Catalogue`: resolving cluster names and keeping them unique, by asking the nodes and the catalogue
+/// - `Compatibility`: the features that each release, format level and founding state permits
 /// - `Unfounded`: the procedures of a fleet that has no catalogue yet
-/// - `Healing`, `Leadership`: the replacement of dead and lost members, and automatic leadership transfers
-/// - `Readiness`: whether this node does its part
-/// - `Servers`: the servers of this node, recovered, stopped or damaged
-/// - `Clusters`, `Membership`: clusters that are created and deleted, and their members
-/// - `Consensus`: between a server's Raft core (`FlotillaConsensus`) and the rest of the node
-/// - `Commands`, `Queries`, `Clients`: what clients send
+/// - `Healing`, `Leadership`: the replacement of dead and `lost` members, and automatic leadership transfers
+/// - `Readiness`: deciding whether this node is ready after it has started
+/// - `Servers`: the members on this node, including recovery, stopping and corruption
+/// - `Clusters`, `Membership`: creating and deleting clusters, and membership changes
+/// - `Consensus`: the interface between a member's Raft core (`FlotillaConsensus`) and the rest of the node
+/// - `Commands`, `Queries`, `Clients`: client requests
 /// - `Machines`: the effects, versions and failures of state machines
-/// - `Comparison`: whether the members of a cluster have come to the same state
-/// - `Storage`, `Snapshots`, `Archives`: background jobs, reads from segments, when to take snapshots, backups
+/// - `Comparison`: detecting divergence between the members of a cluster
+/// - `Storage`, `Snapshots`, `Archives`: background jobs, reads from segments, snapshot scheduling and backups
 ///
-/// The rules for nodes, healing and histories are in `FlotillaFleet`. The kernel supplies their facts and acts on their decisions.
-/// `FlotillaLog` owns the servers' files: flushing, compaction, repair and snapshot transfer.
+/// The rules for nodes, healing and histories are in `FlotillaFleet`. The kernel supplies the inputs of those rules and
+/// acts on their decisions. `FlotillaLog` owns the members' files, and performs flushing, compaction, repair and
+/// snapshot transfer.
 ///
-/// State lives in three classes: `HostedServer` has what belongs to one server, `Peer` what is known of another node,
-/// and `Link` what waits on a connection. The kernel itself has the tables of these, and what all servers share.
+/// Most state is in three classes: `HostedServer` holds the state of one member, `Peer` the state of another node, and
+/// `Link` the state of a connection. The kernel holds the tables of these objects, and the state that all members
+/// share.
 public final class Kernel {
-    /// What the owner must do at the end of a turn.
+    /// The I/O and other actions that the kernel's owner must perform after `endTurn`.
     public struct Output {
         /// Records for the write-ahead log, in order.
         public var records: [WALRecord] = []
-        /// Connections with something to send; `Link.drain` hands it over.
+        /// The connections that have data to send. `Link.drain` returns the data.
         public var links: [Link] = []
-        /// Nodes to connect to. Each is answered by `connected` or `connectFailed`.
+        /// The nodes to connect to. The owner reports the result of each attempt with `connected` or `connectFailed`.
         public var dials: [Dial] = []
-        /// Background jobs on the files of servers. Each is answered by `jobEnded`.
+        /// Background jobs on the members' files. The owner reports the result of each job with `jobEnded`.
         package var jobs: [StorageJob] = []
-        /// Handlers that state machines call, in order.
+        /// The calls to application handlers that state machines have requested, in order.
         public var calls: [HandlerCall] = []
-        /// Deleted servers that the write-ahead log may forget.
+        /// The deleted members whose deletion records the write-ahead log no longer needs to retain.
         package var settledDeletions: [ServerUID] = []
-        /// Why the node must end: it can't rely on its disk. `nil` while it can.
+        /// The disk error that requires the node to exit, or `nil` if the disk is reliable.
         public var failure: StorageError?
-        /// Events for the log of the process.
+        /// Events to write to the node's log output.
         public var events: [KernelEvent] = []
         package var healing: [HealingEvent] = []
         package var audits: [AuditRecord] = []
         package var warnings: [MachineWarning] = []
     }
 
-    /// A node to connect to.
+    /// A request to the kernel's owner to connect to another node.
     public struct Dial: Sendable {
-        /// Identifies the attempt; never used twice.
+        /// The unique number of this connection attempt.
         let number: UInt64
         /// The node's name.
         public let name: NodeName
@@ -99,58 +102,63 @@ public final class Kernel {
     // MARK: This node
 
     let identity: Hello.Node
-    /// By this, other nodes recognise an old copy of this node's data directory.
+    /// Identifies this run of the node in handshakes. Other nodes use the value to detect that this node runs on an
+    /// outdated copy of its data directory.
     let start: Hello.Start
     let configuration: KernelConfiguration
-    /// What servers keep of their logs, by the names of their clusters.
+    /// The snapshot and log retention settings for each cluster name.
     let storagePolicies: StoragePolicies
     let registry: MachineRegistry
-    /// All randomness comes from here, so that a simulation can be repeated.
+    /// The only source of randomness in the kernel, so that simulations are reproducible.
     var random: SplitMix64
-    /// Whether the node is stopping: it dials nobody and takes no commands.
+    /// Whether the node is shutting down. A stopping node does not dial other nodes or accept commands.
     var isStopping = false
     var counters = NodeCounters()
-    /// The time from a leader's receipt of a command until it has applied it.
+    /// A histogram of the time from when a leader receives a command until the leader has applied the command.
     var commitLatency = NamedHistogram("commit_latency_nanoseconds", bounds: Kernel.latencyBounds)
 
     /// The name of this node.
     package var name: NodeName { identity.name }
-    /// How long the owner gives a connection to another node to be opened and encrypted.
+    /// The time limit for opening a connection to another node, including the TLS handshake.
     package var dialPatience: Duration { min(max(configuration.helloPatience, .seconds(5)), .seconds(600)) }
-    /// Metrics that the owner adds to those of the node.
+    /// Additional metrics that the kernel's owner supplies for the node's overview.
     package var hostValues: [NamedValue] = []
 
     // MARK: Turn
 
-    /// What the owner takes and carries out after `endTurn`.
+    /// The actions that the kernel's owner must remove and perform after each call to `endTurn`.
     public var output = Output()
-    /// The steady clock, as the owner said last. It never goes back.
+    /// The monotonic time that the owner last passed to `setTime`. The value never decreases.
     var now: Instant
-    /// Servers to which something has happened in this turn, each once; they have `isDirty` set.
+    /// The members that `endTurn` must process because an event affected them in this turn. Each member appears once,
+    /// and has `isDirty` set.
     var dirtyServers: [HostedServer] = []
-    /// Servers where a request or a job may time out. Periodic checks look only at these. They have `isTracked` set.
+    /// The members that have a request or an operation that may time out. Timeout checks visit only these members. Each
+    /// member has `isTracked` set.
     var trackedServers: [HostedServer] = []
-    /// Servers that have applied more than the log of the node says. They have `isUnrecorded` set.
+    /// The members whose applied index is ahead of the applied index recorded in the write-ahead log. Each member has
+    /// `isUnrecorded` set.
     var unrecordedServers: [HostedServer] = []
     var deadlines = DeadlineHeap()
     var budget = TurnBudget()
     var eventLoopLoad = EventLoopLoad()
     var prefetcher = Prefetcher()
-    /// When periodic checks are due.
+    /// The time at which the periodic checks run next.
     var nextHousekeeping: Instant
-    /// When those are due that run once a second only.
+    /// The time at which the once-per-second checks run next.
     var nextRecording: Instant
-    /// Visits every server once a second.
+    /// Schedules the periodic visits to members, so that each active member is visited once per second.
     var sweep: Sweep
-    /// Memory for the actions of a step, used again and again. Empty while it is lent.
+    /// A reusable buffer for the actions that one step of a Raft core produces. Empty while `acquireScratch` has lent
+    /// it out.
     var scratch = Actions()
-    /// Memory for the replies to a run of entries, used again and again. `nil` while it is lent.
+    /// A reusable buffer for the replies to a batch of applied entries. `nil` while the buffer is in use.
     var replies: Replies? = Replies()
-    /// Memory for the terms of received entries, used again and again.
+    /// A reusable buffer for the terms of the entries that a follower receives.
     var receivedTerms: [TermRun] = []
-    /// The newest entries of one server.
+    /// The most recently appended entries of one member, which are collected into a single write-ahead log record.
     var open = OpenBatch()
-    /// Memory for the small batches that go to the write-ahead log.
+    /// A shared buffer that stores small batches of entries until they are written to the write-ahead log.
     var recordBytes = SharedChunk()
 
     // MARK: Answers
@@ -163,41 +171,44 @@ public final class Kernel {
 
     /// The wall clock of this node.
     var ownClock: WallClock
-    /// Whether the wall clock of some node that is up disagrees with this node's.
+    /// Whether the wall clock of any node that is up disagrees with this node's wall clock.
     var doClocksDisagree = false
-    /// Memory for comparing the clocks of a majority, used again and again.
+    /// A reusable buffer for comparing the wall clocks of a majority.
     var clockVotes = ClockVotes()
 
     // MARK: Connections and peers
 
     var links = LinkTable()
-    /// What clients with certificates may do; `nil` if that is everything.
+    /// The permissions of clients that present certificates, or `nil` if all requests are allowed.
     var access: AccessRules?
-    /// What the access file did not allow.
+    /// Counts the requests that the access file forbids, and limits how often they are logged.
     var forbidden = LogRateLimiter()
     var auditTrail = AuditTrail()
-    /// All other nodes that are known. Several may have one name: a node with an empty disk gets a new identity.
+    /// All other known nodes. Several peers can have the same name, because a node that restarts with an empty data
+    /// directory gets a new node ID.
     var peers: [Peer] = []
-    /// Those of `peers` whose identity is known.
+    /// The elements of `peers` whose node ID is known, indexed by that ID.
     var peersByID: [NodeID: Peer] = [:]
-    /// The number of the last dial.
+    /// The number of the most recent attempt to connect to another node.
     var dialNumber: UInt64 = 0
-    /// Requests that wait until this node is connected with another.
+    /// Client requests that wait until this node has connected to a particular other node.
     var meetNodeWaiters = WaitList<Meeting>()
 
     // MARK: The fleet
 
     var rosterBook: RosterBook
-    /// The other nodes that the settings name.
+    /// The names of the other nodes in the `peers` setting.
     let configuredPeers: [NodeName]
     /// When this node was started.
     let startedAt: Instant
-    /// Whether this node knows that the fleet has forgotten it. It serves nothing then.
+    /// Whether this node has learned that an operator removed it from the fleet with `node forget`. A forgotten node
+    /// serves no requests.
     package internal(set) var isForgotten = false
-    /// Until when this node is passed over as a leader; `nil` unless it is drained.
+    /// The time until which this node is drained and avoids hosting leaders, or `nil` if the node is not drained.
     var drainedUntil: Instant?
     var inquiries = NameInquiries()
-    /// Until when clients are refused, because another disk is up under this node's name.
+    /// The time until which client connections are refused, because another node with this node's name is running on a
+    /// different data directory.
     var shutOutUntil: Instant?
     var foundingWaiters = WaitList<(Kernel) -> Void>()
     var messagesToSelf: [HealingMessage] = []
@@ -205,7 +216,8 @@ public final class Kernel {
     // MARK: The catalogue
 
     var registrar: Registrar<CataloguePurpose>
-    /// The census that this node coordinates, and when it may begin the next.
+    /// The census that this node is coordinating, if any. A census collects the cluster names from all nodes to create
+    /// a new catalogue. `nextCensus` is the earliest time for the next census.
     var census: Census?
     var nextCensus: Instant
     var censusAnswer: CensusAnswer?
@@ -216,24 +228,27 @@ public final class Kernel {
     var healingThrottle = HealingThrottle()
     var straySchedule = StraySchedule()
     var readiness = Readiness()
-    /// Requests that wait until this node is ready, each with its store.
+    /// Client requests that wait until this node is ready. Each request may name a store whose member on this node must
+    /// also be healthy.
     var readinessWaiters = WaitList<ClusterName?>()
 
     // MARK: Servers
 
     let servers = ServerTable()
-    /// Servers that an operator has stopped.
+    /// The members that an operator has stopped.
     var stopped = StoppedServers()
-    /// Servers whose data can't be trusted, or that their cluster has left behind. They take part in nothing.
+    /// The members in the `lost` state: their data is unusable, or a shrink has excluded them. These members do not
+    /// participate in their clusters.
     var lost: [ServerUID: LostServer] = [:]
-    /// The servers that were left behind and are still to be quarantined, and the nodes that have said so. A job writes
-    /// their segments.
+    /// The members that a shrink has excluded, but that cannot be quarantined until a job has finished writing their
+    /// segments. Each value is the node that reported the exclusion.
     var leftBehindHere: [ServerUID: NodeName] = [:]
-    /// Requests that wait until a record is durable, by its number among all records of this start.
+    /// Client requests that wait until a write-ahead log record is durable. Records are numbered consecutively from the
+    /// start of the node.
     var durableWaiters = WaitList<UInt64>()
-    /// Requests that wait until the change of a server is possible.
+    /// Requests to delete a member or shrink its cluster that wait because the member is busy.
     var delayedChanges: [DelayedChange] = []
-    /// New servers whose first record is not durable yet, and the requests that wait for it.
+    /// The new members whose creation record is not durable yet, each with the requests that wait for the record.
     var durableStarts: [ServerUID: [RequestTicket]] = [:]
 
     // MARK: Clusters and their members
@@ -241,87 +256,96 @@ public final class Kernel {
     /// Clusters that this node is starting for a client.
     var starts: [ClusterID: ClusterStart] = [:]
     var waitingStarts: [WaitingStart] = []
-    /// Servers whose cluster is being deleted.
+    /// The members whose cluster is being deleted.
     var endingServers: [HostedServer] = []
-    /// Servers and clusters that were deleted. A deleted cluster is not started here again, but a new member may join
-    /// one that lives on.
+    /// The records of deleted members and clusters. A deleted cluster is never started on this node again. If only the
+    /// member was deleted, a new member of the same cluster may be created here.
     var deletions: Tombstones
     var discarded: DiscardedData
-    /// Servers whose cluster has lost or damaged members on other nodes.
+    /// The local members whose clusters have `lost` or corrupted members on other nodes.
     var serversWithLostMembers: [HostedServer] = []
-    /// Nodes that came back with an empty data directory, as this node has told the others.
+    /// The nodes that restarted with an empty data directory, as this node last reported them to its peers.
     var emptyNodes: [NodeName] = []
-    /// Nodes that came back with an empty data directory, by the reports of all nodes, as the log of the process says.
+    /// The nodes that restarted with an empty data directory according to the reports of all nodes, as last written to
+    /// the log output.
     var loggedEmptyNodes: [NodeName] = []
-    /// Empty nodes on which leaders here replace members now.
+    /// The nodes that restarted with an empty data directory, and whose members the leaders on this node are now
+    /// replacing.
     var nodesToRebuild: [EmptyNode] = []
 
     // MARK: State machines
 
-    /// Which versions of state machines clusters may run.
+    /// The highest version of each state machine that clusters are approved to run.
     var approvals: ApprovalBook
-    /// Rises when a node says which state machines it has, or another version is approved. Leaders check only then
-    /// whether their cluster can run a higher version.
+    /// A counter that increases when a node comes up or announces its state machine versions, or when a version is
+    /// approved. A leader checks for a possible version upgrade only after the counter has changed.
     var versionNews = 1
-    /// Identifies the executable of this process: only members that run the same one are compared. `nil` until it is
-    /// known.
+    /// Identifies the executable of this process, or is `nil` until the owner has supplied the value. Divergence checks
+    /// compare only members that run the same executable.
     var program: UInt64?
     var comparisonTurns = ComparisonTurns()
-    /// Clusters whose server here was replaced since this start because its state differed from that of a majority.
+    /// The clusters whose member on this node has been replaced since startup because the member diverged from the
+    /// majority.
     var replacedClusters: Set<ClusterID> = []
-    /// Says which entries are being applied, so that the next start knows which have crashed the node.
+    /// Records which entries are being applied, so that after a crash the node can identify the entries that caused the
+    /// crash.
     let applyMark: ApplyMark
-    /// Runs code so that a trap in it does not end the process, and returns whether it came to its end. Set by the runtime.
+    /// Runs a closure so that a trap in the closure does not terminate the process, and returns whether the closure
+    /// completed. The runtime sets this property.
     package var survives: ((@escaping () -> Void) -> Bool)?
-    /// Nanoseconds that only go up, also within a turn. The owner sets it, so that a slow machine does not hold up the
-    /// others. It decides how much work a turn does, and which machines are reported as slow.
+    /// Returns a monotonic time in nanoseconds that, unlike `now`, also advances during a turn. The kernel's owner sets
+    /// this closure. The kernel uses the time to limit the work in each turn, so that a slow state machine does not
+    /// delay other clusters, and to report slow state machines.
     package var stopwatch: () -> UInt64 = { 0 }
 
     // MARK: Storage
 
-    /// The state of the write-ahead log when it last reported.
+    /// The most recent status that the write-ahead log has reported.
     var walStatus = WALStatus()
-    /// Maintains the files of all servers.
+    /// Maintains the files of all members on this node.
     private(set) lazy var logs = LogStore(host: KernelLogHost(kernel: self), settings: LogSettings(configuration))
     var disk: DiskHealth
     var capacity: NodeCapacity
-    /// Since when the node has no room for commands, on disk or in memory; `nil` while it has.
+    /// The time since which the node has lacked the disk space or memory for new commands, or `nil` if the node has
+    /// enough.
     var fullSince: Instant?
-    /// Whether that has lasted for long enough that others should lead. Pings say so.
+    /// Whether the node has lacked disk space or memory for so long that its leaders should transfer leadership. Pings
+    /// report this flag to other nodes.
     var isFull = false
-    /// Whether the pings of some other node say so.
+    /// Whether any other node reports in its pings that it is out of disk space or memory.
     var isAnyPeerFull = false
     var entryMemory: EntryMemory
-    /// Background jobs that have not ended, by their numbers.
+    /// The unfinished background jobs, indexed by job number.
     var jobs: [UInt64: (server: ServerUID, work: PendingJob)] = [:]
-    /// The number of the last job.
+    /// The number that was assigned to the most recent background job.
     var jobNumber: UInt64 = 0
-    /// The bytes of all entries that servers have applied since the start.
+    /// The total size of the entries that all members have applied since the node started, in bytes.
     var appliedBytes = 0
-    /// When the log of the process last said that there is no room for segments and snapshots.
+    /// The time at which the node last logged that the disk has no space for segments and snapshots.
     var dataDiskFullAt: Instant?
-    /// When the first server tries a failed read again.
+    /// The earliest time at which any member retries a failed read of a segment or snapshot.
     var nextReadRetry: Instant?
 
     // MARK: Archives
 
     var recentSnapshots: RecentSnapshots
-    /// Stands for the leader while a server takes in archived entries. No server has this identity.
+    /// A placeholder ID that is used as the leader's ID while a member receives entries from an archive. No real member
+    /// has this ID.
     let restoreSource: ServerUID
 
-    /// Recovers every server that was found on disk.
+    /// Creates a kernel, and recovers every member that was found on disk.
     ///
-    /// A server whose state machine is not registered, or refuses its configuration, is halted. One whose log
-    /// contradicts itself is lost. Neither concerns the other servers.
+    /// A member is halted if its state machine is not registered or rejects its configuration. A member enters the
+    /// `lost` state if its Raft log is inconsistent. Neither failure affects the other members.
     ///
     /// - Parameters:
-    ///   - identity: this node, with the incarnation of this start.
-    ///   - numbers: the random numbers of this start and of the one before.
-    ///   - seeds: nodes from the configuration. This node itself may be among them.
-    ///   - recovered: what was found on disk.
-    ///   - seed: of all randomness: delays and new identities.
-    ///   - wallClock: in nanoseconds since 1970.
-    ///   - applyMark: where the kernel notes which entries it is applying.
+    ///   - identity: This node's identity, including the incarnation number of this run.
+    ///   - numbers: The random numbers that identify this run of the node and the previous run.
+    ///   - seeds: The nodes from the `peers` setting, which may include this node.
+    ///   - recovered: The state that recovery found on disk.
+    ///   - seed: The seed for all random values, such as delays and new IDs.
+    ///   - wallClock: The current time in nanoseconds since 1970.
+    ///   - applyMark: The marker in which the kernel records which entries it is applying.
     public init(
         identity: Hello.Node, start numbers: (number: UInt64, previous: UInt64) = (0, 0),
         configuration: KernelConfiguration, registry: MachineRegistry,
@@ -376,7 +400,7 @@ public final class Kernel {
         recoverDeletions(of: recovered)
         counters.serversRecovered = UInt64(recovered.servers.count { !$0.creation.clusterName.isCatalogue })
         logs.logFilesClosed(recovered.closedFiles)
-        // The node ended before it had removed their files.
+        // Remove the files of deleted members that remain because the node exited before it could remove them.
         for uid in recovered.deletedDirectories { start(.removeServer(keeping: nil), of: uid, .removal) }
         saveApprovals()
         updatePlanner()
@@ -385,12 +409,12 @@ public final class Kernel {
 
     // MARK: Leadership
 
-    /// Asks a leader to hand over, as a client's request does.
+    /// Asks the leader `server` to transfer leadership to `target`, as a client's transfer request would.
     package func transferLeadership(of server: HostedServer, to target: ServerUID) {
         step(server, .transferLeadership(to: target, giveUpAt: now + .seconds(2)))
     }
 
-    /// Makes a server campaign, as a client's request does.
+    /// Makes `server` start an election, as a client's election request would.
     package func triggerElection(of server: HostedServer) {
         if server.nameCheck?.mode != .private { setStartMode(.named, of: server) }
         choose(server, for: server.core.term.next)
@@ -399,7 +423,7 @@ public final class Kernel {
 
     // MARK: Metrics
 
-    /// From a tenth of a millisecond to ten seconds, in nanoseconds.
+    /// The bucket bounds of the latency histograms in nanoseconds, from 0.1 milliseconds to 10 seconds.
     static let latencyBounds: [UInt64] = [
         100, 250, 500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000, 1_000_000, 2_500_000,
         5_000_000, 10_000_000,

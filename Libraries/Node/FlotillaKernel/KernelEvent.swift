@@ -1,46 +1,51 @@
 import FlotillaStorage
 import FlotillaWire
 
-/// Something that has happened in the kernel and belongs in the log of the process.
+/// An event in the kernel that the node writes to its log output.
 public enum KernelEvent: Sendable, Equatable {
     // MARK: Other nodes
 
     case peerUp(NodeName, NodeAddress)
     case peerDown(NodeName, reason: String)
-    /// A connection was refused, by this side or the other.
+    /// This node or the other node refused a connection.
     case peerRefused(reason: String)
-    /// Another node runs on an old copy of its data directory. It may not connect.
+    /// Another node was refused because it runs on an outdated copy of its data directory. `sign` describes the
+    /// evidence.
     case peerHasForgotten(NodeName, sign: String)
-    /// These nodes came back with empty data directories, so the clusters of this node miss so many members. No nodes:
-    /// all is well again. If it is one node, its members are replaced after `patience`.
+    /// The listed nodes restarted with empty data directories, and the clusters on this node are missing `members`
+    /// members as a result. An empty list means that the problem is resolved. If only one node is listed, its members
+    /// are replaced after `patience`.
     case nodesAreEmpty([NodeName], members: Int, patience: Duration?)
-    /// No members are placed on a node that came back empty: it is connected, but this node can't reach it at its own
-    /// address.
+    /// The members of a node that restarted with an empty data directory are not being rebuilt. The node has connected
+    /// to this node, but cannot be reached at its advertised address.
     case emptyNodeIsOutOfReach(NodeName, NodeAddress)
-    /// Many clusters were deleted and `unheardBy` have not heard of that.
+    /// This node retains many records of deleted clusters, because the nodes in `unheardBy` have not confirmed the
+    /// deletions.
     case manyDeletions(Int, limit: Int, unheardBy: [NodeName])
 
     // MARK: The fleet
 
-    /// The mark of a node has changed.
+    /// A node's status in the fleet has changed, for example to replaced or forgotten.
     case nodeMarked(NodeName, NodeID, NodeMark)
-    /// The fleet has forgotten this node, which serves nothing any more.
+    /// An operator has removed this node from the fleet with `node forget`, so the node no longer serves requests.
     case forgottenByFleet
-    /// This node has marked its data directory with a format level. It can't go back to a release without that level.
+    /// This node has marked its data directory with a format level. The node can no longer be rolled back to a release
+    /// that does not support the level.
     case formatLevelTaken(FormatLevel)
-    /// A server here and one on another node belong to different clusters of the same name. `areSingle`: both have one
-    /// member only.
+    /// A member on this node and a member on another node belong to different clusters with the same name. `areSingle`
+    /// is `true` if both clusters have only one member.
     case duplicateName(ServerID, ClusterID, other: ServerID, ClusterID, areSingle: Bool)
-    /// A new cluster elects no leader, because its name may be taken.
+    /// A new cluster's first election is blocked, because another cluster may already have the same name.
     case firstElectionWaits(ServerID, reason: String)
 
     // MARK: Clients
 
-    /// A client has asked for a change of the cluster, or of the node if none is named.
+    /// A client has requested a change to the named cluster, or to the node if the cluster is `nil`.
     case changeRequested(Caller, FrameType, of: ClusterName?)
-    /// The access file does not allow what a client has asked for. It is done all the same if the file is only tried.
+    /// The access file forbids a client's request. `isDone` is `true` if the request was executed anyway, because the
+    /// access file is in trial mode.
     case requestForbidden(Caller, reason: String, isDone: Bool)
-    /// The file has not allowed so many others in the last second.
+    /// The number of further forbidden requests in the last second that were not reported individually.
     case moreRequestsForbidden(Int)
 
     // MARK: Servers
@@ -48,68 +53,76 @@ public enum KernelEvent: Sendable, Equatable {
     case leaderChanged(ServerID, leader: ServerID?, term: Term)
     case serverStarted(ServerID, ClusterID)
     case serverDeleted(ServerID, ClusterID)
-    /// The data of a deleted server is kept for some days.
+    /// The files of a deleted member are retained at the given path for the given number of days.
     case dataKept(ServerID, at: String, days: Int)
-    /// The data of a deleted server is gone.
+    /// The files of a deleted member were removed instead of being retained for recovery.
     case dataNotKept(ServerID, reason: String)
-    /// An operator has stopped a server. It starts again when it is told to, or with its node.
+    /// An operator has stopped a member. The member starts again at an operator's request or when its node restarts.
     case serverStopped(ServerID)
-    /// The data of a server can't be trusted any more, so it takes part in nothing. Its `ServerID` is `nil` if that
-    /// can't be read.
+    /// A member has entered the `lost` state because its data is unusable, and no longer participates in its cluster.
+    /// The `ServerID` is `nil` if the member's name cannot be read.
     case serverLost(ServerUID, ServerID?, reason: String)
-    /// Another member has gone on alone. This server takes part in nothing any more.
+    /// A member on this node was quarantined, because a shrink made a member on another node the cluster's only member.
     case serverLeftBehind(ServerID, by: NodeName)
-    /// A leader here has replaced a lost member on another node.
+    /// A leader on this node has replaced a `lost` member on another node.
     case memberReplaced(ClusterName, NodeName)
-    /// The snapshot or the state of a server is wrong for good. It asks its leader to replace it, and votes until then.
+    /// A member's snapshot or state is permanently corrupted. The member asks its leader for a replacement, and
+    /// continues to vote until it is replaced.
     case serverDamaged(ServerID, reason: String)
-    /// A leader here has removed the old member of a move.
+    /// A leader on this node has completed the move of a member to another node by removing the old member.
     case memberMoved(ServerID, to: NodeName)
-    /// A leader here has ended a move by removing one of its two members early.
+    /// A leader on this node has ended a member's move early by removing either the old or the new member.
     case moveEndedEarly(removed: ServerID, reason: String)
-    /// A node says that the cluster of a server was deleted, but that may have been another history. The server stays.
+    /// Another node reported that a local member's cluster was deleted, but the member is kept. After a shrink, the
+    /// report may refer to a different history of the cluster.
     case endRefused(ServerID, toldBy: NodeName)
-    /// Another node does not start its member of a cluster.
+    /// Another node has rejected the request to start its member of a cluster.
     case memberRefused(ClusterName, NodeName, reason: String)
 
     // MARK: State machines
 
-    /// A state machine has failed and applies nothing more.
+    /// A member's state machine has failed, and the member has stopped applying commands.
     case machineHalted(ServerID, String)
     /// Members of a cluster have applied the same entries and have different replies or states.
     case membersDiffer(MemberDifference)
     /// An effect of a state machine was not carried out.
     case effectDropped(ServerID, reason: String)
-    /// A server has skipped a command that no leader has checked and that it can't read. `total` counts all since its start.
+    /// A member has skipped a command that it cannot decode and that no leader has validated. `total` is the number of
+    /// commands that the member has skipped since startup.
     case commandsSkipped(ServerID, at: LogIndex, reason: String, total: UInt64)
-    /// A state machine has begun to take much of the node's time. An entry takes `nanoseconds` on average.
+    /// A state machine has started to use a large share of the node's time. Applying an entry takes `nanoseconds` on
+    /// average.
     case machineIsSlow(ServerID, nanoseconds: UInt64)
-    /// A state machine has trapped on a query or a command, and the node has refused it instead of ending.
+    /// A state machine trapped on a query or while decoding a command. The node rejected the request instead of
+    /// crashing.
     case trapCaught(ServerID)
 
     // MARK: Storage
 
-    /// A segment is damaged. Its entries are fetched from other members.
+    /// A segment is corrupted, and the member has started to fetch the segment's entries from other members.
     case repairBegan(ServerID, segment: UInt64)
-    /// The segment is whole again.
+    /// The repair of a corrupted segment has finished.
     case repairEnded(ServerID, entries: Int)
-    /// A file of a server could not be read. The server tries again.
+    /// A member could not read one of its files, and will retry the read.
     case readFailed(ServerID, reason: String)
     case snapshotFailed(ServerID, String)
-    /// The disk has no room for segments or snapshots.
+    /// The disk has no space for segments or snapshots.
     case dataDiskFull(reason: String)
-    /// A server no longer keeps its log from an entry on for its slowest readers: these members, or else clients.
+    /// A member has stopped retaining the log entries that start at `from` for its slowest readers. The readers are the
+    /// listed members, or clients if the list is empty.
     case logNotKept(ServerID, from: LogIndex, members: [ServerID])
-    /// The node has no room for commands. Its leaders hand over where a majority has room.
+    /// The node lacks the disk space or memory for new commands. Its leaders transfer leadership in clusters where a
+    /// majority has capacity.
     case outOfRoom(reason: String, leaders: Int)
     case roomAgain(after: Duration)
-    /// The disk of the write-ahead log is too slow for leaders, and they hand over.
+    /// The disk of the write-ahead log is too slow, so the leaders on this node transfer leadership.
     case diskSlow(DiskReport)
-    /// The disk is fast enough again. `longestWait` is the longest time in which nothing became durable.
+    /// The disk of the write-ahead log is fast enough again. `longestWait` is the longest time during which no pending
+    /// record became durable.
     case diskRecovered(after: Duration, longestWait: Duration)
 
     // MARK: Clocks
 
-    /// The wall clock of this node has jumped ahead; back if the duration is less than zero.
+    /// This node's wall clock has jumped forward, or backward if the duration is negative.
     case clockJumped(by: Duration)
 }

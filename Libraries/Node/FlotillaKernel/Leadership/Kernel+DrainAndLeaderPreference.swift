@@ -3,25 +3,27 @@ import FlotillaFleet
 import FlotillaStorage
 import FlotillaWire
 
-/// Nodes that would rather not lead: by their settings, or because they were drained and are about to stop. Their members
-/// campaign later than others, and are the last choice of a leader that hands over.
+/// Keeps leaders off nodes that are drained or have `leadsAsLastResort` set. Members on such nodes start elections
+/// later than other members, and are the last choice for a leadership transfer.
 extension Kernel {
-    /// How long a drained node is passed over, if it is neither restarted nor undrained.
+    /// The time after which a drain expires if the node is neither restarted nor undrained.
     private static let drainTime = Duration.seconds(600)
-    /// How long the command that drains a node has to move its leaders, before they hand over by themselves.
+    /// The time that the `node drain` command has to move this node's leaders, before the leaders start to transfer
+    /// leadership automatically.
     private static let drainGrace = Duration.seconds(5)
 
-    /// How willing this node is to lead.
+    /// This node's preference for hosting leaders.
     var willingness: Willingness {
         drainedUntil != nil ? .drained : configuration.leadsAsLastResort ? .lastResort : .willing
     }
 
-    /// How willing the node of another member is.
+    /// Returns the preference for hosting leaders of the node that hosts `member`.
     func willingness(of member: ServerUID, in server: HostedServer) -> Willingness {
         server.members.first { $0.uid == member }?.peer?.willingness ?? .willing
     }
 
-    /// Why a leader does not hand over to a member at a client's request; `nil` if it does.
+    /// Returns the error for a client's request to transfer leadership to `member` if the member's node should not host
+    /// leaders. Returns `nil` if the transfer is allowed.
     func refusalOfTransfer(to member: Member, by server: HostedServer) -> FlotillaError? {
         let node = member.id.node
         switch willingness(of: member.uid, in: server) {
@@ -36,7 +38,7 @@ extension Kernel {
 
     // MARK: Draining
 
-    /// An operator has drained this node, or takes that back.
+    /// Drains or undrains this node at an operator's request.
     func setDrained(_ isDrained: Bool) {
         drainedUntil = isDrained ? now + Self.drainTime : nil
         rosterBook.announce()
@@ -46,18 +48,19 @@ extension Kernel {
         }
     }
 
-    /// Ends a drain that has lasted too long.
+    /// Undrains this node if its drain has expired.
     func checkDrain() {
         if let limit = drainedUntil, limit <= now { setDrained(false) }
     }
 
-    // MARK: Leaders on unwilling nodes
+    // MARK: Leaders on drained and last-resort nodes
 
     private var shedsLeaders: Bool {
         configuration.leadsAsLastResort || drainedUntil.map { $0 + Self.drainGrace <= now + Self.drainTime } ?? false
     }
 
-    /// Asks the voters on more willing nodes whether they could lead. Called once a second for each leader.
+    /// If this node should not host leaders, asks the voters on preferred nodes whether they can become leader. Called
+    /// once per second for each leader.
     func lookForWillingLeader(of server: HostedServer) {
         guard shedsLeaders, server.core.readyToServe else { return }
         for member in server.members where member.isVoter && willingness(of: member.uid, in: server) < willingness {
@@ -65,7 +68,8 @@ extension Kernel {
         }
     }
 
-    /// Hands over to a member that has just said that it could lead, if its node is more willing.
+    /// Transfers leadership to `member` if this node should not host leaders and the member's node is preferred. Called
+    /// when `member` has reported that it can become leader.
     func handOverIfUnwilling(_ server: HostedServer, to member: Member) {
         guard shedsLeaders, willingness(of: member.uid, in: server) < willingness,
             handOver(server, because: .unwilling, to: { $0.filter { $0.uid == member.uid } })

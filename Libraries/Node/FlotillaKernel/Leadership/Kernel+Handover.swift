@@ -4,11 +4,12 @@ import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
-/// Leaders that hand over without a client's request. `Handover` decides to whom and when.
+/// Performs automatic leadership transfers, which no client has requested. `Handover` selects the target and the time
+/// of each transfer.
 extension Kernel {
-    /// Asks another voter to lead, unless the last attempt for this reason was a moment ago.
+    /// Starts a leadership transfer to another voter, unless the last attempt for the same reason was too recent.
     ///
-    /// - Returns: whether one was asked.
+    /// - Returns: Whether a transfer was started.
     @discardableResult
     func handOver(
         _ server: HostedServer, because reason: Handover.Reason,
@@ -22,8 +23,8 @@ extension Kernel {
         guard let target = server.handover.successor(for: reason, among: candidates, in: term, at: now) else {
             return false
         }
-        // This does not need this node's disk: the target gets missing entries from this node's memory, and it can be elected
-        // without this server's vote.
+        // The transfer works even if this node's disk is stalled. The target receives missing entries from this node's
+        // memory, and can be elected without this member's vote.
         step(server, .transferLeadership(to: target, giveUpAt: now + configuration.raft.electionTimeout))
         return true
     }
@@ -41,16 +42,19 @@ extension Kernel {
         }
     }
 
-    /// The candidates that have room. None if they are no majority: they could commit nothing without this node, and the
-    /// leader here can at least answer queries.
+    /// Returns the candidates whose nodes have free memory and disk space, provided that those candidates form a
+    /// majority. Otherwise returns no candidates: they could not commit without this node, and the current leader can
+    /// at least answer queries.
     func selfSufficient(_ candidates: [Handover.Candidate], in server: HostedServer) -> [Handover.Candidate] {
         let able = candidates.filter { !$0.isFull }
         return server.core.configuration.hasMajority(where: able.map(\.uid).contains) ? able : []
     }
 
-    /// A leadership transfer has ended, whoever has begun it.
+    /// Updates the transfer state and metrics after any leadership transfer has ended, whether the kernel or a client
+    /// started the transfer.
     func handoverEnded(_ outcome: TransferOutcome, for server: HostedServer) {
-        // The kernel's own transfers are never refused.
+        // Ignore a rejected transfer, which must be a client's, because the Raft core never rejects the kernel's
+        // automatic transfers.
         if case .refused = outcome { return }
         if server.handover.end()?.isOfDisk == true, server.core.role != .leader { server.counters.leadershipsLeft += 1 }
     }
@@ -64,15 +68,16 @@ extension Kernel {
             seesQuorum: server.core.seesMajority)
     }
 
-    /// Makes a server that can't serve campaign later than the others. If its machine has failed while it leads, it
-    /// hands leadership over.
+    /// Makes a member that is unfit to be leader start elections later than the other members. If the member is leader
+    /// and its state machine has failed, the member also transfers leadership.
     func checkFitnessToLead(of server: HostedServer) {
         let isReluctant = fitness(of: server).isReluctant
         if isReluctant != server.core.isReluctantToLead { step(server, .reluctantToLead(isReluctant)) }
         if server.failure != nil { handOver(server, because: .cannotServe) }
     }
 
-    /// Asks the next members where those that were asked have not taken over.
+    /// Retries the leadership transfer of each leader that cannot apply entries, trying another voter if the previous
+    /// target did not become leader.
     func checkLeadersThatCannotServe() {
         for server in trackedServers where !server.isDeleted && server.cannotServe {
             handOver(server, because: .cannotServe)

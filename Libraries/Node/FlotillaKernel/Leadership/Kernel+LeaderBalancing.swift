@@ -6,16 +6,18 @@ import FlotillaWire
 /// Spreads leaders over the nodes. A leader transfers leadership to the voter that `MemberReplacementPlanner` ranks best, unless
 /// an operator has chosen the leader.
 extension Kernel {
-    /// An operator has chosen a server as the leader of a term, which may not have begun yet.
+    /// Records that an operator has chosen `server` as the leader of `term`, so that leader balancing leaves the member
+    /// in place. The term may not have begun yet.
     func choose(_ server: HostedServer, for term: Term) {
         guard server.core.role != .leader || term == server.core.term else { return }
         beginHealingState(of: server, in: term)
         server.healingState?.choose()
     }
 
-    /// Asks the voter with the best rank whether it could lead.
+    /// Starts rebalancing the cluster's leadership, if that is due, by asking the best-ranked voter whether it can
+    /// become leader.
     ///
-    /// - Returns: whether the leader is to stay.
+    /// - Returns: `true` if `server` should remain leader.
     func balance(_ server: HostedServer, _ cluster: MemberReplacementPlanner.Cluster) -> Bool {
         guard let (successor, begins) = balancing(of: server, cluster) else { return true }
         if begins <= now, server.handover.isDue(.balance, in: server.core.term, at: now),
@@ -36,7 +38,8 @@ extension Kernel {
         return healingThrottle.planner.successor(in: cluster).map { ($0, begins) }
     }
 
-    /// Hands over to a member that has just said that it could lead, if it has the best rank.
+    /// Transfers leadership to `member` if leader balancing ranks that member best. Called when `member` has reported
+    /// that it can become leader.
     func handOverForBalance(_ server: HostedServer, to member: Member) {
         guard !server.hasOpenMove, let (successor, begins) = balancing(of: server, planned(server)),
             successor == member, begins <= now,

@@ -2,8 +2,9 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-/// Stands in for a machine that this program does not have, or that refuses its configuration. Its server is halted
-/// from the start, so nothing is ever applied to it.
+/// A placeholder for a state machine that is unavailable, for example because this executable does not contain it or
+/// because it rejects its configuration. The member is halted or stopped, so no entry is ever applied to the
+/// placeholder.
 final class AbsentMachine: HostedMachine {
     override func answer(
         _ query: ByteBuffer, at context: QueryContext, into buffer: inout ByteBuffer

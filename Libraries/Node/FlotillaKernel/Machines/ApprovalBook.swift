@@ -2,32 +2,36 @@ import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
 
-/// Up to which versions clusters may run their machines, as far as this node knows.
+/// This node's record of the highest version of each state machine that clusters are approved to run.
 ///
-/// An approved version only ever rises, and overrides one that is merely assumed. Of two assumed versions the lower one
-/// counts: a node that joins with newer code must not decide for those that were there before.
+/// A node that starts with an empty data directory only *assumes* that its highest versions are approved. A real
+/// approval never decreases, and overrides an assumed approval. Of two assumed approvals, the lower version wins, so
+/// that a node that joins with newer code cannot approve an upgrade for the existing nodes.
 struct ApprovalBook {
     private var approvals: [String: Approval] = [:]
-    /// What is on disk; `nil` if nothing is.
+    /// The approvals that are saved on disk, or `nil` if none have been saved.
     private(set) var saved: [Approval]?
-    /// What is being written.
+    /// The approvals that are being written to disk, or `nil` if no write is running.
     private(set) var saving: [Approval]?
-    /// Whether some servers from before this start have not yet shown which version they run.
+    /// Whether some recovered members are still replaying their logs, so that the state machine versions that they run
+    /// are not known yet.
     var awaitsRunningVersions: Bool
-    /// Requests that wait until everything is on disk.
+    /// The requests that wait until all approvals are saved on disk.
     var waiters = WaitList<Void>()
 
-    /// The approvals at the start of a node.
+    /// Creates the approvals with which a node starts.
     ///
     /// - Parameters:
-    ///   - node: what recovery has found on disk.
-    ///   - isManual: whether an operator approves versions. If not, clusters may already run all that the code can run.
-    ///     So the highest version counts as approved, also for a later start at which an operator decides.
+    ///   - node: The state that recovery found on disk.
+    ///   - isManual: Whether an operator must approve new versions. If not, clusters may already run any version that
+    ///     the code supports, so the highest version is recorded as approved. That approval also holds if the node
+    ///     later restarts with manual approval.
     init(_ node: RecoveredNode, isManual: Bool, _ registry: MachineRegistry) {
         saved = node.approvals
         awaitsRunningVersions = isManual && saved == nil && !node.servers.isEmpty
         if isManual { for approval in saved ?? [] { approvals[approval.machine] = approval } }
-        // A node with an empty disk has no earlier release to return to.
+        // A node with an empty data directory has no earlier release to roll back to, so assume that its highest
+        // versions are approved.
         let isAssumed = isManual && saved == nil && node.isFresh
         for name in registry.names {
             guard approvals[name] == nil, let own = registry.versions(of: name) else { continue }
@@ -36,15 +40,15 @@ struct ApprovalBook {
         }
     }
 
-    /// The highest approved version; `nil` if nothing is known of the machine.
+    /// Returns the highest approved version of the state machine, or `nil` if the state machine is unknown.
     func version(of machine: String) -> MachineVersion? { approvals[machine]?.version }
 
-    /// All approvals, in the order of the machines' names.
+    /// All approvals, sorted by state machine name.
     var all: [Approval] { approvals.values.sorted { $0.machine < $1.machine } }
 
-    /// Takes in what another node, an operator or a server says.
+    /// Merges approvals that come from another node, from an operator or from the versions that local members run.
     ///
-    /// - Returns: whether anything has changed.
+    /// - Returns: Whether any approval has changed.
     mutating func merge(_ others: [Approval]) -> Bool {
         var isNews = false
         for other in others {
@@ -68,19 +72,20 @@ struct ApprovalBook {
 
     // MARK: Saving
 
-    /// Whether everything is on disk.
+    /// Whether the current approvals are saved on disk.
     var isSaved: Bool { saved == all }
 
-    /// Returns what is to be written next; `nil` if nothing is, or a write is under way.
+    /// Begins a save, and returns the approvals to write. Returns `nil` if no write is needed yet or a write is already
+    /// running.
     mutating func beginSave() -> [Approval]? {
-        // If the node was killed after a write that came too early, versions that servers show later would never be
-        // approved.
+        // Unless a client is waiting, do not save before the recovered members' versions are known. If the node crashed
+        // after such an early save, those versions would never be approved.
         guard saving == nil, !isSaved, !awaitsRunningVersions || !waiters.isEmpty else { return nil }
         saving = all
         return saving
     }
 
-    /// Called when a write has succeeded or failed.
+    /// Ends the running save. `isDone` says whether the write succeeded.
     mutating func saveEnded(_ isDone: Bool) {
         if isDone { saved = saving }
         saving = nil

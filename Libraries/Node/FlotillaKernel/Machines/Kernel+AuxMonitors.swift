@@ -1,7 +1,8 @@
 import FlotillaMachine
 import FlotillaWire
 
-/// What the aux states of machines monitor. Each member notifies its own aux state, whether it leads or not.
+/// Implements the session and node monitors of a state machine's auxiliary state, which is local to each member and not
+/// replicated. Every member notifies its own auxiliary state, whether or not the member is leader.
 extension Kernel {
     func monitorForAux(_ watched: Effect.Watched, of server: HostedServer) {
         guard server.machine.hasAux else { return }
@@ -25,14 +26,14 @@ extension Kernel {
         }
     }
 
-    /// Tells the aux state that a monitored node is up or down.
+    /// Notifies the member's auxiliary state if it monitors `node` and the node has come up or gone down.
     func notifyAux(of node: NodeName, isUp: Bool, of server: HostedServer) {
         guard server.monitors.aux.nodes[node] == !isUp else { return }
         server.monitors.aux.nodes[node] = isUp
         queueAuxEvent(isUp ? .nodeUp(node) : .nodeDown(node), of: server)
     }
 
-    /// Tells the aux state of monitored sessions that have ended.
+    /// Notifies the member's auxiliary state of the monitored sessions that have closed or expired.
     func notifyAuxOfEndedSessions(of server: HostedServer) {
         let table = server.machine.sessions
         for session in server.monitors.aux.sessions.sorted() where !table.contains(session.rawValue) {
@@ -46,9 +47,9 @@ extension Kernel {
         if !server.monitors.aux.isDelivering { markDirty(server) }
     }
 
-    /// Gives the aux state the events that have gathered for it.
+    /// Delivers the queued monitor events to the member's auxiliary state.
     ///
-    /// - Returns: whether more have come meanwhile.
+    /// - Returns: Whether new events were queued during the delivery.
     func deliverAuxEvents(of server: HostedServer) -> Bool {
         guard !server.monitors.aux.undelivered.isEmpty, server.failure == nil, server.hasMachine else { return false }
         let events = server.monitors.aux.undelivered

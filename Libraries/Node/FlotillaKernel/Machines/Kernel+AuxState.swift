@@ -4,9 +4,11 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// The aux state that each member keeps beside its machine's replicated state.
+/// Delivers events and commands to the auxiliary state, the unreplicated state that each member keeps beside its
+/// replicated state machine.
 extension Kernel {
-    /// Gives the aux state an event or command that nobody waits for.
+    /// Delivers an event, or a command that needs no reply, to the member's auxiliary state, and executes the resulting
+    /// effects.
     func tellAux(_ event: RawAuxEvent, of server: HostedServer) {
         var effects = Effects()
         do throws(WireError) {
@@ -18,7 +20,7 @@ extension Kernel {
         issueFromAux(effects, of: server)
     }
 
-    /// Answers a client's command to the aux state.
+    /// Handles a client's command to the member's auxiliary state, and responds to the client.
     func serveAux(_ command: ByteBuffer, waits: Bool, of server: HostedServer, _ ticket: RequestTicket) {
         serve(ticket, by: server, bytes: command.readableBytes) {
             $0.answerAux(command, waits: waits, of: server, ticket)
@@ -26,7 +28,8 @@ extension Kernel {
     }
 
     private func answerAux(_ command: ByteBuffer, waits: Bool, of server: HostedServer, _ ticket: RequestTicket) {
-        // Without the machine's state there is no aux state either: it comes with the restored machine.
+        // Reject the command while the member has no state machine, because the auxiliary state is created together
+        // with the restored state machine.
         if let refusal = refusalOfAnswers(by: server) { return respond(.error(refusal), to: ticket) }
         server.counters.auxCommands += 1
         guard waits else {
@@ -55,8 +58,8 @@ extension Kernel {
         respond(length > Limits.commandBytesMax ? .error(replyTooLong(length)) : .auxReply(reply), to: ticket)
     }
 
-    /// Carries out the effects of an aux state. Unlike a machine, it may want commands appended where its server does
-    /// not lead.
+    /// Executes the effects that the auxiliary state has requested. Unlike the replicated state machine, the auxiliary
+    /// state of a follower can request that a command be appended, and the command is then forwarded to the leader.
     private func issueFromAux(_ effects: Effects, of server: HostedServer) {
         if server.core.role != .leader {
             for case .tryAppend(let command, let reply) in effects.list { forwardToLeader(command, reply, of: server) }

@@ -5,13 +5,13 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Carries out the effects that machines issue.
+/// Executes the effects that state machines request.
 extension Kernel {
-    /// Carries out effects in order. Effects that come of others are carried out after them, so that a machine can read
-    /// its log entry by entry without filling the stack.
+    /// Executes effects in order. Effects that result from other effects are queued instead of executed recursively, so
+    /// that a state machine can read its log entry by entry without overflowing the stack.
     ///
-    /// - Parameter asMember: whether only this member wants them, after it has read its log. It carries them out even
-    ///   if it does not lead.
+    /// - Parameter asMember: Whether the effects result from a log read that only this member performed. The member
+    ///   executes such effects even if it is not leader.
     func issue(_ effects: Effects, of server: HostedServer, asMember: Bool = false) {
         guard !effects.list.isEmpty else { return }
         server.monitors.issued.append((effects, asMember))
@@ -33,9 +33,9 @@ extension Kernel {
         for (session, events) in outbox.sortedBySession() { sendEvents(events, to: session, of: server) }
     }
 
-    /// Carries out an effect that only this member wants, whether it leads or not.
+    /// Executes an effect that only this member has produced, whether or not the member is leader.
     ///
-    /// - Returns: `false` for an effect that it carries out like any other member or leader.
+    /// - Returns: `false` if the effect needs no special handling, and the caller must pass it to `perform`.
     private func performForThisMember(_ effect: Effect, of server: HostedServer, outbox: inout Outbox) -> Bool {
         if server.core.role == .leader, !effect.isMessage { return false }
         switch effect {
@@ -59,7 +59,8 @@ extension Kernel {
         case .checkpoint: server.wantsCheckpoint = true
         case .aux(let command): tellAux(.cast(command), of: server)
         case .send(let message):
-            // A message goes to a client and not into the log, so this node's limit for commands does not apply.
+            // Use the protocol's maximum size instead of the node's `commandBytes` setting, because a message is sent
+            // to a client and is not stored in the Raft log.
             if message.bytes.readableBytes > Limits.commandBytesMax {
                 dropEffect(
                     of: server,
@@ -79,7 +80,8 @@ extension Kernel {
             if mayAppend(server), server.monitors.unappendedCommands.isEmpty {
                 appendMachineCommand(command, reply, for: server)
             } else if leads {
-                // Leadership is being handed over. If that fails, this leader goes on.
+                // The leader cannot append now, for example during a leadership transfer. Queue the command in case
+                // this member remains leader.
                 server.monitors.unappendedCommands.append((command, reply))
             }
         case .call(let name, let argument):
@@ -106,7 +108,7 @@ extension Kernel {
     }
 }
 
-/// Gathers the events for sessions from the effects of a run of entries.
+/// Collects the events that a list of effects sends to clients, grouped by session.
 private struct Outbox {
     private var events: [SessionID: [SessionEvents.Event]] = [:]
 

@@ -5,12 +5,15 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Entries that are appended for machines: commands that they issue, and events that they are told of through the log.
+/// Appends log entries on behalf of state machines: the commands that state machines request, and the events, such as
+/// timeouts, that state machines receive through the Raft log.
 extension Kernel {
-    /// The reason of `KernelEvent.effectDropped` during an election or a partition. The state machine is not at fault.
+    /// The reason in `KernelEvent.effectDropped` when a command is dropped during an election or a network partition.
+    /// The state machine is not at fault in that case.
     package static let noLeaderForEffect = "no leader is known that could append the command"
 
-    /// Appends the commands and events that wait, if the server can append now.
+    /// Appends the state machine's queued commands and events to the Raft log, if the member is a leader that can
+    /// append now.
     func appendForMachine(of server: HostedServer) {
         guard server.monitors.wantsLog, mayAppend(server), server.core.readyToServe else { return }
         let commands = server.monitors.unappendedCommands
@@ -18,7 +21,8 @@ extension Kernel {
         for (command, reply) in commands { appendMachineCommand(command, reply, for: server) }
         let events = server.monitors.unappendedEvents
         server.monitors.unappendedEvents.removeAll()
-        // The end of a session comes after all that it has asked for, also with low priority.
+        // Append the waiting client commands first, including low-priority commands, so that the event for a session's
+        // end follows all of that session's commands.
         if events.contains(where: { if case .down = $0 { true } else { false } }) {
             appendAllWaitingCommands(of: server)
         }
@@ -29,7 +33,7 @@ extension Kernel {
         }
     }
 
-    /// Whether a server may append entries for its machine.
+    /// Returns whether `server` is a leader that may append entries on behalf of its state machine.
     func mayAppend(_ server: HostedServer) -> Bool {
         server.core.role == .leader && server.core.transferTarget == nil && !server.core.isRetiring
             && server.core.endIndex == nil
@@ -48,7 +52,8 @@ extension Kernel {
             return dropEffect(of: server, trapped(server, on: "command").message)
         }
         let refusal = refusal(ofCommand: command, at: check.version, by: server)
-        // A machine can't send its command again. If a later version may have it, it is appended without a mark.
+        // Drop an invalid command only if the cluster's version is known, because a state machine cannot retry.
+        // Otherwise a later version may accept the command, so append the command without marking it as validated.
         if let refusal, isVersionKnown(to: server) { return dropEffect(of: server, refusal.message) }
         guard case .success(let index) = server.core.propose(count: 1) else {
             return dropEffect(of: server, Self.noLeaderForEffect)
@@ -60,7 +65,8 @@ extension Kernel {
         markDirty(server)
     }
 
-    /// Sends sessions the replies to commands that the machine has appended for them.
+    /// Sends the replies to commands that the state machine appended to the sessions that the state machine named as
+    /// recipients.
     func notify(_ replies: Replies?, from first: LogIndex, of server: HostedServer) {
         while let next = server.monitors.notifications.first, next.index <= server.applied {
             server.monitors.notifications.removeFirst()
@@ -85,13 +91,14 @@ extension Kernel {
         }
     }
 
-    /// Tells the machine of an event through the log.
+    /// Queues an event that the leader will append to the Raft log, so that the state machine receives the event on all
+    /// members.
     func queueMachineEvent(_ event: MachineEvent, of server: HostedServer) {
         server.monitors.unappendedEvents.append(event)
         markDirty(server)
     }
 
-    /// Has the leader append a command of a member that does not lead.
+    /// Forwards a command that a follower's state machine has requested to the leader, which appends the command.
     func forwardToLeader(_ command: ByteBuffer, _ reply: Effect.AppendReply, of server: HostedServer) {
         guard case .none = reply else {
             return dropEffect(of: server, "it does not lead, so nobody could be told what a command replies")
@@ -106,7 +113,7 @@ extension Kernel {
         send(.forwardedCommand(leader, server.creation.clusterID, command), to: peer)
     }
 
-    /// The leader and its node, if another server leads and its node is up.
+    /// Returns the cluster's leader and the leader's node, or `nil` unless another member is leader and its node is up.
     func leaderElsewhere(of server: HostedServer) -> (leader: ServerUID, node: Peer)? {
         guard let leader = server.core.leader, leader != server.uid,
             let node = server.members.first(where: { $0.uid == leader })?.peer, node.isUp
@@ -114,7 +121,8 @@ extension Kernel {
         return (leader, node)
     }
 
-    /// Appends a command that another node has forwarded, since it takes this server for the leader.
+    /// Appends a command that a follower on another node has forwarded. The command is dropped if the addressed member
+    /// is not a leader that can append.
     func appendForwarded(_ command: ByteBuffer, to uid: ServerUID, of cluster: ClusterID) {
         guard let server = servers[uid], server.creation.clusterID == cluster, mayAppend(server),
             server.core.readyToServe

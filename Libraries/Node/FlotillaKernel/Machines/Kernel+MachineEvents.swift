@@ -3,19 +3,22 @@ import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
 
-/// What machines are told directly and not through the log: roles, installed snapshots, and ticks.
+/// Delivers the notifications that a state machine receives directly instead of through the Raft log: role changes,
+/// snapshot installations and ticks.
 extension Kernel {
     // MARK: Roles
 
-    /// Queues a role for the machine to be told of.
+    /// Queues a notification that tells the state machine about its member's new role.
     func queueRole(_ role: MachineRole, of server: HostedServer) {
         server.monitors.roles.append(role)
         markDirty(server)
     }
 
-    /// Tells the machine what its server has become, once it has applied all that was applied before the last restart:
-    /// the effects that it issues then follow from its state. A leader's machine also waits for all entries whose
-    /// effects are skipped, since it must set the timers that those would have set.
+    /// Delivers the queued role changes to the state machine.
+    ///
+    /// Delivery waits until the member has replayed all entries that it applied before its last restart, so that the
+    /// resulting effects are based on the current state. A leader also waits until it has applied all entries whose
+    /// effects are skipped, because its state machine must set the timers that those entries would have set.
     func notifyRoles(of server: HostedServer) {
         guard !server.monitors.roles.isEmpty, server.failure == nil, server.hasMachine,
             server.applied >= server.restart.applied,
@@ -30,8 +33,8 @@ extension Kernel {
         }
     }
 
-    /// Tells the machine that its cluster has ended, before its state is released. This is the last that it is told,
-    /// and it has no say in it.
+    /// Notifies the state machine that its cluster was deleted, before the state is released. This notification is the
+    /// last one, and the state machine cannot prevent the deletion.
     func notifyEndOfLife(of server: HostedServer) {
         guard server.failure == nil else { return }
         notifyRoles(of: server)
@@ -40,20 +43,21 @@ extension Kernel {
         issue(effects, of: server)
     }
 
-    /// Tells the machine that another member's snapshot has replaced its state.
+    /// Notifies the state machine that a snapshot from another member has replaced its state.
     func notifyInstalled(_ server: HostedServer, replacing old: HostedMachine) {
         server.monitors.endsSeen = nil
         notifySessionMonitors(of: server)
         var effects = Effects()
         server.machine.installed(at: server.applied, replacing: old, effects: &effects)
         issue(effects, of: server)
-        // The server may have been elected while its machine was made, and the machine was told so.
+        // Announce the follower role only if the member is still a follower. The member may have been elected during
+        // the restore, and that role change has its own notification.
         if server.core.role == .follower { queueRole(.follower, of: server) }
     }
 
     // MARK: Time
 
-    /// Tells a machine that a second has passed.
+    /// Delivers the once-per-second tick to the member's auxiliary state and, on the leader, to the state machine.
     func tickMachine(of server: HostedServer) {
         guard server.failure == nil, !server.isStopped, server.hasMachine else { return }
         if server.machine.hasAux { tellAux(.tick, of: server) }
@@ -67,7 +71,7 @@ extension Kernel {
 }
 
 extension MachineRole {
-    /// The role that a machine is told of.
+    /// Converts a Raft role to the role that is reported to the state machine.
     init(_ role: Role) {
         switch role {
         case .follower: self = .follower

@@ -4,19 +4,20 @@ import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
 
-/// Servers that are halted because their machines have failed.
+/// Halts members whose state machines have failed.
 extension Kernel {
-    /// Has a server apply nothing more, and refuses whoever waits for it to do so. Another member leads then, if one
-    /// can.
+    /// Stops `server` from applying entries, and fails the requests that wait for entries to be applied. If the member
+    /// is leader, it tries to transfer leadership.
     ///
-    /// - Parameter isLocal: whether the cause is on this node, in its code or its files. Other members may apply what
-    ///   this server can't.
+    /// - Parameter isLocal: Whether the cause is specific to this node's code or files, so that other members may still
+    ///   apply the entry.
     func halt(_ server: HostedServer, _ failure: MachineFailure, isLocal: Bool = false) {
         server.failure = failure
         server.isFailureLocal = isLocal
         output.events.append(.machineHalted(server.creation.id, failure.description))
         let refusal = refusalOfPending(by: server, failure)
-        // It may have failed because of a later entry than the next.
+        // Fail all unapplied commands, including those before `failure.index`, because the failure may name a later
+        // entry than the next entry to apply.
         reject(server.pending.drain(from: server.applied.next), by: server, refusal)
         reject(server.displaced.drain().map(\.waiter), by: server, refusal)
         respond(.error(halted(server, failure)), to: server.snapshotWaiters.drain())
@@ -27,8 +28,8 @@ extension Kernel {
         checkFitnessToLead(of: server)
     }
 
-    /// What clients are told whose commands a failed machine will not answer. If the cause is on this node, others may
-    /// still reply.
+    /// Returns the error for pending commands that the halted member will never apply. If the cause of the failure is
+    /// local to this node, the outcome is unknown, because other members may still apply the commands.
     func refusalOfPending(by server: HostedServer, _ failure: MachineFailure) -> FlotillaError {
         guard server.isFailureLocal else { return halted(server, failure) }
         return FlotillaError(

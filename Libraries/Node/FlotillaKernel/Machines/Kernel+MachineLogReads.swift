@@ -6,10 +6,10 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Log reads that machines ask for.
+/// Reads entries of the Raft log at the request of state machines.
 extension Kernel {
-    /// The first of the entries to be applied next that makes a server a member; `nil` if it is one already, or none of
-    /// them does.
+    /// Returns the index of the first entry in `slices` that adds `server` to the cluster's configuration. Returns
+    /// `nil` if the member has already applied such an entry, or if `slices` contains no such entry.
     func entryOfJoining(_ server: HostedServer, in slices: @autoclosure () -> [ByteBuffer]) -> LogIndex? {
         guard !server.monitors.isMember else { return nil }
         server.monitors.isMember = isMember(server, at: server.applied)
@@ -17,8 +17,9 @@ extension Kernel {
         return slices().lazy.compactMap { $0.firstConfiguration(naming: server.uid) }.first
     }
 
-    /// Whether a server was a member as of an entry that it has applied. One that joined later applies the log from its
-    /// beginning, when it was none. A restored one is none until it has all of the archive.
+    /// Returns whether `server` belonged to the cluster at the applied index `index`. A member that joined later also
+    /// applies the entries from before it joined. A member that is restored from an archive does not belong to the
+    /// cluster until it has received the whole archive.
     private func isMember(_ server: HostedServer, at index: LogIndex) -> Bool {
         if server.creation.initial.member(server.uid)?.isVoter == true { return true }
         let (position, configuration) =
@@ -26,8 +27,9 @@ extension Kernel {
         return position > .zero && configuration.member(server.uid) != nil
     }
 
-    /// Reads for the machine what only this member is to read. The entry that asks for it must be durable here, and a
-    /// leader must be known that can append what the machine makes of it.
+    /// Starts the log reads that the state machine has requested for this member only. Each read waits until the entry
+    /// that requested it is durable on this node, and until a leader is known that can append the commands that result
+    /// from the read.
     func startMemberReadings(of server: HostedServer) {
         guard !server.monitors.memberReadings.isEmpty else { return }
         guard server.core.role == .leader || leaderElsewhere(of: server) != nil else { return }
@@ -44,17 +46,17 @@ extension Kernel {
             of: server)
     }
 
-    /// Starts a read whose reader accepts that entries are missing.
+    /// Starts a read of log entries for a reader that tolerates missing entries.
     func start(_ read: WaitingEntryRead, of server: HostedServer) {
         let indexes = read.pending.indexes
-        // What is neither in memory nor in a segment is gone, or never was.
+        // An entry that is neither in memory nor in a segment was compacted or never existed, so it needs no disk read.
         let isAtHand = indexes.allSatisfy { server.table.contains($0) || server.log.segments.lookUp($0) == nil }
         guard isAtHand else { return fetchEntries(for: [read], of: server) }
         finish(read, with: ReadEntries(of: indexes, entries: indexes.map { server.table.entry(at: $0) }), of: server)
     }
 
-    /// Entries can't be read at the moment. A client is told to ask again. A machine can't do that, so its read is
-    /// repeated until it succeeds.
+    /// Handles a read whose entries are temporarily unreadable. A client receives a `busy` error and can retry. A state
+    /// machine cannot retry, so the kernel repeats the state machine's read until the read succeeds.
     func postpone(_ read: WaitingEntryRead, of server: HostedServer, _ reason: String) {
         guard case .machine = read.reader, server.postponedReads.count < Limits.openCommandsPerConnection else {
             return refuse(read, of: server, reason, .busy)
@@ -62,18 +64,19 @@ extension Kernel {
         server.postponedReads.append(read.again)
     }
 
-    /// Repeats the reads that machines wait for. Called once a second for each server that has any.
+    /// Retries the state machine's postponed log reads. Called once per second for each member that has such reads.
     func repeatPostponedReads(of server: HostedServer) {
         guard !server.postponedReads.isEmpty else { return }
         let reads = server.postponedReads
         server.postponedReads = []
-        // One by one: an entry that no member has any more must not hold up the others.
+        // Retry each read in a separate job, so that an entry that no member can supply does not block the other reads.
         for read in reads { fetchEntries(for: [read], of: server) }
     }
 }
 
 extension ByteBuffer {
-    /// The index of the first entry, in a verified run of them, whose configuration names a server; `nil` if none does.
+    /// Returns the index of the first configuration entry that contains the member `uid`, or `nil` if there is none.
+    /// The buffer must contain consecutive entries that have been validated.
     fileprivate func firstConfiguration(naming uid: ServerUID) -> LogIndex? {
         withUnsafeReadableBytes { bytes in
             var position = 0

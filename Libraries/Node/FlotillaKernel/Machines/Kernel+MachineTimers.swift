@@ -2,7 +2,8 @@ import FlotillaConsensus
 import FlotillaMachine
 import FlotillaWire
 
-/// Timers of machines. Only the leader has them; the machine is told through the log when one fires.
+/// Implements the timers of state machines. Timers run only on the leader. When a timer fires, the state machine
+/// receives a timeout event through the Raft log.
 extension Kernel {
     func setTimer(_ name: String, _ setting: Effect.TimerSetting, of server: HostedServer) {
         guard name.utf8.count <= Limits.effectNameBytes else {
@@ -19,7 +20,8 @@ extension Kernel {
 
     func fireTimers(of server: HostedServer) {
         guard let next = server.monitors.timers.next, next <= now else { return }
-        // A timer would end leases that their holders can't renew.
+        // Postpone timers while the leader rejects all commands, because a timer could expire a lease that its holder
+        // is unable to renew.
         if refusesAllCommands(server) { return server.monitors.timers.hold(until: now + .milliseconds(500)) }
         let time = logTime(of: server)
         for name in server.monitors.timers.removeDue(now, time) { queueMachineEvent(.timeout(name), of: server) }

@@ -4,9 +4,11 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Which version of its machine a cluster runs. The version is in the log, only rises, and is the same on all members.
+/// Decides which state machine version a cluster runs. The version is stored in the Raft log, never decreases, and is
+/// the same on all members.
 extension Kernel {
-    /// Tells another node which versions of which machines this one has.
+    /// Sends `peer` the names of this node's state machines, and the range of versions that this node supports for
+    /// each.
     func sendMachineVersions(to peer: Peer) {
         let machines = registry.names.compactMap { name in
             registry.versions(of: name).map {
@@ -26,11 +28,12 @@ extension Kernel {
         versionNews += 1
     }
 
-    /// The version that a cluster should run from here on, as far as its leader knows; never less than it runs.
+    /// Returns the state machine version that the cluster of the leader `server` should run from now on. The result is
+    /// never lower than the current version.
     ///
-    /// A leader whose own code can't run the cluster's version leads only until another member can. It changes nothing:
-    /// the others may be able to run that version, and would halt on another one. Only a new log may begin with the
-    /// lowest version that its leader can run.
+    /// A leader that does not support the current version keeps that version, and remains leader only until another
+    /// member can take over. The other members may support the current version, and would halt on a different version.
+    /// Only a new Raft log may start at the lowest version that its leader supports.
     func versionToRun(_ server: HostedServer) -> MachineVersion {
         let name = server.creation.machine
         guard let own = registry.versions(of: name),
@@ -50,8 +53,12 @@ extension Kernel {
         return max(version, least)
     }
 
-    /// A node that is down may come back with old code, so a running cluster waits for it. A new log goes by what the node has
-    /// last announced: otherwise it would begin with a version that the fleet has long left behind.
+    /// Returns the highest version of the member's state machine that `node` supports, or `nil` if the version is
+    /// unknown.
+    ///
+    /// An existing cluster treats the version of a node that is down as unknown, because the node may return with older
+    /// code. A new cluster uses the version that the node last announced, because the cluster would otherwise start at
+    /// a version that the fleet stopped using long ago.
     private func highestVersion(on node: NodeID, for server: HostedServer) -> MachineVersion? {
         let name = server.creation.machine
         if let peer = peersByID[node], peer.isUp, let versions = peer.machines[name] { return versions.upperBound }
@@ -59,15 +66,18 @@ extension Kernel {
             ? roster[node]?.versions[name] : nil
     }
 
-    /// Has the cluster run a higher version as soon as it may, so that a rolling upgrade needs no election at its end.
+    /// Makes the leader `server` propose a higher state machine version as soon as the upgrade is permitted, so that a
+    /// rolling upgrade completes without another election.
     ///
-    /// A higher version ends the way back to the earlier code. So the leader's code must have applied the log first.
+    /// A higher version prevents a rollback to the earlier code, so the leader must first have applied the existing log
+    /// successfully.
     func raiseVersion(of server: HostedServer) {
         guard server.core.role == .leader, server.core.readyToServe, server.core.transferTarget == nil,
             server.core.endIndex == nil, !server.core.isRetiring, server.applied >= server.versionProposedAt,
             server.failure == nil, server.appliedTerm == server.core.term
         else { return }
-        // Thousands of clusters are asked each second, and the answer hardly ever changes.
+        // Skip the check unless its inputs have changed, because it runs every second for thousands of clusters and its
+        // result rarely changes.
         guard server.versionNewsSeen != versionNews || server.isVersionUndecided else { return }
         server.isVersionUndecided = false
         let version = versionToRun(server)

@@ -1,7 +1,8 @@
 import FlotillaMachine
 import FlotillaWire
 
-/// Sessions and nodes that leaders' machines monitor. The machines are told of changes through the log.
+/// Implements the session and node monitors of state machines. The leader detects each change, and delivers it to the
+/// state machine as an event in the Raft log.
 extension Kernel {
     func monitor(_ watched: Effect.Watched, for server: HostedServer) {
         switch watched {
@@ -17,8 +18,9 @@ extension Kernel {
         }
     }
 
-    /// Tells machines that a node is up or down. A node whose disk was replaced may be up under its name before the old
-    /// one is missed.
+    /// Notifies the state machines that monitor `node` if the node has come up or gone down. The status is determined
+    /// by name, because a node with a new data directory may come up before its predecessor with the same name is
+    /// detected as down.
     func notifyMonitors(ofNode node: NodeName) {
         let isUp = isUp(node)
         for server in servers {
@@ -29,7 +31,7 @@ extension Kernel {
         }
     }
 
-    /// Tells the machine of monitored sessions that have ended.
+    /// Notifies the state machine of the monitored sessions that have closed or expired.
     func notifySessionMonitors(of server: HostedServer) {
         guard !server.monitors.sessions.isEmpty || !server.monitors.aux.sessions.isEmpty else { return }
         let table = server.machine.sessions

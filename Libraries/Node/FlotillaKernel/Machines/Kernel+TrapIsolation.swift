@@ -4,26 +4,31 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Keeps traps of an application's machine from ending a majority of the nodes. A trap on the spare thread stops only that
-/// thread. Only code that does not change the state runs there, so nothing is lost if it never returns.
+/// Prevents a trap in an application's state machine from crashing a majority of the nodes. Code that may trap runs on
+/// a *spare thread*, where a trap stops only that thread. Only code that does not modify the state runs there, so no
+/// state is lost if the code never returns.
 ///
-/// Queries always run there, because one query can reach all nodes at once. A command is read on the event loop, and a trap
-/// ends the leader's node. Its client then sends it to the next leader. So whenever no node can be spared, the leader reads
-/// commands on the spare thread first. It does not always, because that takes two switches of threads for each frame.
+/// Queries always run on the spare thread, because one query can reach all nodes at the same time. Commands are
+/// normally decoded on the event loop, where a trap crashes the leader's node, and the client then resends the command
+/// to the next leader. Whenever the cluster cannot afford to lose a node, the leader therefore decodes commands on the
+/// spare thread first. The leader does not always do so, because that costs two thread switches for each frame.
 extension Kernel {
-    /// Whether a leader reads commands on the spare thread first.
+    /// Returns whether the leader `server` must first decode commands on the spare thread, where a trap cannot crash
+    /// the node.
     func mustRehearse(for server: HostedServer) -> Bool {
         guard server.mayTrap, survives != nil else { return false }
         if peers.contains(where: { !$0.isUp || $0.link == nil }) { return true }
-        // The previous leader may be dying, which takes a while if it writes a backtrace or a core.
+        // A voter that has not responded may be the previous leader in the middle of a crash, which takes a while if
+        // the process writes a backtrace or a core dump.
         if !server.core.hasReachedAllVoters { return true }
-        // Of two voters, neither can be spared. With one, there is no other node that a trap could spread to.
+        // A cluster with two voters cannot afford to lose either node. With one voter, there is no other node that the
+        // same command could crash.
         return server.core.configuration.members.count(where: \.isVoter) == 2
     }
 
-    /// Runs a server's machine on some inputs, on the spare thread.
+    /// Calls `run` with the member's state machine for each input, on the spare thread that isolates traps.
     ///
-    /// - Returns: the positions of those that it traps on.
+    /// - Returns: The indexes of the inputs that caused a trap.
     func trapping(
         among inputs: [ByteBuffer], of server: HostedServer, _ run: @escaping (HostedMachine, Int, ByteBuffer) -> Void
     ) -> [Int] {
@@ -44,14 +49,14 @@ extension Kernel {
         return found
     }
 
-    /// What a machine has made of a query on the spare thread.
+    /// The result of evaluating one query on the spare thread that isolates traps.
     struct SpareAnswer {
         var evaluation: Evaluation
         var bytes = ByteBuffer()
     }
 
-    /// Has an application's machine answer the next queries on the spare thread, as many as fit into a step; `nil` for any
-    /// other machine.
+    /// Evaluates the next queries on the spare thread that isolates traps, until the time or size limit of one step is
+    /// reached. Returns `nil` if the state machine is built in or the node has no spare thread.
     func spareAnswers(
         to queries: QueryBatch.Cursor, at context: QueryContext, of server: HostedServer, _ timer: StepTimer
     ) -> ArraySlice<SpareAnswer>? {

@@ -2,10 +2,11 @@ import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
 
-/// Approvals of machine versions (`MachineUpgrade.manual`). Clusters run no newer version before an operator says that
-/// the upgrade is finished, so that each node can return to the release before.
+/// Manages the approval of state machine versions for `MachineUpgrade.manual`. Clusters do not switch to a newer
+/// version until an operator declares the upgrade finished, so that every node can be rolled back to the previous
+/// release until then.
 extension Kernel {
-    /// Which versions the code of this node can run, and which of them clusters may run.
+    /// The state machine versions that this node supports, and the highest approved version of each state machine.
     var versions: NodeVersions {
         NodeVersions(
             release: .current, isManual: configuration.machineUpgrade == .manual,
@@ -18,7 +19,7 @@ extension Kernel {
             })
     }
 
-    /// Handles an operator's approval of machine versions.
+    /// Handles an operator's approval of state machine versions, and responds when the approval is saved.
     func approve(_ versions: [Approval], _ ticket: RequestTicket) {
         let known = versions.map { Approval(machine: $0.machine, version: $0.version) }
         if approvals.merge(known) { approvalsChanged() }
@@ -29,7 +30,7 @@ extension Kernel {
 
     // MARK: Other nodes
 
-    /// Sends the approvals to another node, which may have been down when they were given.
+    /// Sends all version approvals to `peer`, which may have been down when the operator gave the approvals.
     func sendApprovals(to peer: Peer) {
         guard configuration.machineUpgrade == .manual else { return }
         var rest = approvals.all[...]
@@ -46,16 +47,16 @@ extension Kernel {
     }
 
     private func approvalsChanged() {
-        // Leaders check once more whether their clusters may run a higher version.
+        // Make the leaders check again whether their clusters may run a higher version.
         versionNews += 1
         saveApprovals()
         for peer in peers where peer.isUp { sendApprovals(to: peer) }
     }
 
-    // MARK: Versions from before
+    // MARK: Versions that were already running
 
-    /// If no approvals were saved before, approves the versions that the servers run: the release before has run them,
-    /// too.
+    /// Approves the versions that the recovered members already run, if the node started without saved approvals. Those
+    /// versions are safe to approve, because the previous release also ran them.
     func approveRunningVersions() {
         guard approvals.awaitsRunningVersions else { return }
         approvals.awaitsRunningVersions = servers.contains { server in
@@ -72,14 +73,14 @@ extension Kernel {
 
     // MARK: Saving
 
-    /// Saves the approvals, unless they are on disk.
+    /// Starts a job that saves the version approvals, unless the current approvals are already on disk.
     func saveApprovals() {
         guard let next = approvals.beginSave() else { return }
         start(.noteApprovals(next), of: .none, .approvals)
     }
 
-    /// Called when the approvals were saved, or could not be. If the disk is full, housekeeping tries again each
-    /// second.
+    /// Handles the result of the job that saves the version approvals. If the disk is full, the periodic checks retry
+    /// the save every second.
     func approvalsSaved(_ result: Result<StorageOutcome.Value, StorageError>) {
         var answer = ClientResponse.done
         switch result {

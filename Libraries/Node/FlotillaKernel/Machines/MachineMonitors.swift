@@ -4,52 +4,55 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-/// What the kernel does for a machine besides applying commands: its timers, what it monitors, and what it is still to
-/// be told. None of it is replicated. When a leader is deposed, only its aux state's monitors remain.
+/// The unreplicated state that the kernel keeps for a state machine: timers, monitors and undelivered notifications.
+/// When a leader steps down, its timers and monitors are discarded, except for the monitors of the auxiliary state.
 struct MachineMonitors {
-    /// Whether the server leads.
+    /// Whether the member is leader.
     private(set) var leads = false
     var timers = MachineTimers()
-    /// The sessions that the machine monitors.
+    /// The sessions that the state machine monitors.
     var sessions: Set<SessionID> = []
-    /// The nodes that it monitors, and whether it was last told that each is up.
+    /// The nodes that the state machine monitors. Each value says whether the node was last reported as up.
     var nodes: [NodeName: Bool] = [:]
-    /// What the member's aux state monitors.
+    /// The monitors of the member's auxiliary state.
     var aux = AuxMonitors()
-    /// How many sessions had ended when the monitored ones were last checked; `nil` if they must be checked.
+    /// The session table's count of ended sessions when the monitored sessions were last checked, or `nil` to force a
+    /// check.
     var endsSeen: UInt64?
-    /// The machine's commands that wait until its leader can append.
+    /// The commands that the state machine has requested, and that wait until the leader can append them.
     var unappendedCommands: [(command: ByteBuffer, reply: Effect.AppendReply)] = []
-    /// Events for the machine that wait until its leader can append.
+    /// The timer and monitor events for the state machine that wait until the leader can append them.
     var unappendedEvents: [MachineEvent] = []
-    /// Roles of the server that the machine is still to be told of.
+    /// The member's role changes that have not been delivered to the state machine yet.
     var roles: [MachineRole] = []
-    /// Sessions that get the replies to commands that the machine has appended, in the order of the log.
+    /// For commands that the state machine has appended, the sessions that receive the replies, in log order.
     var notifications = Deque<(index: LogIndex, session: SessionID, correlation: UInt64)>()
 
-    /// Effects that wait to be carried out, and whether some are being carried out: those may issue more.
+    /// The queue of effects that wait to be executed. `isIssuing` is set while the queue is being processed, because
+    /// executing an effect can produce more effects.
     var issued = Deque<(effects: Effects, asMember: Bool)>()
     var isIssuing = false
-    /// Log reads for this member only. Each waits until the entry that asks for it is durable here, so that it is not
-    /// repeated after a restart.
+    /// The log reads that the state machine has requested for this member only. Each read waits until the entry that
+    /// requested it is durable on this node, so that the read is not repeated after a restart.
     var memberReadings = Deque<(index: LogIndex, reading: Effect.LogReading)>()
-    /// Whether the server was a member when that was last checked. Log reads that earlier entries ask of its node are
-    /// for the member before it.
+    /// Whether the member had applied the entry that added it to the cluster when that was last checked. Log reads that
+    /// earlier entries request for this node were meant for a previous member on the node.
     var isMember = false
 
-    /// Whether something waits to be appended by the leader.
+    /// Whether any command or event waits to be appended to the Raft log by the leader.
     var wantsLog: Bool { !unappendedEvents.isEmpty || !unappendedCommands.isEmpty }
 
-    /// Whether the kernel has anything to do for the machine besides applying commands, now or later.
+    /// Whether the kernel has any current or future work for the state machine other than applying commands.
     var hasWork: Bool {
         wantsLog || !isMember || timers.next != nil || !roles.isEmpty || !notifications.isEmpty
             || !memberReadings.isEmpty || !sessions.isEmpty || !aux.sessions.isEmpty || !aux.undelivered.isEmpty
     }
 
-    /// Discards what only a leader has, because the server begins to lead or stops leading.
+    /// Discards the state that only a leader keeps. Called when the member becomes leader or steps down.
     mutating func reset(leads: Bool) {
         self.leads = leads
-        // A machine that is told late that its server leads must not be told twice.
+        // Drop an undelivered `leader` notification from an earlier term, so that the state machine is not notified
+        // twice.
         roles.removeAll { $0 == .leader }
         endsSeen = nil
         unappendedCommands.removeAll()
@@ -61,14 +64,15 @@ struct MachineMonitors {
     }
 }
 
-/// What a member's aux state monitors, and what it is still to be told of that.
+/// The sessions and nodes that a member's auxiliary state monitors, and the monitor events that have not been delivered
+/// yet.
 struct AuxMonitors {
     var sessions: Set<SessionID> = []
-    /// The nodes, and whether the aux state was last told that each is up.
+    /// The monitored nodes. Each value says whether the node was last reported to the auxiliary state as up.
     var nodes: [NodeName: Bool] = [:]
-    /// Delivered at the end of the turn, when nothing else is under way.
+    /// The monitor events to deliver at the end of the turn, when no other call to the state machine is running.
     var undelivered: [RawAuxEvent] = []
-    /// Whether events are being delivered. New ones wait for the next turn then: an aux state that asks again at each
-    /// event would keep this turn from ending.
+    /// Whether events are being delivered. Events that are queued during a delivery wait for the next turn, because an
+    /// auxiliary state that sets a new monitor for each event would otherwise keep the turn from ending.
     var isDelivering = false
 }

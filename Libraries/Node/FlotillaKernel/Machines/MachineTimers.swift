@@ -2,47 +2,49 @@ import FlotillaConsensus
 import FlotillaMachine
 import HeapModule
 
-/// The timers that a machine has set. Setting, cancelling and firing one take a time that is logarithmic in their number.
+/// The timers that a state machine has set. Setting, cancelling or firing a timer takes logarithmic time.
 struct MachineTimers {
-    /// Those that fire after a while, by the steady clock.
+    /// The timers that fire after a duration, measured by the monotonic clock.
     private var steady = TimerHeap()
-    /// Those that fire at a time of the log.
+    /// The timers that fire at an absolute time of the log clock, which supplies the timestamps of log entries.
     private var logged = TimerHeap()
-    /// The latest reading of the log's clock. It says when the next of `logged` is checked.
+    /// The latest reading of the log clock, which is used to estimate the monotonic time at which the first timer in
+    /// `logged` is due.
     private var reading: ClockReading?
-    /// When the first timer is due.
+    /// The monotonic time at which the earliest timer is due, or `nil` if no timer is set.
     private(set) var next: Instant?
 
-    /// Sets a timer by the steady clock, or cancels it.
+    /// Sets the timer `name` to fire at a monotonic time, or cancels the timer if `instant` is `nil`.
     mutating func set(_ name: String, at instant: Instant?) {
         logged.set(name, nil)
         steady.set(name, instant?.nanoseconds)
         findNext()
     }
 
-    /// Sets a timer for a time of the log, whose clock shows `logTime` now.
+    /// Sets the timer `name` to fire when the log clock reaches `time`. `logTime` is the log clock's value at `now`.
     mutating func set(_ name: String, at time: LeaderTime, while logTime: LeaderTime, _ now: Instant) {
         steady.set(name, nil)
         logged.set(name, time.nanosecondsSince1970)
         move(to: logTime, at: now)
     }
 
-    /// Whether the log's clock has gained so much on the steady one that timers for log times would be late.
+    /// Returns whether the log clock has advanced so much faster than the monotonic clock since the last reading that
+    /// the timers in `logged` would fire late.
     func isLate(at logTime: LeaderTime, _ now: Instant) -> Bool {
         guard logged.first != nil, let reading else { return false }
         return logTime.nanosecondsSince1970 > reading.expected(at: now) + ClockReading.tolerance
     }
 
-    /// Takes a new reading of the log's clock.
+    /// Records a new reading of the log clock, and recomputes when the next timer is due.
     mutating func move(to logTime: LeaderTime, at now: Instant) {
         reading = ClockReading(logTime.nanosecondsSince1970, at: now)
         findNext()
     }
 
-    /// Has timers that are due checked again later.
+    /// Postpones the next check for due timers until `instant`.
     mutating func hold(until instant: Instant) { next = instant }
 
-    /// Removes and returns the timers that fire by now, in the order of log time.
+    /// Removes the timers that are due, and returns their names in the order of their due times on the log clock.
     mutating func removeDue(_ now: Instant, _ logTime: LeaderTime) -> [String] {
         let time = logTime.nanosecondsSince1970
         var fired = logged.remove(through: time)
@@ -53,8 +55,8 @@ struct MachineTimers {
         return fired.sorted().map(\.name)
     }
 
-    /// If the log's clock is slower than the steady one, the first check of a timer comes too early. Each further check
-    /// comes after the time that is left, which is at most half as much.
+    /// Computes `next`. If the log clock runs slower than the monotonic clock, a timer is first checked too early. Each
+    /// further check is scheduled after the remaining time, which at least halves with each check.
     private mutating func findNext() {
         next = steady.first.map { Instant(nanoseconds: $0) }
         guard let time = logged.first, let reading else { return }
@@ -63,7 +65,7 @@ struct MachineTimers {
     }
 }
 
-/// Named times, of which the earliest is at hand.
+/// A set of named timers with fast access to the earliest timer.
 private struct TimerHeap {
     struct Timer: Comparable {
         var time: UInt64
@@ -75,12 +77,15 @@ private struct TimerHeap {
     }
 
     private var times: [String: UInt64] = [:]
-    /// Also has timers that were cancelled or set again: never as its first, and never as more than half.
+    /// The timers, ordered by time. The heap also contains stale entries for timers that were cancelled or reset. The
+    /// minimum is never stale, and at most half of the entries are stale.
     private var heap = Heap<Timer>()
 
     var first: UInt64? { heap.min?.time }
 
-    /// - Parameter time: `nil` cancels the timer.
+    /// Sets or cancels the timer `name`.
+    ///
+    /// - Parameter time: The time at which the timer fires, or `nil` to cancel the timer.
     mutating func set(_ name: String, _ time: UInt64?) {
         guard times[name] != time else { return }
         times[name] = time
@@ -101,7 +106,8 @@ private struct TimerHeap {
         if times.isEmpty {
             self = TimerHeap()
         } else if heap.count > 2 * times.count {
-            // A dictionary does not shrink by itself, and a walk through it takes as long as it once was.
+            // Rebuild the dictionary too, because a dictionary never shrinks its storage, and iteration takes time
+            // proportional to its largest past size.
             times = Dictionary(uniqueKeysWithValues: times.lazy.map { ($0.key, $0.value) })
             heap = Heap(times.lazy.map { Timer(time: $0.value, name: $0.key) })
         }

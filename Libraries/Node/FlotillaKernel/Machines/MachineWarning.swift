@@ -1,11 +1,12 @@
 import FlotillaWire
 
-/// A mistake in an application's machine that does not halt it. These are no cases of `KernelEvent`, since programs may
-/// switch over that.
+/// A problem in an application's state machine that does not halt the member. These warnings are not cases of
+/// `KernelEvent`, because new cases would break applications that switch over that enum.
 package enum MachineWarning: Equatable, Sendable, CustomStringConvertible {
-    /// A snapshot was restored without these fields.
+    /// A snapshot was restored without the listed fields, because the running code does not have those fields.
     case lostFields(ServerID, [String])
-    /// A machine that is usually quick has taken so long while a background job had a copy of its state.
+    /// A normally fast state machine took `milliseconds` for one step while a background job held a copy of its state.
+    /// The usual cause is copy-on-write.
     case copiedState(ServerID, milliseconds: UInt64)
 
     package var description: String {

@@ -1,20 +1,20 @@
 import FlotillaConsensus
 import FlotillaWire
 
-/// A membership change that is in the log. Its request is answered once it is committed.
+/// A membership change that is in the Raft log, and whose client receives a response when the change is committed.
 struct AwaitedChange {
     var change: MemberChanged
-    /// Whether a voter was added. Then the answer waits until the member has its vote.
+    /// Whether the request adds a voter. If so, the response waits until the new member has been promoted to voter.
     var isForVote = false
-    /// Whether the change has added the member, which is removed again if its node refuses it.
+    /// Whether the change added a new member. A new member is removed again if its node rejects it.
     var isNew = false
-    /// Why the member's node refuses to host it.
+    /// The error with which the member's node rejected the member, if any.
     var refusal: FlotillaError?
 }
 
-/// Clients that wait until their membership changes are committed.
+/// Responds to the clients that wait until their membership changes are committed.
 extension Kernel {
-    /// Answers the requests whose outcome is known by now.
+    /// Responds to the membership change requests whose outcome is now known.
     func answerChangeWaiters(of server: HostedServer) {
         guard !server.changeWaiters.isEmpty else { return }
         for (ticket, waiter) in server.changeWaiters.drain() {
@@ -26,7 +26,7 @@ extension Kernel {
         }
     }
 
-    /// What became of a change; `nil` while that is not known.
+    /// Returns the response for a membership change, or `nil` if the outcome is not known yet.
     private func outcome(of waiter: AwaitedChange, until deadline: Instant, in server: HostedServer) -> ClientResponse?
     {
         let change = waiter.change
@@ -48,8 +48,8 @@ extension Kernel {
         }
     }
 
-    /// What became of a voter that was added. It gets its vote once it has the log. If it is new and its node refuses
-    /// it, it is removed again.
+    /// Returns the response to a request that adds a voter, or `nil` while the member is still catching up. If the
+    /// member is new and its node has rejected it, this method also removes the member.
     private func outcomeOfVote(
         _ member: Member, for waiter: AwaitedChange, until deadline: Instant, in server: HostedServer
     ) -> ClientResponse? {
@@ -60,25 +60,26 @@ extension Kernel {
             return .memberChanged(change)
         }
         guard let refusal = waiter.refusal else { return nil }
-        // The leader may be busy with another change. The removal waits for that while there is time.
+        // If the leader is busy with another membership change, postpone the removal while the request has time left.
         if waiter.isNew, case .notPermitted? = server.core.membershipRefusal, now + .seconds(1) < deadline {
             return nil
         }
         let isUndone = waiter.isNew && (try? self.change(.remove(member.uid), by: server)) != nil
         let rest = isUndone ? "it is removed again" : "it has no vote, and can be removed"
-        // A client would take the node's reason for the leader's, and ask again.
+        // Replace retryable error codes with `refused`. The client would otherwise attribute the other node's error to
+        // the leader, and retry.
         let code = [.unknownServer, .busy, .unreachable].contains(refusal.code) ? .refused : refusal.code
         return .error(FlotillaError(code, "\(member.id) was rejected by its node, \(rest): \(refusal.message)"))
     }
 
-    /// A member's node refuses to host it.
+    /// Records that a member's node has rejected the member, so that the requests that wait for the member can fail.
     func memberWasRefused(_ uid: ServerUID, of server: HostedServer, _ refusal: FlotillaError) {
         guard server.changeWaiters.contains(where: { $0.change.member == uid }) else { return }
         server.changeWaiters.update { if $0.change.member == uid { $0.refusal = refusal } }
         markDirty(server)
     }
 
-    /// Answers the requests whose deadline has passed.
+    /// Fails the membership change requests whose deadline has passed, or whose member was rejected by its node.
     func checkChangeWaiters(of server: HostedServer) {
         if server.changeWaiters.contains(where: { $0.refusal != nil }) { answerChangeWaiters(of: server) }
         for (ticket, waiter) in server.changeWaiters.removeExpired(at: now) {

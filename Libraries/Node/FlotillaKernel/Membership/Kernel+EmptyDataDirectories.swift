@@ -3,45 +3,51 @@ import FlotillaFleet
 import FlotillaStorage
 import FlotillaWire
 
-/// A node that runs under a new identity while clusters still have members under its old one.
+/// A node that has restarted with an empty data directory and a new node ID, while clusters still have members under
+/// its old node ID.
 struct EmptyNode {
-    /// The node under its old identity.
+    /// The peer with the node's old ID, which is down.
     let old: Peer
-    /// The node that runs.
+    /// The peer with the node's new ID, which is running.
     let new: Peer
 
-    /// How many clusters with a member on this node miss their member there.
+    /// The number of clusters with a member on this node that also had a member in the old data directory.
     var missingMembers: Int { old.allSharedServers.count { !$0.isCatalogue } }
 }
 
-/// Nodes that came back with an empty data directory.
+/// Rebuilds the members of nodes that restarted with an empty data directory.
 ///
-/// Either the disk is gone, or nobody has mounted it. The second often happens to several nodes at once, and then the
-/// unmounted disks have the only copies. So the old identity is marked replaced only after `rebuildAfter`, or when an
-/// operator says that the disk is gone. While another node is empty too, only the operator counts. Each leader that meets
-/// the successor of a replaced node gets its members back, one at a time.
+/// The old data directory is either destroyed or merely not mounted. A missing mount often affects several nodes at the
+/// same time, and the unmounted directories may then hold the only copies of the data. The old node ID is therefore
+/// marked as replaced only after `rebuildAfter`, or when an operator runs `node rebuild`. While several nodes are
+/// empty, only an operator can start the rebuild. After the old ID is marked as replaced, each leader that is connected
+/// to the new node replaces its members there, one at a time.
 extension Kernel {
-    /// Marks old identities as replaced once their time is over, and finds out on which nodes members are to be replaced.
+    /// Marks the old IDs of empty nodes as replaced when `rebuildAfter` has elapsed, and determines the nodes whose
+    /// members must be rebuilt.
     func checkEmptyNodes() {
         noteEmptySuccessors()
         let found = findEmptyNodes()
         for node in found where node.old.missedSince == nil { node.old.missedSince = now }
-        // This includes nodes that are down at the moment, perhaps for somebody to mount the right disk.
+        // Include empty nodes that are down at present, because an operator may have stopped them to mount the correct
+        // data directory.
         let missed = peers.filter { !$0.isUp && $0.missedSince != nil && $0.id?.isStandIn == false }
         let names = reportEmptyNodes(missed.filter(\.hasServers))
-        // People mount disks one after the other, so the time starts again until only one node is empty.
+        // Restart the waiting time while several nodes are empty, because an operator mounts their data directories one
+        // after the other.
         if names.count > 1 { for peer in missed { peer.missedSince = now } }
         for node in found where isGone(node, amongEmpty: names) {
             if let row = node.old.id.flatMap({ roster[$0] }), let new = diskUp(of: row.name) { replace([row], by: new) }
         }
         for peer in peers { peer.isToBeReached = false }
         let replaced = found.filter { $0.old.hasServers && mark(of: $0.old.id) == .replaced }
-        // Other members must be able to connect to the node. That it connects to them is not enough.
+        // Rebuild a node only after this node has reached it at its advertised address. An incoming connection does not
+        // prove that other members can connect to the node.
         for node in replaced { node.new.isToBeReached = !node.new.wasReached }
         nodesToRebuild = replaced.filter(\.new.wasReached)
     }
 
-    /// The nodes that are down and may matter, while another one of their name is up.
+    /// Returns the peers that are down and may host members, each paired with a running peer that has the same name.
     func findEmptyNodes() -> [EmptyNode] {
         peers.filter { !$0.isUp && $0.id != nil && ($0.hasServers || mark(of: $0.id).mayHaveServers) }.compactMap {
             old in
@@ -51,16 +57,18 @@ extension Kernel {
 
     // MARK: Reports
 
-    /// Tells the other nodes which nodes are empty as seen from here, and logs all that any node has reported.
+    /// Sends the other nodes the names of the nodes that this node considers empty, and logs the empty nodes that any
+    /// node has reported.
     ///
-    /// - Returns: the names that were reported by any node.
+    /// - Returns: The names of the empty nodes that any node has reported.
     private func reportEmptyNodes(_ missed: [Peer]) -> [NodeName] {
         let own = Set(missed.map(\.name)).sorted()
         if own != emptyNodes {
             emptyNodes = own
             for peer in peers where peer.isUp { sendEmptyNodes(to: peer) }
         }
-        // Other nodes may miss members of clusters that have none here.
+        // Include the reports of other nodes, which may be missing members of clusters that have no member on this
+        // node.
         let reported = Set(own + peers.filter(\.isUp).flatMap(\.emptyNodes)).sorted()
         let all = own.isEmpty ? [] : reported
         if all != loggedEmptyNodes {
@@ -71,34 +79,37 @@ extension Kernel {
         return reported
     }
 
-    /// Tells another node which nodes are empty as seen from here. The list is cut at `Limits.nodesPerPage`: with so
-    /// many empty nodes nothing is replaced anyway.
+    /// Sends `peer` the names of the nodes that this node considers empty. The list is truncated at
+    /// `Limits.nodesPerPage`, which is harmless because no automatic rebuild happens with so many empty nodes.
     func sendEmptyNodes(to peer: Peer) {
         send(.emptyNodes(Array(emptyNodes.prefix(Limits.nodesPerPage))), to: peer)
     }
 
     // MARK: Replacement
 
-    /// Whether the time is over in which the old disk of an empty node is waited for.
+    /// Returns whether to stop waiting for the old data directory of an empty node, and mark the directory as replaced.
     ///
-    /// - Parameter names: the empty nodes on which any node misses members.
+    /// - Parameter names: The empty nodes on which any node is missing members.
     private func isGone(_ node: EmptyNode, amongEmpty names: [NodeName]) -> Bool {
-        // The old identity is the unused one if a node has run without its disk for a while, and has that disk again.
+        // The old ID is the unused one if the node ran on an empty directory for a while and now has its original data
+        // directory again.
         let isUnused = node.old.id.flatMap { roster[$0] }.map { !$0.isUsed && $0.zone != nil } ?? false
         guard mark(of: node.old.id).mayHaveServers,
             founding.tracksDiskGenerations || node.old.hasEmptySuccessor || isUnused,
             let since = node.old.missedSince,
             let patience = configuration.rebuildAfter, now >= since + patience
         else { return false }
-        // Where members are missing, the nodes that miss them decide. Once they have, no unused disk may hold up the rebuild.
+        // If this node has no members in common with the old ID, leave the decision to the nodes that are missing
+        // members. After a rebuild has begun, an unused data directory must not block the rebuild.
         guard node.old.hasServers else {
             return names.isEmpty || isUnused && nodesToRebuild.contains { $0.new === node.new }
         }
         return names.count == 1 && node.old.allSharedServers.allSatisfy { isMissedByOthers(node, of: $0) }
     }
 
-    /// Replaces a member of a leader's cluster on each node to rebuild. Called once a second for each server, a few
-    /// servers at a time, since thousands of membership changes in one turn would hold up all other work.
+    /// If `server` is leader, replaces its cluster's member on each node in `nodesToRebuild`. Called once per second
+    /// for each member, a few members at a time, because thousands of membership changes in one turn would delay all
+    /// other work.
     func rebuildMembers(of server: HostedServer) {
         guard server.core.role == .leader else { return }
         for node in nodesToRebuild where !node.old.isUp && node.new.isUp && mark(of: node.old.id) == .replaced {
@@ -114,8 +125,9 @@ extension Kernel {
         invite(new, of: server, on: node.new)
     }
 
-    /// Whether the nodes of the other voters miss the old node too. If not, its member is well, and only its connection
-    /// with this node is broken. Nodes of earlier releases can't say what they miss, and are not asked.
+    /// Returns whether the nodes of the cluster's other voters also report `node` as empty. If they do not, the old
+    /// member is healthy, and only its connection to this node is broken. Nodes of earlier releases cannot send these
+    /// reports, and are ignored.
     private func isMissedByOthers(_ node: EmptyNode, of server: HostedServer) -> Bool {
         server.members.allSatisfy { member in
             guard let peer = member.peer, peer !== node.old, member.isVoter, server.core.isUp(member.uid),
@@ -125,7 +137,8 @@ extension Kernel {
         }
     }
 
-    /// An operator says that the disk is gone which an empty node had before, so that its members are replaced at once.
+    /// Handles `node rebuild`, with which an operator declares that an empty node's old data directory is permanently
+    /// lost. The node's members are then replaced immediately.
     func rebuild(_ name: NodeName) -> ClientResponse {
         let old = roster.nodes.filter { row in
             guard row.name == name, row.id != identity.id, peersByID[row.id]?.isUp != true else { return false }
@@ -145,7 +158,8 @@ extension Kernel {
         roster.nodes.first { $0.name == name && deadNodeDetector.isUp($0.id) }
     }
 
-    /// Writes disks off. The one that takes their place may have been written off before.
+    /// Marks the data directories in `old` as replaced by `new`. If `new` was itself marked as replaced earlier, it
+    /// becomes active again.
     private func replace(_ old: [Roster.Node], by new: Roster.Node) {
         for row in old { setMark(.replaced, of: row) }
         if new.mark == .replaced { setMark(.active, of: new) }

@@ -3,45 +3,50 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// A client's request to change the members that has to wait.
+/// A client's request for a membership change that the leader cannot make yet.
 struct WaitingChange {
     var change: MemberChange
-    /// Whether the client wants its answer only when the change is committed.
+    /// Whether the client wants the response only after the change is committed.
     var waits: Bool
     var ticket: RequestTicket
-    /// How long the change may wait for the leader's permission, and then as long again for the voters.
+    /// The time limit for each of the request's two waits: first until the leader may change the membership, and then
+    /// until the remaining voters have stored the probe entry.
     var patience: Duration
-    /// When the first of these waits ends.
+    /// The deadline for the wait until the leader may change the membership.
     var permittedBy: Instant
-    /// The entry that a majority of the remaining voters must have on disk before another voter loses its vote; `nil`
-    /// while the leader may change nothing.
+    /// The no-op entry that a majority of the remaining voters must make durable before a voter is removed or demoted.
+    /// `nil` while the leader may not change the membership.
     var probe: ProbeEntry?
 }
 
-/// An entry that changes nothing. A member that has it on disk was well after `askedAt`.
+/// A no-op entry that tests the health of the voters. A member that has made the entry durable was working at some time
+/// after `askedAt`.
 struct ProbeEntry {
     var index: LogIndex
     var term: Term
     var askedAt: Instant
 }
 
-/// Membership changes that clients ask for, and the check that a cluster can do without a voter.
+/// Handles clients' requests for membership changes, and checks that a cluster keeps a working majority before a voter
+/// is removed.
 ///
-/// For a moment a node that has just died still counts as up, and a node whose disk hangs answers all the same. If a
-/// healthy voter were removed then, no majority might be left to elect a leader. So a majority of the remaining voters
-/// must write a new entry to disk first.
+/// A node that has just crashed is briefly still considered up, and a node whose disk hangs still responds to pings.
+/// Removing a healthy voter at such a time could leave no majority to elect a leader. A majority of the remaining
+/// voters must therefore first make a new no-op entry, the *probe*, durable.
 extension Kernel {
-    /// How long a change waits for the leader's permission, and as long again for the voters. It is also how long a
-    /// probe counts: what voters wrote earlier says nothing about them now.
+    /// The maximum time that a change waits until the leader may change the membership, and again until the voters have
+    /// stored the probe entry. A probe also expires after this time, because an old write does not prove that a voter
+    /// is still working.
     private static let patience = Duration.seconds(5)
 
-    /// Makes a change of the members as soon as it is possible and safe.
+    /// Makes a membership change as soon as the change is possible and safe.
     ///
-    /// The leader makes one change at a time, in the order of the requests. But a change that takes a vote away may be
-    /// overtaken while it waits for the voters. A client that waits until its change is committed also waits for the
-    /// changes before it; other clients get an error at once.
+    /// The leader makes one change at a time, in request order. However, a change that removes or demotes a voter can
+    /// be overtaken while it waits for the remaining voters. If `waits` is `true`, the request also waits for earlier
+    /// changes to finish. Otherwise the request fails immediately while another change is in progress.
     func changeMembers(of server: HostedServer, _ change: MemberChange, waits: Bool, _ ticket: RequestTicket) {
-        // The two waits leave a third of the client's time, so that it gets the reason before it gives up.
+        // Limit each of the two waits to a third of the request's timeout, so that the client receives the reason for a
+        // failure before it times out.
         let patience = min(Self.patience, (ticket.deadline - now) / 3)
         let asked = WaitingChange(
             change: change, waits: waits, ticket: ticket, patience: patience, permittedBy: now + patience)
@@ -52,19 +57,20 @@ extension Kernel {
         trackTimeouts(of: server)
     }
 
-    /// Makes the changes that are possible by now, and refuses those that have waited for too long.
+    /// Makes the waiting membership changes that are now possible, and rejects the changes that have waited too long.
     func retryWaitingChanges(of server: HostedServer) {
         let waiting = server.waitingChanges
         server.waitingChanges = []
-        // A client whose connection is gone may have asked for another change since, so its old one is dropped.
+        // Drop the change of a client that has disconnected, because the client may have requested a different change
+        // since then.
         for change in waiting where links[change.ticket.link] != nil {
             if let change = makeIfPossible(change, of: server) { server.waitingChanges.append(change) }
         }
     }
 
-    /// Makes or refuses a change.
+    /// Makes or rejects a requested membership change, unless the change must wait.
     ///
-    /// - Returns: the change if it has to wait; `nil` if the client has its answer.
+    /// - Returns: The updated request if the change must wait, or `nil` if the change was made or rejected.
     private func makeIfPossible(_ asked: WaitingChange, of server: HostedServer) -> WaitingChange? {
         var asked = asked
         guard now < asked.ticket.deadline else {
@@ -78,7 +84,8 @@ extension Kernel {
             return asked
         }
         guard let voter = voterToLose(by: asked.change, in: server) else {
-            // Either all voters keep their votes, or the attempt gives the reason for the refusal.
+            // No probe entry is needed: either no voter is removed or demoted, or `makeChange` will reject the change
+            // with the appropriate error.
             makeChange(asked.change, of: server, waits: asked.waits, asked.ticket)
             return nil
         }
@@ -87,7 +94,8 @@ extension Kernel {
         }
         let silent = votersLacking(probe, of: server, besides: voter)
         if isMinority(silent, of: server, besides: voter) {
-            // This node may have stood still since the voters wrote the probe. Then they get another one.
+            // Append a new probe entry if the probe has expired, because this node may have been suspended since the
+            // voters stored it.
             guard now < probe.askedAt + Self.patience else {
                 return beginProbe(for: asked, without: voter, in: server)
             }
@@ -100,7 +108,9 @@ extension Kernel {
         return nil
     }
 
-    /// - Returns: the change with a new probe; `nil` if the client has its answer.
+    /// Appends a probe entry to test whether the remaining voters form a working majority without `voter`.
+    ///
+    /// - Returns: The request with its new probe, or `nil` if the request was completed or rejected instead.
     private func beginProbe(
         for asked: WaitingChange, without voter: Member, in server: HostedServer
     ) -> WaitingChange? {
@@ -124,10 +134,10 @@ extension Kernel {
         return asked
     }
 
-    /// Whether a cluster can do without one of its voters. The first call begins a probe and returns `false`; the
-    /// caller asks again.
+    /// Returns whether the cluster has a working majority without `voter`. The first call appends a probe entry and
+    /// returns `false`. The caller must call again until the remaining voters have made the probe durable.
     ///
-    /// - Parameter successor: a member that must have written the probe.
+    /// - Parameter successor: A voter that must be among the voters that have stored the probe.
     func canDoWithout(_ voter: Member, in server: HostedServer, with successor: ServerUID?) -> Bool {
         guard let probe = server.replacementProbe, probe.term == server.core.term,
             now < probe.askedAt + Self.patience
@@ -143,8 +153,8 @@ extension Kernel {
         return true
     }
 
-    /// The voter that loses its vote by a change; `nil` if there is none, if it is the only voter, or if the change
-    /// will be refused anyway.
+    /// Returns the voter that `change` removes or demotes. Returns `nil` if the change affects no voter, if the cluster
+    /// has only one voter, or if the change will be rejected anyway.
     private func voterToLose(by change: MemberChange, in server: HostedServer) -> Member? {
         guard server.core.membershipRefusal == nil, server.core.configuration.voters.count > 1 else { return nil }
         return server.core.configuration.voters.first { voter in
@@ -158,7 +168,9 @@ extension Kernel {
         }
     }
 
-    /// - Returns: `nil` if the server can't append entries as a leader.
+    /// Appends a no-op entry that tests which voters can write to disk.
+    ///
+    /// - Returns: The entry, or `nil` if `server` is not a leader that can append entries.
     private func appendProbe(to server: HostedServer) -> ProbeEntry? {
         guard case .success(let index) = server.core.propose(count: 1) else { return nil }
         var body = ByteBuffer()
@@ -168,7 +180,7 @@ extension Kernel {
         return ProbeEntry(index: index, term: server.core.term, askedAt: now)
     }
 
-    /// The remaining voters that are down or do not have the probe on disk.
+    /// Returns the voters, other than `voter`, that are down or have not made the probe entry durable.
     private func votersLacking(_ probe: ProbeEntry, of server: HostedServer, besides voter: Member) -> [Member] {
         let others = server.core.peerOverview
         return server.core.configuration.voters.filter { member in

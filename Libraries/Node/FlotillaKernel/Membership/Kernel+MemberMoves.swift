@@ -3,33 +3,37 @@ import FlotillaFleet
 import FlotillaStorage
 import FlotillaWire
 
-/// What a leader has found out about the open move of its cluster.
+/// The leader's record of the progress of an unfinished member move.
 struct MoveProgress {
     let move: ClusterConfiguration.Move
-    /// The leader's term. Each leader finds out for itself.
+    /// The term of the leader that made this record. Each new leader starts a new record.
     let term: Term
-    /// The entry that the new member must apply.
+    /// The log index that the new member must have applied before the move continues.
     let target: LogIndex
-    /// When the new member has last said that it has, and applies entries.
+    /// The time at which the new member last reported that it has applied `target` and is still applying entries.
     var workedAt: Instant?
-    /// How far it has last said that it is; `nil` if it applies nothing.
+    /// The applied index that the new member last reported, or `nil` if the member is not applying entries.
     var applied: LogIndex? = .zero
-    /// The members that have last said that they can lead; `nil` until the leader, as the old member, has asked them.
+    /// The members whose last report said that they can become leader. `nil` until a leader that is itself being moved
+    /// has asked the members.
     var successors: Set<ServerUID>?
 }
 
-/// Moves of members to other nodes. The configuration says which member replaces which, so any leader finishes a move, one
-/// committed change at a time:
+/// Moves members to other nodes. The configuration records which member replaces which, so any leader can finish a
+/// move, one committed change at a time:
 ///
-/// 1. It promotes the new member once that has applied the log. From format level 2 on, the two then share one seat.
-/// 2. It removes the old member once the new one and a majority of the remaining voters have written a probe.
+/// 1. The leader promotes the new member when that member has applied the log. From format level 2 on, the old and the
+///    new member then count as a single voter in majorities.
+/// 2. The leader removes the old member when the new member and a majority of the remaining voters have made a probe
+///    entry durable.
 ///
-/// The cluster never has fewer members than its size.
+/// The cluster never has fewer members than its configured size.
 extension Kernel {
-    /// How long the word of the new member counts.
+    /// The time for which a progress report from the new member remains valid.
     private static let reportLifetime = Duration.seconds(1)
 
-    /// Begins a move: adds a member on a node, which is to take the place of another. The member's own node cancels its move.
+    /// Begins moving the member `uid` by adding its replacement on `node`. If `node` is the member's current node, the
+    /// member's unfinished move is cancelled instead.
     package func moveMember(
         _ uid: ServerUID, to node: NodeName, by leader: HostedServer, mayUseReserve: Bool = true
     ) throws(FlotillaError) -> (server: ServerUID, index: LogIndex) {
@@ -37,7 +41,7 @@ extension Kernel {
         let (name, members) = (leader.creation.clusterName, leader.core.configuration)
         guard let old = members.member(uid) else { throw FlotillaError(.unknownMember, "\(name) has no member \(uid)") }
         if old.id.node == node, let move = members.move, move.old == uid, let new = members.member(move.new) {
-            // A member that is moved to where it is stays there.
+            // Moving a member to its current node cancels the move, so remove the new member.
             if new.isVoter { try checkMajority(of: leader, without: new) }
             return (uid, try change(.remove(new.uid), by: leader))
         }
@@ -64,7 +68,7 @@ extension Kernel {
         return (new.uid, index)
     }
 
-    /// Takes the next step of a leader's open move, if it is possible by now.
+    /// Performs the next step of the leader's unfinished member move, if that step is possible now.
     func continueMove(of server: HostedServer) {
         guard server.core.membershipRefusal == nil, let move = server.core.configuration.move,
             let old = server.core.configuration.member(move.old), let new = server.core.configuration.member(move.new)
@@ -73,24 +77,28 @@ extension Kernel {
             return endMove(of: server, removing: new, because: "node \(new.id.node) is \(mark(of: new.nodeID))")
         }
         guard isWorking(new, of: move, in: server) else { return }
-        // The successor of a learner that waits for a second one goes on waiting.
+        // Promote the new member, unless it replaces a non-voter in a cluster that promotes members only in pairs. In
+        // that case the new member also waits for a second non-voter.
         if new.isPromotable, old.isVoter || !server.core.configuration.promotesInPairs {
             var voter = new
             voter.role = .voter
-            // An error means that the leader may not change the members at the moment.
+            // Ignore an error, which means that the leader may not change the membership now. The next periodic check
+            // retries.
             if server.core.hasReachedTarget(new) { _ = try? change(.add(voter), by: server) }
         } else if old.uid == server.uid, handOverForMove(server) {
-            // A leader that removes itself refuses commands until that is committed, and can't choose its successor.
+            // Transfer leadership before this member is removed. A leader that removes itself rejects commands until
+            // the removal is committed, and cannot choose its successor.
             return
         } else if mayRemove(old, from: server, for: new.uid), (try? change(.remove(old.uid), by: server)) != nil {
-            // After a refused removal the move stays open, and nothing is reported.
+            // Report the move only if the removal was accepted. Otherwise the move stays unfinished and is retried.
             output.events.append(.memberMoved(old.id, to: new.id.node))
         }
     }
 
-    /// Hands over to a voter that can lead. Without such a voter, the cluster would have no leader after the move.
+    /// Transfers leadership from a leader that is being moved to a voter that can become leader. Waits until such a
+    /// voter exists, because the cluster would otherwise have no leader after the move.
     ///
-    /// - Returns: `false` if a handover has failed, so that the leader must remove itself.
+    /// - Returns: `false` if the transfer could not be started, so that the leader must remove itself.
     private func handOverForMove(_ server: HostedServer) -> Bool {
         let able = (server.moveProgress?.successors ?? []).filter(server.core.isUp)
         server.moveProgress?.successors = able
@@ -98,14 +106,16 @@ extension Kernel {
         return able.isEmpty || handOver(server, because: .moving) { $0.filter { able.contains($0.uid) } }
     }
 
-    /// Ends a move early by removing one of its two members, as soon as the cluster can do without that.
+    /// Ends a move early by removing `member`, which is the move's old or new member. Does nothing until the cluster
+    /// has a working majority without that member.
     func endMove(of server: HostedServer, removing member: Member, because reason: String) {
-        // If the leader may not change the members now, the move stays open.
+        // If the leader may not change the membership now, ignore the error and leave the move unfinished.
         guard mayRemove(member, from: server), (try? change(.remove(member.uid), by: server)) != nil else { return }
         output.events.append(.moveEndedEarly(removed: member.id, reason: reason))
     }
 
-    /// Whether the new member of a move has applied the log, and applies entries now. Asks it for the next call.
+    /// Returns whether the new member of a move has caught up and is still applying entries. Also requests a new
+    /// progress report for the next call.
     private func isWorking(_ new: Member, of move: ClusterConfiguration.Move, in server: HostedServer) -> Bool {
         let known = server.moveProgress.flatMap { $0.move == move && $0.term == server.core.term ? $0 : nil }
         let progress = known ?? MoveProgress(move: move, term: server.core.term, target: server.core.lastIndex)
@@ -117,7 +127,7 @@ extension Kernel {
 
     // MARK: Progress of members
 
-    /// Asks a member how far it has applied the log.
+    /// Asks `member` to report its applied index and whether it can become leader.
     func askForProgress(of member: ServerUID, _ server: HostedServer) {
         guard server.core.isUp(member), let peer = server.members.first(where: { $0.uid == member })?.peer,
             peer.features.answersProgressQueries

@@ -3,22 +3,25 @@ import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
-/// Members that were left out when another one was made the only member (`shrink`). They were not asked, and by their
-/// own logs they may be a majority: if one of them led, the cluster would have two histories. So they are told when
-/// they come back, and quarantined. Their files stay.
+/// Quarantines the members that a shrink has excluded. Identifiers call these members *left behind*, and call the
+/// member that continues alone the *survivor*.
 ///
-/// The node that tells them has a record of each in its write-ahead log, like that of a deleted server. The log of the
-/// cluster shows them only until a snapshot replaces its beginning.
+/// The excluded members did not agree to the shrink, and may form a majority according to their own logs. If one of
+/// them became leader, the cluster would have two histories. Each excluded member is therefore notified when its node
+/// reconnects, and is quarantined. Its files are kept.
 ///
-/// Several members may have gone on alone, each without knowing of the others. Then each was left behind by the others.
-/// It does not believe that, and an operator decides whose history stays. So each record and message names the member
-/// that has gone on, and only those believe it that count this one among their members.
+/// The notifying node keeps a tombstone for each excluded member in its write-ahead log, as for a deleted member. The
+/// cluster's Raft log is not sufficient, because a snapshot eventually replaces the entries that show the shrink.
+///
+/// Several members may each have been shrunk independently, and have then excluded one another. A survivor ignores its
+/// own exclusion, and an operator decides which history to keep. Each tombstone and message therefore names the
+/// survivor, and a member accepts its exclusion only if that survivor is in its own configuration.
 extension Kernel {
-    /// The records of the members that are left behind when another one goes on alone. There are none if the others
-    /// could elect no leader without it.
+    /// Returns tombstones for the members that a shrink to the configuration `alone` excludes. Returns no tombstones if
+    /// the excluded members could not elect a leader without the surviving member.
     ///
-    /// - Parameter possible: the configurations from before that. Each of the others goes by the latest one in its own
-    ///   log, which may be any of them.
+    /// - Parameter possible: The configurations that may have been in effect before the shrink. Each excluded member
+    ///   uses the latest configuration in its own log, which can be any of these.
     static func leftBehind(
         by alone: ClusterConfiguration, _ possible: [ClusterConfiguration], of cluster: ClusterID
     ) -> [Tombstone] {
@@ -35,13 +38,15 @@ extension Kernel {
         return others.map { Tombstone(leftBehind: $0, by: survivor.uid.low, of: cluster) }
     }
 
-    /// The records of the members that a log shows to have been left behind. Only a shrink leaves a single member while
-    /// it takes out several others, or most of the votes.
+    /// Returns tombstones for the members that were excluded by the shrinks in a recovered Raft log. A shrink is
+    /// recognized as a configuration change that leaves a single member while removing several other members or a
+    /// majority of the voters.
     static func leftBehind(in log: RecoveredState, of cluster: ClusterID) -> [Tombstone] {
         var found: [Tombstone] = []
         for (place, item) in log.configurations.enumerated().dropFirst() {
-            // The change before a shrink may not have been committed, so that others go by the configuration before that.
-            // An ordinary change always waits for the one before.
+            // For a shrink, consider the last two configurations, because the preceding change may have been
+            // uncommitted and unknown to other members. An ordinary change is made only after the preceding change is
+            // committed.
             let count = skipsTerms(log.logTerms, at: item.index) ? 2 : 1
             let possible = log.configurations[max(0, place - count)..<place].map(\.configuration)
             found += leftBehind(by: item.configuration, possible, of: cluster).filter { !found.contains($0) }
@@ -49,8 +54,8 @@ extension Kernel {
         return found
     }
 
-    /// Whether the term of an entry is so much later than that of the entry before as only a shrink makes it. Shrinks by
-    /// earlier releases did not.
+    /// Returns whether the term increases at `index` by the large step that only a shrink causes. Shrinks by earlier
+    /// releases did not skip terms.
     static func skipsTerms(_ terms: LogTerms, at index: LogIndex) -> Bool {
         guard index > .zero, let term = terms.term(at: index), let before = terms.term(at: index.previous) else {
             return false
@@ -58,7 +63,8 @@ extension Kernel {
         return term.rawValue >= before.rawValue + RaftServer.termsSkipped
     }
 
-    /// Adds the members that the write-ahead log says were left behind by servers of this node, after a restart.
+    /// Restores each local member's list of the members that its shrink excluded, using the tombstones in the
+    /// write-ahead log. Called at startup.
     func recoverLeftBehind() {
         for (cluster, records) in deletions.leftBehind {
             guard let server = servers[cluster] else { continue }
@@ -68,36 +74,40 @@ extension Kernel {
         }
     }
 
-    /// Tells the members left behind by a server once its new configuration is committed. Until then a power failure
-    /// may undo the shrink, and one of them may turn out to be the last intact member.
+    /// Notifies the members that a shrink to `server` has excluded, once the new configuration is committed. Before the
+    /// commit, a power failure could undo the shrink, and an excluded member could turn out to be the last intact
+    /// member.
     func sendLeftBehindOnceCommitted(_ server: HostedServer) {
         if server.core.commitIndex >= server.core.configurationIndex { shrinkIsFinal(of: server) }
     }
 
-    /// Nothing can undo the shrink of a server any more, if there was one: now the members left behind are told.
+    /// Stores tombstones for the members that a pending shrink to `server` has excluded, and notifies the other nodes.
+    /// Called when the shrink can no longer be undone.
     func shrinkIsFinal(of server: HostedServer) {
         guard server.isShrinkPending else { return }
         server.isShrinkPending = false
         for record in server.leftBehind where hosted(record.uid) == nil {
-            // An earlier member of this node may have left it behind, too. It does not believe that one.
+            // Replace any tombstone from an earlier shrink on this node, because the excluded member may not accept a
+            // tombstone that names the earlier survivor.
             if !replaceLeftBehind(by: record), !wasHosted(record.uid) { addTombstone(record) }
         }
         for peer in peers where peer.isUp { sendLeftBehind(to: peer) }
     }
 
-    /// Replaces the record of a member that was left behind by one with another survivor.
+    /// Replaces the tombstone of a member that a shrink has excluded with `record`, which names a different surviving
+    /// member.
     ///
-    /// - Returns: whether there was one to replace.
+    /// - Returns: Whether a tombstone was replaced.
     private func replaceLeftBehind(by record: Tombstone) -> Bool {
         guard deletions.removeLeftBehind(toReplaceBy: record) else { return false }
-        // Otherwise the log would drop the new record.
+        // Release the old tombstone first. Otherwise the write-ahead log would drop the new record.
         output.settledDeletions.append(record.uid)
         addTombstone(record)
         return true
     }
 
-    /// An operator deletes a server. If it has gone on alone and is still the only member, its history ends with it, and
-    /// the members that it has left behind may go on.
+    /// Withdraws the exclusions of a shrink when an operator deletes the surviving member `server`. If `server` is
+    /// still the cluster's only member, its history ends with the deletion, so the excluded members may continue.
     func releaseLeftBehind(by server: HostedServer) {
         let cluster = server.creation.clusterID
         guard server.core.configuration.members.allSatisfy({ $0.uid == server.uid }) else { return }
@@ -107,9 +117,10 @@ extension Kernel {
         }
     }
 
-    /// Tells another node which servers were left behind, as this node remembers. They may be on any node.
+    /// Sends `peer` this node's records of the members that shrinks have excluded, regardless of which nodes host those
+    /// members.
     ///
-    /// - Parameter cluster: the cluster of these servers; `nil` for all clusters.
+    /// - Parameter cluster: The cluster whose excluded members to send, or `nil` for all clusters.
     func sendLeftBehind(to peer: Peer, of cluster: ClusterID? = nil) {
         let known = cluster.map { [$0: deletions.leftBehind[$0] ?? []] } ?? deletions.leftBehind
         var told = known.sorted { $0.key < $1.key }.flatMap(\.value).map(\.message)
@@ -119,8 +130,8 @@ extension Kernel {
         }
     }
 
-    /// Another node says that servers of this node were left behind. A server believes that if it counts the member that
-    /// has gone on alone among its own.
+    /// Handles a report from `peer` that a shrink has excluded members. A local member accepts its exclusion, and is
+    /// quarantined, only if the shrink's surviving member is in its configuration.
     func receiveLeftBehind(_ told: [PeerMessage.LeftBehind], from peer: Peer) {
         guard peer.isUp else { return }
         var clusters: Set<ClusterID> = []
@@ -136,11 +147,12 @@ extension Kernel {
         passOn(told.filter { clusters.contains($0.cluster) })
     }
 
-    /// Whether a server counts another one among its members. If it has removed that one, or left it behind, its cluster has
-    /// gone on without that one.
+    /// Returns whether the surviving member of a shrink is in the configuration of `server`. If `server` has removed or
+    /// excluded that member, the cluster of `server` has continued without it.
     private func hasMember(_ survivor: UInt64, _ server: HostedServer) -> Bool {
         let latest = server.core.configuration.members
-        // A removal may not be committed yet. After a restart a server may not know yet that its own shrink is.
+        // Also check the committed configuration, because a removal may be uncommitted. However, after a restart a
+        // member may not know yet that its own shrink is committed, so first rule out the members that it has excluded.
         guard latest.count > 1, !server.leftBehind.contains(where: { Tombstone.survivor($0.uid.low) == survivor })
         else { return false }
         return (latest + server.core.committedConfiguration.members).contains {
@@ -148,14 +160,15 @@ extension Kernel {
         }
     }
 
-    /// Quarantines the servers that were left behind, as soon as no other job writes their segments: a server may have
-    /// entries that no other member has, and those that only the log files have must be flushed.
+    /// Quarantines the local members that a shrink has excluded, except for members whose segments a job is still
+    /// writing. An excluded member may have entries that no other member has, so its entries must be flushed from the
+    /// write-ahead log to segments.
     func quarantineLeftBehind() {
         for (uid, node) in leftBehindHere.sorted(by: { $0.key < $1.key }) {
             let server = hosted(uid)
             guard server?.log.work.isWritingSegments != true else { continue }
             leftBehindHere[uid] = nil
-            // It may have been deleted since.
+            // The member may have been deleted since its exclusion was reported.
             if let server { quarantine(server, leftBehindBy: node) }
         }
     }
@@ -166,15 +179,16 @@ extension Kernel {
         let isFlushing = logs.startFinalFlush(of: server, because: error)
         remove(server, because: error)
         lost[server.uid] = LostServer(uid: server.uid, creation: server.creation, damage: nil)
-        // After a restart nothing reads the entries of a server that the log calls lost. So the log says that only once
-        // the flush has succeeded. If the node is restarted before, the server runs again until it is told again.
+        // Record the member as `lost` only after its final flush has succeeded, because recovery ignores the
+        // write-ahead log entries of a `lost` member. If the node restarts before then, the member runs until it is
+        // notified of its exclusion again.
         if !isFlushing { output.records.append(.serverLost(server.uid)) }
         output.events.append(.serverLeftBehind(server.creation.id, by: node))
         logs.releaseLogFiles()
     }
 
-    /// Tells the other members that were left behind, too. The node that has told this one may not reach them, and they
-    /// may be a majority of the old members.
+    /// Forwards the news of a shrink to the other excluded members. The node that sent the news may be unable to reach
+    /// those members, and they may form a majority of the old configuration.
     private func passOn(_ told: [PeerMessage.LeftBehind]) {
         for entry in told where hosted(entry.server) == nil && !wasHosted(entry.server) {
             addTombstone(Tombstone(leftBehind: entry.server, by: entry.survivor, of: entry.cluster))
@@ -184,31 +198,32 @@ extension Kernel {
 }
 
 extension Tombstone {
-    /// In the record of a member that was left behind, `term` has this bit, and below it the lowest bits of the UID of
-    /// the member that has gone on alone.
+    /// The bit of `term` that marks the tombstone of a member that a shrink has excluded. The lower bits of `term` then
+    /// hold the low bits of the surviving member's UID.
     private static let leftBehindBit: UInt64 = 1 << 61
 
-    /// The bits by which records and messages name the member that has gone on alone.
+    /// Returns the shortened ID with which tombstones and messages identify the surviving member of a shrink.
     ///
-    /// - Parameter low: the lower half of its UID.
+    /// - Parameter low: The lower half of the surviving member's UID.
     static func survivor(_ low: UInt64) -> UInt64 { low & (leftBehindBit - 1) }
 
-    /// Stands for a survivor that was deleted. No server has such a member.
+    /// The value of `survivor` after the surviving member of a shrink was deleted. The value matches no member, so the
+    /// exclusion has no effect.
     static let nobody: UInt64 = 0
 
-    /// The record of a member on another node that was left behind.
+    /// Creates the tombstone of a member on another node that a shrink has excluded.
     init(leftBehind uid: ServerUID, by survivor: UInt64, of cluster: ClusterID) {
         self.init(
             uid: uid, clusterID: cluster, index: .zero, term: Term(Self.leftBehindBit | Self.survivor(survivor)))
     }
 
-    /// Whether it stands for a member on another node that was left behind.
+    /// Whether this tombstone represents a member on another node that a shrink has excluded.
     var isLeftBehind: Bool { index == .zero && term.rawValue >= Self.leftBehindBit }
 
-    /// The member that has left it behind.
+    /// The shortened ID of the surviving member of the shrink that excluded this tombstone's member.
     var survivor: UInt64 { Self.survivor(term.rawValue) }
 
-    /// What other nodes are told of a member that was left behind.
+    /// The message that informs other nodes that a shrink has excluded this tombstone's member.
     var message: PeerMessage.LeftBehind {
         PeerMessage.LeftBehind(cluster: clusterID, server: uid, survivor: survivor)
     }

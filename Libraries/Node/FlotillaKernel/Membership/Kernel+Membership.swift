@@ -4,26 +4,26 @@ import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
-/// Membership changes while a cluster runs.
+/// Changes the membership of running clusters.
 extension Kernel {
-    /// The members of a cluster as this node's server knows them.
+    /// A cluster's membership, as known to the cluster's member on this node.
     package struct Membership: Sendable {
-        /// The server of this node.
+        /// The UID of the cluster's member on this node.
         package var server: ServerUID
-        /// The configuration in force, committed or not.
+        /// The configuration in effect, which may be uncommitted.
         package var configuration: ClusterConfiguration
-        /// The index of its entry in the log.
+        /// The log index of the entry that contains `configuration`.
         package var configurationIndex: LogIndex
-        /// The log is known to be committed through this index.
+        /// The commit index that the member on this node knows.
         package var commitIndex: LogIndex
-        /// Whether the server of this node was removed from the cluster, as far as it knows.
+        /// Whether the member on this node knows that it was removed from the cluster.
         package var isRemoved: Bool
 
         /// Whether the configuration in force is committed.
         package var isCommitted: Bool { configurationIndex <= commitIndex }
     }
 
-    /// The members of a cluster; `nil` if this node has no running server of it.
+    /// Returns the membership of `cluster`, or `nil` if this node has no running member of the cluster.
     package func membership(of cluster: ClusterName) -> Membership? {
         servers[cluster].map { server in
             Membership(
@@ -33,14 +33,14 @@ extension Kernel {
         }
     }
 
-    /// Adds a member, or gives an existing one another role. Only the leader's node can do that. For a new voter it
-    /// must be connected with the member's node; for others it is enough to have heard of it.
+    /// Adds a member, or changes the role of an existing member. This node must host the cluster's leader. To add a
+    /// voter, this node must be connected to `node`. For other roles, `node` only needs to be known.
     ///
-    /// The change is certain once the returned index is committed. The member itself is started when its node can be
-    /// reached, which may be later.
+    /// The change is final when the returned index is committed. The new member is started when its node is reachable,
+    /// which may be later.
     ///
-    /// - Parameter role: the leader sets the target of a promotable member.
-    /// - Returns: the identity of the member's storage, and the index of the new configuration.
+    /// - Parameter role: The member's role. For a promotable member, the leader sets the target index.
+    /// - Returns: The member's UID, and the log index of the new configuration.
     package func addMember(
         to cluster: ClusterName, on node: NodeName, role: MemberRole
     ) -> Result<(server: ServerUID, index: LogIndex), FlotillaError> {
@@ -51,7 +51,10 @@ extension Kernel {
         }
     }
 
-    /// - Parameter amend: changes the intent. By default the cluster is pinned, since somebody has chosen a node.
+    /// Makes `leader` add a member on `node`, or change the role of the existing member on that node.
+    ///
+    /// - Parameter amend: Modifies the placement settings in the new configuration. The default pins the cluster,
+    ///   because the caller has chosen a node explicitly.
     func addMember(
         on node: NodeName, role: MemberRole, by leader: HostedServer, mayUseReserve: Bool = true,
         amend: (inout ClusterConfiguration) -> Void = { $0.pin() }
@@ -63,19 +66,22 @@ extension Kernel {
         if let obstacle = eligibility(for: .addition, in: leader).verdict(on: facts(about: nodeID, named: node))
             .obstacle
         {
-            // An existing member only gets another role, for which it must be able to apply the log.
+            // An existing member only changes its role, so the only relevant obstacle is a state machine that is too
+            // old to apply the log.
             if case .oldMachine = obstacle { throw obstacle.error(on: node) }
             if known == nil { throw obstacle.error(on: node) }
         }
         guard role != .voter || nodeID == identity.id || peersByID[nodeID]?.isUp == true else {
             throw FlotillaError(.unreachable, "node \(node) is not connected, so no voter is added there")
         }
-        // The fleet may have added this learner already. In a pinned cluster it waits for no second one.
+        // Healing may already have added this member as a non-voter. In that case only pin the cluster, so that the
+        // member's promotion no longer waits for a second non-voter.
         if let known, known.isPromotable, role != .nonVoter, leader.core.configuration.isManaged {
             return (known.uid, try change(nil, by: leader, amend: amend))
         }
-        // A vote counts at once, whether the member runs or not. So a new voter gets its vote only when it has the log:
-        // otherwise one that its node refuses, or that lags, could cost the cluster its majority.
+        // A voter counts towards the majority immediately, even if it is not running. A new voter is therefore promoted
+        // only after it has caught up. Otherwise a member that lags or is rejected by its node could cost the cluster
+        // its majority.
         if role == .voter, let known, case .promotable = known.role {
             return (known.uid, leader.core.configurationIndex)
         }
@@ -85,15 +91,15 @@ extension Kernel {
             id: id, uid: known?.uid ?? .random(using: &random), nodeID: nodeID, address: address, role: first)
         let index = try change(.add(member), by: leader, amend: amend)
         if known == nil { leader.healingState?.beginCopy(to: member.uid, mayUseReserve: mayUseReserve, at: now) }
-        // The request must reach the node before the first entries do.
+        // Send the start request now, so that it reaches the new member's node before the first entries do.
         if known == nil, let peer = peersByID[nodeID], peer.isUp { invite(member.uid, of: leader, on: peer) }
         return (member.uid, index)
     }
 
-    /// Removes a member. Only the leader's node can do that. A leader that is removed hands over its leadership once
-    /// the change is committed. The removed member's files stay on its node.
+    /// Removes a member. This node must host the cluster's leader. A leader that removes itself transfers leadership
+    /// when the change is committed. The removed member's files stay on its node.
     ///
-    /// - Returns: the index of the new configuration.
+    /// - Returns: The log index of the new configuration.
     package func removeMember(_ server: ServerID, from cluster: ClusterName) -> Result<LogIndex, FlotillaError> {
         do throws(FlotillaError) {
             return .success(try removeMember(server, by: try self.server(of: cluster)).index)
@@ -113,13 +119,14 @@ extension Kernel {
         return (member.uid, try change(.remove(member.uid), by: leader) { $0.pin() })
     }
 
-    /// Throws if no majority of the remaining voters is up without a member. The change would be in force at once. It
-    /// could never be committed, nor be undone, since no leader could be elected.
+    /// Throws unless a majority of the voters that remain without `member` is up. Without that majority, the removal
+    /// would take effect immediately, but could never be committed or undone, because no leader could be elected.
     func checkMajority(of leader: HostedServer, without member: Member) throws(FlotillaError) {
         if let refusal = missingMajority(of: leader, without: member) { throw refusal }
     }
 
-    /// Why a voter must keep its vote for now; `nil` if a majority of the other voters is up.
+    /// Returns the error that prevents removing or demoting the voter `member`, or `nil` if a majority of the other
+    /// voters is up.
     func missingMajority(of leader: HostedServer, without member: Member) -> FlotillaError? {
         let rest = leader.core.configuration.removing(member.uid)
         let down = rest.voters.filter { $0.uid != leader.uid && !leader.core.isUp($0.uid) }
@@ -127,7 +134,9 @@ extension Kernel {
         return noMajority(of: leader, without: member, silent: down)
     }
 
-    /// - Parameter silent: the other voters that are down or write nothing to their disks.
+    /// Returns the error for a change that would leave the cluster without a working majority.
+    ///
+    /// - Parameter silent: The other voters that are down or are not writing to their disks.
     func noMajority(of leader: HostedServer, without member: Member, silent: [Member]) -> FlotillaError {
         let names = silent.map(\.id.description).joined(separator: ", ")
         return FlotillaError(
@@ -138,7 +147,9 @@ extension Kernel {
             """)
     }
 
-    /// Why a client must force a shrink to this server. The client may reach fewer nodes than the server does.
+    /// Returns an error if a shrink to `server` appears unnecessary because the member has a leader or reaches a
+    /// majority. The client must then force the shrink. The node performs this check because the client may reach fewer
+    /// nodes than the member does.
     func refusalToShrink(to server: HostedServer) -> FlotillaError? {
         guard server.failure == nil, server.core.endIndex == nil, !server.core.isRemoved,
             server.core.configuration.voters.contains(where: { $0.uid != server.uid })
@@ -149,14 +160,14 @@ extension Kernel {
         return FlotillaError(.refused, "nothing was done: \(server.creation.id) \(sign). To shrink anyway, add --force")
     }
 
-    /// Makes this node's server the only member of its cluster, for when the majority is lost for good. Entries that
-    /// only the lost members had are lost too.
+    /// Makes this node's member the only member of `cluster`, to recover from the permanent loss of a majority. Entries
+    /// that only the other members had are lost.
     ///
-    /// - Returns: the index of the new configuration.
+    /// - Returns: The log index of the new configuration.
     package func shrink(_ cluster: ClusterName) throws(FlotillaError) -> LogIndex {
         let server = try self.server(of: cluster)
         if let failure = server.failure { throw halted(server, failure) }
-        // Only a restore makes a cluster in which nobody votes.
+        // A configuration without voters means that a restore from an archive is incomplete.
         let members = server.core.configuration.members
         guard members.isEmpty || members.contains(where: \.isVoter) else {
             throw FlotillaError(
@@ -197,17 +208,17 @@ extension Kernel {
         throw FlotillaError(.unknownCluster, "node \(identity.name) has no member of cluster \(cluster)")
     }
 
-    /// Throws if a server can't change the members now. Called before the checks of the change itself, whose errors
-    /// only a leader should give.
+    /// Throws if `server` cannot change the membership now, for example because it is not leader. Call this method
+    /// before validating the change itself, because only a leader should report those validation errors.
     func checkPermission(_ server: HostedServer) throws(FlotillaError) {
         if let refusal = server.core.membershipRefusal { throw error(for: refusal, by: server) }
     }
 
     // MARK: For clients
 
-    /// Makes a change that a client wants.
+    /// Makes a membership change that a client has requested, and responds to the client.
     ///
-    /// - Parameter waits: whether the client gets its answer once the change is committed, and not as soon as it is in
+    /// - Parameter waits: Whether to respond when the change is committed, instead of when the change is appended to
     ///   the log.
     func makeChange(_ change: MemberChange, of server: HostedServer, waits: Bool, _ ticket: RequestTicket) {
         do throws(FlotillaError) {
@@ -228,16 +239,17 @@ extension Kernel {
             guard error.code == .unknownMember || error.code == .alreadyMember else {
                 return respond(.error(error), to: ticket)
             }
-            // Clients take these for success, and may delete the member then. But a newer leader may have changed the members.
+            // Confirm leadership before returning these errors, because a newer leader may have changed the membership.
+            // Clients treat these errors as success, and may then delete the member.
             respondOnceConfirmed(server, to: ticket.link, correlation: ticket.correlation, needsMachine: false) { _ in
                 .error(error)
             }
         }
     }
 
-    /// Appends a new configuration to a leader's log.
+    /// Appends a new configuration to the Raft log of the leader `server`.
     ///
-    /// - Returns: its index.
+    /// - Returns: The log index of the new configuration.
     func change(
         _ change: MembershipChange?, by server: HostedServer, amend: (inout ClusterConfiguration) -> Void = { _ in }
     ) throws(FlotillaError) -> LogIndex {
@@ -247,7 +259,8 @@ extension Kernel {
         markDirty(server)
         switch result {
         case .success(let index):
-            // After a change, refusals by the members' nodes are logged again.
+            // Forget which rejections were logged, so that a node that rejects its member is logged again after the
+            // change.
             server.loggedRefusals.removeAll()
             return index
         case .failure(let refusal): throw error(for: refusal, by: server)
@@ -271,7 +284,7 @@ extension Kernel {
         }
     }
 
-    /// Why a leader may not change the members at the moment.
+    /// Returns a description of why `leader` may not change the membership at present.
     private func reasonToWait(of leader: HostedServer) -> String {
         if leader.core.configurationIndex > leader.core.commitIndex { return "another change is not committed" }
         if !leader.core.readyToServe { return "the leader has just been elected" }
@@ -280,42 +293,45 @@ extension Kernel {
 
     // MARK: Invitations
 
-    /// Asks a node to start a member that it does not have. The node decides whether it may.
+    /// Asks `peer` to start the member `uid`, which is missing on that node. The peer decides whether it may start the
+    /// member.
     func invite(_ uid: ServerUID, of server: HostedServer, on peer: Peer) {
         guard !server.lostMembers.contains(uid), let request = invitation(for: uid, by: server),
             !isBeingReplaced(uid, in: server)
         else { return }
-        // The member has acknowledged entries, and may have lost them since. It must not vote again with an empty log.
+        // Do not recreate a member that has acknowledged entries. The member may have lost those entries, and must not
+        // vote with an empty log.
         if server.core.role == .leader, server.core.peerOverview.contains(where: { $0.uid == uid && $0.match > .zero })
         {
             logRefusal(
                 of: server, on: peer, reason: "the member was stopped or deleted, or its data is unreadable or lost")
-            // If the node has deleted the member, it answers any message for it by saying so, and the member is
-            // replaced.
+            // Send an arbitrary message to the member. If the node has deleted the member, its response reports the
+            // deletion, and the leader then replaces the member.
             return send(.readRound(ReadRound(term: server.core.term, round: 0)), from: server, to: uid)
         }
         send(.startServer(request), to: peer)
     }
 
-    /// Logs why a node refuses to host a member. The node is asked every second, so the same reason is logged once.
+    /// Logs why `peer` rejects its member of the cluster. A repeated reason is logged only once, because the peer is
+    /// asked every second.
     func logRefusal(of server: HostedServer, on peer: Peer, reason: String) {
         guard server.loggedRefusals.updateValue(reason, forKey: peer.name) != reason else { return }
         output.events.append(.memberRefused(server.creation.clusterName, peer.name, reason: reason))
     }
 
-    /// Whether a member replaces another one on its node, and that change is not committed yet. The node deletes the
-    /// old member for the new one, so the removal must be final first: the old member's disk may be readable again in a
-    /// moment.
+    /// Returns whether the member `uid` replaces another member on the same node in a change that is not committed yet.
+    /// The node deletes the old member when it starts the new member, so the removal must be committed first: the old
+    /// member's files may become readable again at any moment.
     private func isBeingReplaced(_ uid: ServerUID, in server: HostedServer) -> Bool {
         guard let member = server.core.configuration.member(uid) else { return false }
         return server.core.committedConfiguration.members.contains { $0.nodeID == member.nodeID && $0.uid != uid }
     }
 
-    /// The request that asks a member's node to start it; `nil` if it is not for this server to ask.
+    /// Returns the request that asks a node to start the member `uid`, or `nil` if `server` may not send that request.
     ///
-    /// Any member may ask for the first members of the cluster. For members that joined later the leader asks, since
-    /// its configuration is never outdated. While no leader is known any member may, since an election may lack just
-    /// that vote.
+    /// Any member may request the start of the cluster's initial members. For members that joined later, only the
+    /// leader may do so, because the leader's configuration is never outdated. While no leader is known, any member may
+    /// send the request, because an election may need the missing member's vote.
     private func invitation(for uid: ServerUID, by server: HostedServer) -> PeerMessage.StartServer? {
         guard let member = server.core.configuration.member(uid) else { return nil }
         if server.creation.initial.member(uid) != nil { return startRequest(for: server.creation) }

@@ -2,38 +2,40 @@ import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
-/// Another cluster with the name of one that has a server here, as a connected node has it.
+/// A cluster on a connected node that has the same name as a different cluster on this node.
 struct Namesake {
-    /// Its server; `nil` while it is only suspected.
+    /// The other cluster's member on the connected node, or `nil` while the duplicate name is only suspected.
     var holder: ServerSummary?
-    /// When both were first seen alive.
+    /// The time at which both clusters were first seen to be alive.
     var since: Instant?
-    /// Whether both are still alive a moment later. A deleted cluster may outlast its end for a moment on a node that was
-    /// down.
+    /// Whether both clusters were still alive after `confirmationTime`. The delay is needed because a deleted cluster
+    /// can briefly survive on a node that was down during the deletion.
     var isConfirmed = false
 }
 
-/// Clusters that have the same name: from an earlier release, from a start while nodes were silent, or from two fleets that
-/// were joined. They are reported to the log and to clients. Nothing is merged or stopped.
+/// Detects different clusters that have the same name, and reports them in the log output and to clients. The clusters
+/// are neither merged nor stopped. Duplicates can result from an earlier release, from creating a cluster while nodes
+/// were unreachable, or from joining two fleets.
 extension Kernel {
-    /// How long both must be seen before they are reported.
+    /// The time for which two clusters with the same name must both be alive before the duplicate is reported.
     private static let confirmationTime = Duration.milliseconds(500)
 
-    /// Asks a node that has just come up about all names that this one holds.
+    /// Asks a peer that has just come up whether it uses any of this node's cluster names for a different cluster.
     func findNamesakes(on peer: Peer) {
         let names = hostedServers.filter { !$0.core.isRemoved }.map(\.creation.clusterName)
         if peer.features.answersNameInquiries { ask(peer, aboutNamesakesOf: names) }
     }
 
-    /// Has a name checked with the next round.
+    /// Records that `peer` may host a different cluster named `name`, so that the next call to `checkNamesakes` asks
+    /// the peer.
     func suspectNamesake(of name: ClusterName, on peer: Peer) {
         if peer.isUp, peer.features.answersNameInquiries, peer.namesakes[name] == nil {
             peer.namesakes[name] = Namesake()
         }
     }
 
-    /// Asks again about the namesakes that are known or suspected: they may be gone. Called once a second; a node is asked
-    /// about a page of names a second.
+    /// Asks the peers again about the known and suspected duplicate names, because a duplicate cluster may have been
+    /// deleted. Called once per second. On average, each peer is asked about at most one page of names per second.
     func checkNamesakes() {
         for peer in peers where !peer.namesakes.isEmpty && peer.nextNamesakeCheck <= now {
             peer.nextNamesakeCheck = now + .seconds(peer.namesakes.count / Limits.clustersPerPage)
@@ -55,13 +57,15 @@ extension Kernel {
         ask([peer], items, includingSelf: false)
     }
 
-    /// Finds the server that holds a name here, running or stopped.
+    /// A function that returns this node's running or stopped member with a given cluster name, ignoring members that
+    /// were removed from their cluster.
     private var ownHolders: (ClusterName) -> HostedServer? {
         let idle = Dictionary(stopped.all.map { ($0.creation.clusterName, $0) }) { first, _ in first }
         return { name in (self.servers[name] ?? idle[name]).flatMap { $0.core.isRemoved ? nil : $0 } }
     }
 
-    /// A node has answered whether it holds a name for another cluster than this node does.
+    /// Records the response of `peer` to the question whether it hosts a different cluster named `name`. `holder` is
+    /// the peer's member of that cluster, if any.
     func noteNamesake(_ holder: ServerSummary?, of name: ClusterName, on peer: Peer) {
         guard let holder, holder.state != .lost, peer.isUp, let own = servers[name] ?? stopped[name],
             own.creation.clusterID != holder.cluster
@@ -81,7 +85,7 @@ extension Kernel {
         peer.namesakes[name] = namesake
     }
 
-    /// Drops the namesakes that were deleted.
+    /// Removes the deleted clusters from the records of duplicate names.
     func forgetNamesakes(ofDeleted clusters: [ClusterID]) {
         for peer in peers where !peer.namesakes.isEmpty {
             let deleted = Set(clusters)
@@ -89,7 +93,8 @@ extension Kernel {
         }
     }
 
-    /// The other clusters that have the name of a server's, each once.
+    /// Returns the other clusters that are confirmed to have the same name as the cluster of `server`, without
+    /// repetitions.
     func namesakes(of server: HostedServer) -> [Located.Namesake] {
         var found: [Located.Namesake] = []
         for peer in peers where !peer.namesakes.isEmpty && found.count < Limits.members {
@@ -104,8 +109,8 @@ extension Kernel {
         return found
     }
 
-    /// How many names of this node's servers another cluster has too. Clusters that all have one member don't count: each
-    /// node may have a store of its own.
+    /// The number of this node's cluster names that a different cluster also uses. A name is not counted if all
+    /// clusters with the name have a single member, because each node may have its own private store.
     var duplicateNames: Int {
         let own = ownHolders
         return Set(peers.flatMap(\.namesakes.keys)).compactMap(own).count { server in

@@ -2,48 +2,54 @@ import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
-/// How far a server with an empty log is with the check of its cluster's name.
+/// The state of the check that a new cluster's name is unique, which a member with an empty Raft log performs before
+/// the first election.
 struct NameCheck {
-    /// What must be known about the name. Only a request makes it less than `chosen`.
+    /// How strictly the cluster name is checked before the first election. Defaults to `.chosen`, the strictest mode.
+    /// Only an explicit request to start a cluster, start a member or trigger an election can relax the mode.
     var mode = ClientRequest.StartCluster.Mode.chosen
-    /// The number of the question that is under way in this campaign.
+    /// The number of the name check that is running for the current election, or `nil` if no check is running.
     var attempt: UInt64?
-    /// When the next one may be asked.
+    /// The earliest time at which a failed name check may be repeated.
     var nextAttempt: Instant?
-    /// Until when the server waits for the first census of its fleet.
+    /// The time until which the member waits for the fleet's first census, which creates the catalogue.
     var censusDeadline: Instant?
-    /// Why the last answer did not let the server pass.
+    /// The reason why the last name check blocked the election, or `nil` if the check succeeded.
     var obstacle: FlotillaError?
-    /// The nodes that have said that their member has given the start up.
+    /// The nodes that have reported that their member has abandoned the cluster's creation.
     var givenUp: Set<NodeID> = []
 }
 
-/// One try of a server to pass the gate.
+/// One attempt of a member to verify that its cluster's name is unique before the first election.
 struct GateAttempt {
     let server: HostedServer
     let number: UInt64
-    /// The members that have granted its pre-vote.
+    /// The members that granted the pre-vote that preceded this attempt.
     let electorate: [ServerUID]
 
-    /// The server's check, if it still waits for this attempt.
+    /// The member's name check, or `nil` if the member no longer waits for the result of this attempt.
     var check: NameCheck? {
         !server.isDeleted && server.nameCheck?.attempt == number && server.core.lastIndex == .zero
             ? server.nameCheck : nil
     }
 }
 
-/// One name is one cluster: no cluster elects its first leader while a node that answers holds its name for another.
+/// Keeps cluster names unique by blocking a new cluster's first election while any reachable node hosts a different
+/// cluster with the same name. This check is called the *gate*.
 ///
-/// A server with an empty log asks all nodes between pre-vote and vote, in each campaign. Only those that have granted the
-/// pre-vote may elect it. So a majority of the cluster holds the name from before the question until it has a leader, and
-/// of two rivals at least one sees the other. If no node holds the name, the server claims it in the catalogue, which also
-/// knows the clusters of silent nodes.
+/// Each time a member with an empty log wins a pre-vote, it asks all nodes whether the name is in use before it
+/// requests votes. Only votes from members that granted the pre-vote count in that election. A majority of the new
+/// cluster therefore exists, and is visible to name queries, from before the query is sent until a leader is elected.
+/// If two clusters start concurrently with the same name, at least one of them discovers the other.
+///
+/// If no node reports a conflict, the member registers the name in the catalogue. The catalogue also detects conflicts
+/// with clusters whose nodes are unreachable.
 extension Kernel {
-    /// How long a server waits before it asks again.
+    /// The time that a member waits after a failed name check before it checks again.
     private static let pause = Duration.milliseconds(100)
 
-    /// Lets a server that has won its pre-vote go on, or asks whether it may. The gate stays open for good once the server
-    /// has entries and its node has started.
+    /// Lets a member that has won its pre-vote request votes, or first starts the check that its cluster's name is
+    /// unique. The check is disabled permanently once the member has log entries and its node has finished starting.
     func checkGate(of server: HostedServer) {
         guard !isStarting, !isForgotten else { return }
         guard server.core.lastIndex == .zero else {
@@ -53,7 +59,8 @@ extension Kernel {
         }
         guard server.core.isAtGate else { return }
         guard !server.isCatalogue else {
-            // Only the coordinator of its census has the names that it begins with.
+            // A new catalogue is seeded with the cluster names that the census collected. Only the node that
+            // coordinates the census has that list, so only its member may become the catalogue's first leader.
             if census?.ballot.catalogue == server.clusterID { passGate(server, electorate: nil) }
             return
         }
@@ -73,7 +80,8 @@ extension Kernel {
             for: .gate(GateAttempt(server: server, number: attempt, electorate: server.core.preVoters)))
     }
 
-    /// Sets what must be known about the name of a cluster that has had no leader yet.
+    /// Sets how strictly the cluster's name is checked before the first election. Does nothing if the member already
+    /// has log entries.
     func setStartMode(_ mode: ClientRequest.StartCluster.Mode, of server: HostedServer) {
         guard server.core.lastIndex == .zero else { return }
         server.nameCheck = server.nameCheck ?? NameCheck()
@@ -81,7 +89,8 @@ extension Kernel {
         markDirty(server)
     }
 
-    /// All nodes have answered, or are silent.
+    /// Continues a name check after every node has responded or timed out. `rivals` are the members of other clusters
+    /// with the same name, and `silent` are the nodes that did not respond.
     func decideGate(_ attempt: GateAttempt, rivals: [ServerSummary], silent: [Roster.Node]) {
         guard let check = attempt.check else { return }
         let (server, name) = (attempt.server, attempt.server.creation.clusterName)
@@ -100,12 +109,16 @@ extension Kernel {
         end(attempt, obstacle: unknown.map { FlotillaError(.clusterNotFormed, $0) })
     }
 
-    /// - Parameter registered: the clusters that have the name after the claim; `nil` if the catalogue has not answered.
+    /// Completes a name check with the result of claiming the name in the catalogue.
+    ///
+    /// - Parameter registered: The clusters that have the name after the claim, or `nil` if the catalogue did not
+    ///   respond.
     func decideClaim(_ attempt: GateAttempt, registered: [ClusterID]?) {
         guard let check = attempt.check else { return }
         let (server, name) = (attempt.server, attempt.server.creation.clusterName)
         guard let registered else {
-            // A start on named nodes goes ahead, and its leader registers it later.
+            // Without a response from the catalogue, only a cluster on explicitly named nodes may proceed. Its leader
+            // registers the name later.
             return end(
                 attempt, obstacle: check.mode == .chosen ? FlotillaError(.clusterNotFormed, doubt(about: name)) : nil)
         }
@@ -121,14 +134,20 @@ extension Kernel {
         server.nameCheck?.obstacle = obstacle
         guard let obstacle else { return passGate(server, electorate: attempt.electorate) }
         server.nameCheck?.nextAttempt = now + Self.pause
-        // A client that waits is told the reason.
+        // Log why the election is blocked, but only when the reason changes. Skip the log message if this node is
+        // handling a start request for the cluster, because the client receives the reason in the error response.
         if obstacle != check.obstacle, starts[server.creation.clusterID] == nil {
             output.events.append(.firstElectionWaits(server.creation.id, reason: obstacle.message))
         }
     }
 
-    /// Whether a server must give way to a rival. One that has not voted and has no entries gives way itself, if its
-    /// identity is the higher one (`giveWay`).
+    /// Returns whether `server` must abandon its cluster's start because `rival`, a member of another cluster with the
+    /// same name, takes precedence.
+    ///
+    /// An established rival always wins. A rival that has taken part in an election (its term is above zero) wins if
+    /// `server` has not, or if the rival has the lower cluster ID. A rival that is not established and is still in term
+    /// zero never wins here. If that rival has the higher cluster ID, its own node deletes it in `giveWay(to:from:)`,
+    /// unless it is a private store.
     private func beats(_ rival: ServerSummary, _ server: HostedServer) -> Bool {
         if rival.isEstablished { return true }
         return rival.term > .zero && (server.core.term == .zero || rival.cluster < server.creation.clusterID)
@@ -142,8 +161,12 @@ extension Kernel {
         markDirty(server)
     }
 
-    /// Gives up a start of this node in favour of a cluster that has a majority already, if that has the lower identity.
-    /// A private store never gives way.
+    /// Breaks the tie when two clusters start concurrently with the same name. Called when a member of the other
+    /// cluster has won its pre-vote and asks this node about the name.
+    ///
+    /// Abandons the local cluster's start if the other cluster has the lower ID and the local member is not established
+    /// and has not taken part in an election. A member in `.private` mode is never abandoned, because single-node
+    /// stores may share a name.
     func giveWay(to question: PeerMessage.NameQuestion, from peer: Peer) {
         guard let rival = question.cluster, let server = servers[question.name],
             rival < server.creation.clusterID, !server.isEstablished, server.core.term == .zero,
@@ -154,7 +177,7 @@ extension Kernel {
             FlotillaError(.clusterExists, "node \(peer.name) is starting another cluster named \(question.name)"))
     }
 
-    /// The error for a new cluster whose name a server on some node holds.
+    /// Returns the error for a new cluster whose name is already used by `holder`, a member of another cluster.
     func nameIsHeld(by holder: ServerSummary) -> FlotillaError {
         let command = "(flotilla server delete \(holder.id))"
         let advice =

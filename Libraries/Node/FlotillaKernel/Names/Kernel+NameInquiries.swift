@@ -2,24 +2,24 @@ import FlotillaConsensus
 import FlotillaFleet
 import FlotillaWire
 
-/// Who holds the name of a cluster. A node that wants to know asks all others for their servers. One that does not answer
-/// is silent, which proves nothing. So only the catalogue can say that a name is free.
+/// Finds out which cluster has a name by asking all nodes for their members with that name. A node that does not
+/// respond may still host such a member, so only the catalogue can prove that a name is free.
 extension Kernel {
     // MARK: Asking
 
-    /// Asks all nodes, this one included, at the end of the turn.
+    /// Queues a question about a cluster name, which is sent to all nodes, including this node, at the end of the turn.
     func askAllNodes(_ question: PeerMessage.NameQuestion, for purpose: NameInquiry.Purpose) {
         inquiries.unsent.append(NameInquiry.Item(question: question, purpose: purpose))
     }
 
-    /// Sends the questions of this turn.
+    /// Sends the questions about cluster names that were queued in this turn.
     func sendInquiries() {
         let items = inquiries.unsent
         inquiries.unsent = []
         ask(peers.filter { $0.isUp && $0.features.answersNameInquiries }, items, includingSelf: true)
     }
 
-    /// Asks some nodes now.
+    /// Immediately sends questions about cluster names to `nodes`, split into pages.
     func ask(_ nodes: [Peer], _ items: [NameInquiry.Item], includingSelf: Bool) {
         for first in stride(from: 0, to: items.count, by: Limits.clustersPerPage) {
             let page = Array(items[first...].prefix(Limits.clustersPerPage))
@@ -32,7 +32,7 @@ extension Kernel {
         }
     }
 
-    /// Takes the answer of a node.
+    /// Handles the response of `peer` to the name inquiry `number`.
     func receive(holders: [ServerSummary], of number: UInt64, from peer: Peer) {
         guard let id = peer.id, inquiries.open[number]?.awaited.contains(where: { $0 === peer }) == true else { return }
         inquiries.open[number]?.awaited.removeAll { $0 === peer }
@@ -44,7 +44,7 @@ extension Kernel {
     private func mergeHolders(_ holders: [ServerSummary], into number: UInt64) {
         guard !holders.isEmpty, var inquiry = inquiries.open.removeValue(forKey: number) else { return }
         for holder in holders { inquiry.holders[holder.name, default: []].append(holder) }
-        // A search needs no further answers once it has found a living cluster.
+        // Complete a client's search as soon as a live cluster is found, without waiting for the remaining nodes.
         inquiry.items.removeAll { item in
             guard case .search(_, let ticket) = item.purpose,
                 let holder = inquiry.holders[item.question.name]?.first(where: \.isAlive)
@@ -55,7 +55,7 @@ extension Kernel {
         inquiries.open[number] = inquiry
     }
 
-    /// Stops waiting for nodes that are down or late.
+    /// Makes the open name inquiries stop waiting for nodes that are down or have missed the deadline.
     func checkInquiries() {
         for number in inquiries.open.keys.sorted() {
             let isLate = inquiries.open[number].map { $0.deadline <= now } ?? false
@@ -84,8 +84,8 @@ extension Kernel {
         }
     }
 
-    /// The nodes that may have servers and have not answered. One of an earlier release can't be asked, and counts only
-    /// while it is down.
+    /// Returns the nodes that may host members and have not responded to a name inquiry. A node of an earlier release
+    /// cannot be asked, and is included only while it is down.
     private func silentNodes(besides answered: Set<NodeID>) -> [Roster.Node] {
         roster.nodes.filter { node in
             guard node.id != identity.id, node.mark.mayHaveServers, !answered.contains(node.id) else { return false }
@@ -95,7 +95,7 @@ extension Kernel {
 
     // MARK: Answering
 
-    /// Tells another node which of some names this one holds for other clusters.
+    /// Responds to a name inquiry from `peer` with the local members that use the given names for different clusters.
     func answer(_ questions: [PeerMessage.NameQuestion], correlation: UInt64, from peer: Peer, on link: Link) {
         for question in questions where question.isElecting { giveWay(to: question, from: peer) }
         let holders = holders(for: questions)
@@ -106,7 +106,8 @@ extension Kernel {
 
     // MARK: Searches of clients
 
-    /// A client wants to know whether a cluster has this name, and where one should be started otherwise.
+    /// Handles a client's search for the cluster `name`. If no such cluster exists, the response proposes up to `size`
+    /// nodes on which to create the cluster.
     func findCluster(_ name: ClusterName, size: Int, _ ticket: RequestTicket) {
         if let own = servers(named: name).first(where: \.isAlive) {
             return respond(ClusterSearch(holder: own), to: ticket)
@@ -133,14 +134,15 @@ extension Kernel {
         askCatalogue(about: name, for: .search(search, ticket), patience: configuration.suspicionCeiling)
     }
 
-    /// Chooses the nodes of a new cluster. Nodes that are down or have no capacity are the last choice, and get their
-    /// members later.
+    /// Chooses the nodes for a new cluster. Nodes that are down or lack capacity are chosen last, and their members are
+    /// started later.
     private func proposeNodes(for name: ClusterName, size: Int, silent: [Roster.Node]) -> ([NodeName], upCount: Int) {
         var (up, tight, zones): (Set<NodeName>, Set<NodeName>, [NodeName: String]) = ([], [], [:])
         let deaths = deadNodeDetector.deaths(at: now)
         for row in roster.nodes {
             let isSilent = silent.contains(row)
-            // A start waits for the format level of a node that is up. Without that level it could not record its size.
+            // Require a format level only of unreachable nodes. For a node that is up, the cluster's start waits until
+            // the node has the level that is needed to record the cluster's size.
             let eligibility = Eligibility(
                 for: .request, level: isSilent ? founding.levelForSilentNodes : .original, size: .zero)
             let verdict = eligibility.verdict(on: facts(about: row.id, named: row.name))
@@ -167,7 +169,7 @@ extension Kernel {
         respond(.fleet(.search(search)), to: ticket)
     }
 
-    /// Silent nodes, for an error.
+    /// Formats a list of unreachable nodes for an error message.
     func list(_ silent: [Roster.Node]) -> String {
         silent.map {
             "\($0.name) (\(isUp($0.name) && !deadNodeDetector.isUp($0.id) ? "its earlier disk" : "\($0.address)"))"

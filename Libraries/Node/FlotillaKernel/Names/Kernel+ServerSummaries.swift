@@ -2,12 +2,13 @@ import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
-/// What this node says about its servers, running or not. It answers from memory.
+/// Builds summaries of this node's running, stopped and `lost` members, without reading from disk.
 extension Kernel {
-    /// The servers that have a cluster's name: one that runs or was stopped first, then lost ones.
+    /// Returns summaries of this node's members with the cluster name `name`. A running or stopped member comes before
+    /// any `lost` members.
     func servers(named name: ClusterName) -> [ServerSummary] { summaries(of: [name]) }
 
-    /// A page of all servers.
+    /// Returns one page of the summaries of this node's members, starting after the cluster name `last`.
     func servers(after last: ClusterName?) -> ServerPage {
         let idle = stopped.servers.values.map(\.creation) + lost.values.compactMap(\.creation)
         let names = Set(servers.runningNames).union(idle.map(\.clusterName).filter { !$0.isCatalogue })
@@ -16,7 +17,8 @@ extension Kernel {
             servers: summaries(of: names.prefix(Limits.clustersPerPage)), more: names.count > Limits.clustersPerPage)
     }
 
-    /// For each question, a server here that holds the name for another cluster, if there is one.
+    /// For each question, returns a local member that uses the question's name for a different cluster, if there is
+    /// such a member.
     func holders(for questions: [PeerMessage.NameQuestion]) -> [ServerSummary] {
         let idle = idleServers
         return questions.compactMap { question in
@@ -35,7 +37,8 @@ extension Kernel {
         }
     }
 
-    /// The stopped and the lost servers by name. There are mostly none.
+    /// Closures that build the summaries of the stopped and `lost` members, indexed by cluster name. The dictionary is
+    /// usually empty.
     private var idleServers: [ClusterName: [() -> ServerSummary]] {
         var idle: [ClusterName: [() -> ServerSummary]] = [:]
         for server in stopped.all { idle[server.creation.clusterName, default: []].append { self.summary(of: server) } }
@@ -47,7 +50,7 @@ extension Kernel {
 
     private func summary(of server: HostedServer) -> ServerSummary {
         let members = server.core.configuration.members
-        // A server that joins may have no configuration for a moment.
+        // Fall back to the initial configuration, because a joining member may briefly have an empty configuration.
         let configuration = members.isEmpty ? server.creation.initial : server.core.configuration
         var summary = summary(of: server.creation, state(ofHolder: server), configuration)
         summary.isEstablished = server.isEstablished
@@ -82,9 +85,11 @@ extension Kernel {
 }
 
 extension HostedServer {
-    /// Only a restore starts a cluster without a voter.
+    /// Whether the member was created by a restore from an archive. Only a restore creates a cluster whose initial
+    /// configuration has no voters.
     var isRestored: Bool { creation.initial.seats == 0 }
 
-    /// Whether its cluster is past its start: the server has entries, has joined later, or is being restored.
+    /// Whether the member's cluster is past its creation: the member has log entries, joined the cluster later, or is
+    /// being restored from an archive.
     var isEstablished: Bool { core.lastIndex > .zero || !creation.initial.isVoter(uid) }
 }

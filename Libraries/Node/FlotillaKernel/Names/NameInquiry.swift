@@ -1,21 +1,23 @@
 import FlotillaConsensus
 import FlotillaWire
 
-/// One `whoHas`: questions about names that were sent to some nodes, and their answers so far.
+/// The questions about cluster names in one `whoHas` message that was sent to several nodes, and the responses received
+/// so far.
 struct NameInquiry {
-    /// Why a name is asked for.
+    /// The reason for asking about a cluster name, which determines how the result is used.
     enum Purpose {
-        /// A client looks for a cluster, and for this many nodes if there is none.
+        /// A client is looking for a cluster, and wants `size` nodes proposed if the cluster does not exist.
         case search(size: Int, RequestTicket)
-        /// A server with an empty log has won its pre-vote.
+        /// A member with an empty Raft log has won its pre-vote, and must verify that its cluster's name is unique.
         case gate(GateAttempt)
-        /// An operator has deleted a server, which may have been the last of this cluster.
+        /// An operator has deleted a member. If that member was the cluster's last, the name can be released in the
+        /// catalogue.
         case release(ClusterID)
-        /// An operator wants these clusters out of the catalogue.
+        /// An operator has asked to remove these clusters from the catalogue with `cluster forget`.
         case forget([ClusterID], isForced: Bool, RequestTicket)
-        /// A client is about to upload an archived state to a server.
+        /// A client is about to upload an archived state to a member, so no other cluster may have the name.
         case restore(HostedServer, RequestTicket)
-        /// This node wants to know whether another one has a second cluster of the name.
+        /// This node is checking whether the peer hosts a different cluster with the same name as a local cluster.
         case duplicate(on: Peer)
     }
 
@@ -25,28 +27,28 @@ struct NameInquiry {
     }
 
     var items: [Item]
-    /// The nodes that were asked, are still up and have not answered.
+    /// The nodes that were asked, are still up and have not responded yet.
     var awaited: [Peer]
-    /// When those count as silent.
+    /// The time at which the nodes in `awaited` are considered unreachable.
     var deadline: Instant
     /// The nodes that have answered.
     var answered: Set<NodeID> = []
-    /// The servers that hold the names, on this node and on those.
+    /// The members that use the requested names, on this node and on the nodes that have responded.
     var holders: [ClusterName: [ServerSummary]] = [:]
 }
 
-/// The inquiries of a node.
+/// The queued and open inquiries about cluster names that this node has started.
 struct NameInquiries {
-    /// How many searches of clients may wait at a time.
+    /// The maximum number of clients' cluster searches that can wait at the same time.
     static let searchesMax = 32_768
 
-    /// How many do.
+    /// The number of clients' cluster searches that are waiting.
     var searches = 0
-    /// Questions for all nodes. Those of one turn are sent together.
+    /// The questions to send to all nodes at the end of the turn, in one batch.
     var unsent: [NameInquiry.Item] = []
-    /// The inquiries that wait for answers, by the correlation of their frames.
+    /// The inquiries that wait for responses, indexed by the correlation ID of their frames.
     var open: [UInt64: NameInquiry] = [:]
-    /// The last number that an inquiry or an attempt to pass the gate has got.
+    /// The last number that was assigned to an inquiry or a `GateAttempt`.
     private var number: UInt64 = 0
 
     mutating func nextNumber() -> UInt64 {

@@ -2,16 +2,18 @@ import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
-/// Nodes that never return. Only an operator can know that: until then this node dials them, lists them and remembers
-/// deleted clusters for them.
+/// Implements `node forget`, which removes a node from the fleet permanently. Only an operator can know that a node
+/// will never return. Until then, this node keeps dialling and listing the node, and retains the records of deleted
+/// clusters for it.
 ///
-/// A node may have had several data directories, and is up with the last one. So it is an identity that is forgotten. A
-/// node that comes back with a forgotten identity may not connect.
+/// A node name may have had several data directories, each with its own node ID, and the node may be running on the
+/// latest directory. The fleet therefore forgets node IDs and not names. A node that returns with a forgotten ID is not
+/// allowed to connect.
 extension Kernel {
-    /// How many clusters an error names.
+    /// The maximum number of cluster names to list in an error message.
     private static let namedClusters = 10
 
-    /// The identities under which a node is known here and not up.
+    /// Returns the known IDs of the node `name` that are not up, or an error if there is no such ID.
     func identitiesToForget(of name: NodeName) -> ClientResponse {
         let known = peers.filter { $0.name == name && $0.id?.isStandIn == false }
         let gone = known.filter { !$0.isUp }.compactMap(\.id)
@@ -26,14 +28,16 @@ extension Kernel {
         return .error(FlotillaError(.invalidArgument, reason))
     }
 
-    /// Forgets identities of a node, unless it is up or still has members of clusters.
+    /// Removes the given IDs of the node `name` from the fleet, unless one of the IDs is up or still has cluster
+    /// members.
     ///
-    /// - Parameter isTrial: whether to check only that, and forget nothing.
+    /// - Parameter isTrial: Whether to perform only the checks, without removing anything.
     func forgetNode(_ name: NodeName, _ nodes: [NodeID], isTrial: Bool, _ ticket: RequestTicket) {
         if let refusal = refusalToForget(name, nodes) { return respond(.error(refusal), to: ticket) }
         guard !isTrial else { return respond(.done, to: ticket) }
         for id in nodes.sorted() {
-            // The address of a node that was never met here is not needed any more.
+            // If the ID is not in the roster, use this node's address as a placeholder, because a forgotten node's
+            // address is never used.
             setMark(.forgotten, of: roster[id] ?? Roster.Node(id: id, name: name, address: identity.address))
         }
         respondOnceDurable(to: ticket)
@@ -45,7 +49,8 @@ extension Kernel {
                 .refused, "node \(name) is up, as node \(identity.name) sees it: stop it permanently first")
         }
         let hosted = servers.filter { ($0.isStopped || !$0.core.isRemoved) && !$0.isCatalogue }
-        // A server that has not joined its cluster knows only the first members.
+        // Skip members that have not joined their cluster yet, because they know only the initial configuration, which
+        // may be outdated.
         let clusters = hosted.filter(\.core.hasBeenMember).filter { server in
             (server.core.configuration.members + server.core.committedConfiguration.members).contains {
                 nodes.contains($0.nodeID)
@@ -63,18 +68,19 @@ extension Kernel {
         )
     }
 
-    /// Drops a node that the roster has as forgotten by now. The write-ahead log gets a record too, which earlier releases
-    /// read.
+    /// Removes the peer for a node that the roster now marks as forgotten. Also writes a record to the write-ahead log,
+    /// because earlier releases read that record instead of the roster.
     func forget(_ node: Roster.Node) {
         output.records.append(.peer(KnownPeer(forgotten: node.id, name: node.name)))
         guard let peer = peersByID[node.id] else { return }
-        // If it is connected, it learns so at once.
+        // If the forgotten node is connected, inform it before closing the connection.
         send(Roster([node]), to: peer)
         if let link = peer.link { drop(link, of: peer, reason: "it was forgotten") }
         remove(peer)
     }
 
-    /// Drops the stand-ins of nodes that were met since, once no member here names them. No operator can forget those.
+    /// Removes the peers with placeholder IDs whose real node has since connected, once no local member's configuration
+    /// refers to the placeholder. An operator cannot remove placeholder IDs with `node forget`.
     func dropNeedlessStandIns() {
         for peer in peers where peer.id?.isStandIn == true && !peer.hasServers && wasMet(peer.name) { remove(peer) }
     }

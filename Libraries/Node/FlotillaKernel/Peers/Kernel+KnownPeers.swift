@@ -3,7 +3,7 @@ import FlotillaWire
 
 /// Finds and adds entries in the table of known nodes.
 extension Kernel {
-    /// The node with a name; added with the address if none is known.
+    /// Returns the first peer named `name`, or adds a peer with the given address if there is none.
     @discardableResult
     func findOrAddPeer(named name: NodeName, at address: NodeAddress) -> Peer {
         if let peer = peers.first(where: { $0.name == name }) { return peer }
@@ -12,13 +12,13 @@ extension Kernel {
         return peer
     }
 
-    /// Of several nodes that have had a name, one after the other: the connected node, or the last node that was heard
-    /// since this node's start. `nil` if none was.
+    /// Selects the most likely current node among peers that had the same name in succession. Returns the connected
+    /// peer, or else the last peer that has sent a frame since this node started, or else `nil`.
     func lastHeard(of namesakes: [Peer]) -> Peer? {
         namesakes.first { $0.link != nil } ?? namesakes.last { $0.counters.framesReceived > 0 }
     }
 
-    /// Adds a node that was known before the restart.
+    /// Adds a peer from a record that was saved before this node restarted.
     func restorePeer(_ known: KnownPeer) {
         let peer =
             peersByID[known.nodeID]
@@ -27,24 +27,25 @@ extension Kernel {
         if peersByID[known.nodeID] == nil { peers.append(peer) }
         peer.id = known.nodeID
         peer.address = known.address
-        // Earlier versions have recorded incarnations that no node can reach. The node's real count must not seem too
-        // low for ever.
+        // Ignore an impossibly high incarnation number, which earlier releases could record. Otherwise the peer's real
+        // incarnation would appear outdated forever.
         if known.incarnation.rawValue <= Limits.position { peer.incarnation = known.incarnation }
         if known.start > 0 { peer.start = Hello.Start(number: known.start) }
         peersByID[known.nodeID] = peer
     }
 
-    /// The node that hosts a member; added with the member's address if it is not known. `nil` for this node and for
-    /// forgotten ones.
+    /// Returns the peer that hosts `member`, and adds the peer with the member's address if necessary. Returns `nil` if
+    /// the member is on this node or on a forgotten node.
     func peer(hosting member: Member) -> Peer? {
-        // The first configuration of a cluster may name nodes that were forgotten since.
+        // The member's node may have been forgotten, because a cluster's initial configuration can be outdated.
         if let peer = peersByID[member.nodeID] { return peer }
         if member.nodeID == identity.id || mark(of: member.nodeID) == .forgotten { return nil }
         noteNode(of: member)
         return findOrAddPeer(member.nodeID, named: member.id.node, at: member.address)
     }
 
-    /// The node with an identity: a known one, or one that was known by name only, or a new one.
+    /// Returns the peer with the node ID `id`. If the ID is unknown, assigns it to a peer that was known only by name,
+    /// or adds a new peer.
     func findOrAddPeer(_ id: NodeID, named name: NodeName, at address: NodeAddress) -> Peer {
         if let peer = peersByID[id] { return peer }
         let peer: Peer

@@ -3,22 +3,27 @@ import FlotillaFleet
 import FlotillaStorage
 import FlotillaWire
 
-/// How two nodes make sure that they know the same terms and leaders of the clusters that they share. Every ping
-/// carries a digest, a sum of hashes. Only if the digests keep differing do the nodes exchange lists. So an idle
-/// cluster costs no bytes.
+/// Ensures that two nodes agree on the terms and leaders of the clusters that they share. Every ping carries a digest,
+/// which is a sum of one hash for each shared cluster. The nodes exchange full lists of terms and leaders only if the
+/// digests keep differing. An idle cluster therefore causes no network traffic.
 extension Kernel {
-    /// After so many pings with different digests the lists are exchanged, even if the digests are still changing.
+    /// The number of consecutive pings with mismatched digests after which the nodes exchange their leadership lists,
+    /// even if the digests are still changing.
     private static let changingMismatchesMax = 10
-    /// The pause after a list, for each cluster in it. Without a pause, long lists would delay the elections that make
-    /// the digests differ, and so cause more lists. The answer to another node's list does not wait.
+    /// The pause after sending a leadership list, for each cluster in the list. Without a pause, long lists would delay
+    /// the elections that make the digests differ, and so cause more lists. A response to the other node's list does
+    /// not wait for the pause.
     private static let pausePerCluster = Duration.microseconds(200)
-    /// A list of so many clusters fits into one packet, so it can't fill a link.
+    /// The maximum number of clusters in a leadership list that fits into one packet, and therefore cannot saturate a
+    /// connection.
     private static let shortListMax = 20
 
-    /// Compares the digest of a ping with this node's own.
+    /// Compares the digest in a ping with this node's digest for the peer, and exchanges leadership lists if the
+    /// mismatch persists.
     ///
-    /// A single difference may only mean that a change is on its way. So do differences while the digests go on
-    /// changing: when thousands of clusters elect leaders, lists of all of them would only be in the way.
+    /// A single mismatch may only mean that a message is in transit. Mismatches are tolerated for longer while the
+    /// digests keep changing, because full lists would only delay the elections when thousands of clusters elect
+    /// leaders.
     func compare(_ ping: PeerMessage.Ping, with peer: Peer) {
         if ping.digest == peer.digest, ping.count == UInt32(peer.sharedServers.count) {
             peer.digestMismatches = 0
@@ -33,13 +38,15 @@ extension Kernel {
         }
     }
 
-    /// Exchanges the lists with a node, as soon as the pause after the last list has ended.
+    /// Schedules an exchange of leadership lists with `peer`. The exchange starts as soon as the pause after the
+    /// previous list has ended.
     func exchangeLeaderships(with peer: Peer) {
         peer.needsLeaderships = true
         exchangeLeadershipsIfDue(with: peer)
     }
 
-    /// Starts an exchange that is needed, if the pause has ended and no long list is still on its way.
+    /// Starts a scheduled exchange of leadership lists, if the pause after the previous list has ended and no long list
+    /// is still in transit.
     func exchangeLeadershipsIfDue(with peer: Peer) {
         guard peer.needsLeaderships, peer.nextLeaderships <= now else { return }
         if let last = peer.lastLeaderships, !peer.pings.hasPassed(last) { return }
@@ -48,8 +55,8 @@ extension Kernel {
         sendLeaderships(to: peer, wantsAnswer: true)
     }
 
-    /// Sends term and leader of every cluster that this node shares with another. The list includes clusters that are
-    /// excluded from the digest: the other side may have excluded them only because this node did not list them.
+    /// Sends `peer` the term and leader of every cluster that the two nodes share. The list includes the clusters that
+    /// are excluded from the digest, because the peer may have excluded them only because this node did not list them.
     func sendLeaderships(to peer: Peer, wantsAnswer: Bool) {
         peer.counters.leadershipLists += 1
         var rest = peer.allSharedServers[...]
@@ -65,11 +72,13 @@ extension Kernel {
     }
 
     func receive(_ page: PeerMessage.Leaderships, from peer: Peer) {
-        // The node may come up or go down between two pages. A list without some of them would show members as missing.
+        // Collect every page even while the peer is considered down. The peer's status can change between pages, and an
+        // incomplete list would make members appear to be missing.
         peer.listed.formUnion(page.clusters.lazy.map(\.server))
         let listed = page.isLast ? peer.listed : []
         if page.isLast { peer.listed.removeAll() }
-        // Nothing else is taken from a node that is down. Both sides send their lists again once it is up.
+        // Do not process the list further while the peer is considered down. Both nodes send their lists again when the
+        // peer comes up.
         guard peer.isUp else { return }
         for belief in page.clusters {
             guard let server = servers[belief.cluster] else { continue }
@@ -88,38 +97,43 @@ extension Kernel {
         if page.wantsAnswer { sendLeaderships(to: peer, wantsAnswer: false) }
     }
 
-    /// Whether a member has joined another one that has gone on alone, as a server here has. That server does not know it,
-    /// and would tell it that it was removed.
+    /// Returns whether the remote member in `belief` belongs to a different history of the cluster than `server`, as a
+    /// result of independent shrinks. Such a member must be ignored, because `server` does not know the member and
+    /// would tell it that it was removed.
     private func hasOtherHistory(_ belief: PeerMessage.Leaderships.Cluster, than server: HostedServer) -> Bool {
         if belief.history != nil, History(of: server.core).isRival(belief) { return true }
-        // Members that were left behind must be told. Nodes of the first release understand nothing else.
+        // A member that this member's shrink excluded must not be ignored. It must be told of its removal, which is the
+        // only notice that nodes of the first release understand.
         guard !server.leftBehind.isEmpty, !server.leftBehind.contains(where: { $0.uid == belief.server }) else {
             return false
         }
-        // Nobody has joined this server since it has gone on alone, so it has removed nobody either.
+        // If no member has joined since this member's shrink, this member has not removed any member either. An unknown
+        // member must then belong to another history.
         let isStillAlone =
             server.core.configuration.member(server.uid) != nil
             && Self.skipsTerms(server.core.logTerms, at: server.core.configurationIndex)
         return isStillAlone || server.leftBehind.contains { $0.uid == belief.leader }
     }
 
-    /// A member has sent something, so it is there, whatever its node has said before: it may have been started since.
+    /// Marks the remote member `uid` as up because it has sent a message. This overrides earlier reports from its node,
+    /// because the member may have been started since then.
     @inline(never)
     func markMemberUp(_ uid: ServerUID, of server: HostedServer, on peer: Peer) {
         let wasUp = server.core.isUp(uid)
         guard peer.isUp, !wasUp || server.lostMembers.contains(uid),
             server.members.contains(where: { $0.uid == uid && $0.peer === peer })
         else { return }
-        // Its disk may have refused a read at the last start, but not at this one. All members on a node count as up as
-        // soon as the node does, so that does not show which of them are lost.
+        // The member is no longer `lost`: its files may have been unreadable at its node's previous start, but not at
+        // this start. Clear the flag even if the member was considered up, because all members of a node are considered
+        // up as soon as the node connects.
         server.lostMembers.removeAll { $0 == uid }
         if !wasUp { step(server, .peerUp(uid)) }
     }
 
-    /// Another node does not host a server that this one has sent a message to.
+    /// Handles a report from `peer` that it does not host the member `uid`, to which this node has sent a message.
     ///
-    /// If a member should be there, the lists are exchanged. The digests may be the same although the other node hosts
-    /// another server of the cluster.
+    /// If the member was expected on the peer, the nodes exchange leadership lists. The digests alone may not reveal
+    /// the problem, because they also match if the peer hosts a different member of the same cluster.
     func memberIsMissing(_ uid: ServerUID, of cluster: ClusterID, on peer: Peer) {
         guard let server = servers[cluster] else { return }
         let wasUp = server.core.isUp(uid)
@@ -128,10 +142,10 @@ extension Kernel {
         exchangeLeaderships(with: peer)
     }
 
-    /// Another node should have a member of a cluster, but its list does not name it. Most likely the node has missed
-    /// the start, or its server does not know that the one here is a member.
+    /// Handles a member that should be on `peer` but is missing from the peer's leadership list. Usually the peer
+    /// missed the cluster's creation, or the peer's member does not know that `server` belongs to the cluster.
     ///
-    /// The cluster is excluded from the digest for a while. Otherwise both sides would send their lists for ever.
+    /// The cluster is temporarily excluded from the digest. Otherwise the two nodes would exchange lists forever.
     private func memberIsNotListed(of server: HostedServer, on peer: Peer) {
         for member in server.members where member.peer === peer {
             step(server, .peerDown(member.uid))
@@ -142,7 +156,7 @@ extension Kernel {
 }
 
 extension HostedServer {
-    /// The server's line in a list of leaderships.
+    /// This member's entry in a leadership list, which contains the term and leader that the member knows.
     var belief: PeerMessage.Leaderships.Cluster {
         var line = PeerMessage.Leaderships.Cluster(
             cluster: clusterID, server: uid, term: core.term, leader: core.leader)

@@ -1,26 +1,28 @@
 import FlotillaConsensus
 import FlotillaWire
 
-/// A node with which a client wants this one to connect.
+/// A client's pending request that this node connect to another node.
 struct Meeting {
     var peer: Peer
-    /// Whether this request, or one that still waits, has made the node known here.
+    /// Whether the peer was added by this request, or by another request that is still waiting. Such a peer is removed
+    /// again if it never connects.
     var isFirst: Bool
 }
 
-/// Nodes that are introduced to each other while they run, so that a fleet can grow without a list of all nodes in each
-/// configuration.
+/// Connects running nodes to each other at a client's request, so that a fleet can grow without listing all nodes in
+/// every node's configuration.
 extension Kernel {
-    /// How many requests may wait at a time.
+    /// The maximum number of requests to connect to another node that can wait at the same time.
     private static let waitersMax = 256
 
-    /// A client wants this node to connect with another.
+    /// Handles a client's request that this node connect to the node `name` at `address`.
     func meetNode(_ name: NodeName, at address: NodeAddress, _ ticket: RequestTicket) {
         guard name != identity.name else {
             let refusal = FlotillaError(.invalidArgument, "this is node \(name) itself")
             return respond(address == identity.address ? .done : .error(refusal), to: ticket)
         }
-        // Before the node is added: one that no request waits for would be dialled for ever.
+        // Check the limit before adding the peer, because a peer without a waiting request would never be removed and
+        // would be dialled forever.
         guard meetNodeWaiters.count < Self.waitersMax else {
             return respond(
                 .error(FlotillaError(.busy, "too many requests are waiting for nodes to connect")), to: ticket)
@@ -34,11 +36,11 @@ extension Kernel {
         meetNodeWaiters.add(ticket, for: Meeting(peer: peer, isFirst: isFirst))
     }
 
-    /// Answers the requests whose node is connected by now, and those whose time is over. A node that was never there
-    /// is removed again.
+    /// Responds to the requests whose node has connected, and fails the requests whose deadline has passed. A peer that
+    /// was added only for a failed request is removed again.
     func checkMeetNodeWaiters() {
         guard !meetNodeWaiters.isEmpty else { return }
-        // After its disk was replaced, a node has another identity and is another peer with the same name.
+        // Compare by name, because a node with a new data directory connects as a different peer with the same name.
         respond(.done, to: meetNodeWaiters.remove { isUp($0.awaited.peer.name) })
         for (ticket, waiter) in meetNodeWaiters.removeExpired(at: now) {
             let (name, address) = (waiter.peer.name, waiter.peer.seedAddress ?? waiter.peer.address)

@@ -1,9 +1,10 @@
 import FlotillaWire
 
-/// Nodes pass on each other's addresses. So two nodes that get new addresses at the same time find each other by a
-/// third that both have reached.
+/// Forwards the addresses of peers to other peers. Two nodes whose addresses change at the same time can then find each
+/// other through a third node that both have reached.
 extension Kernel {
-    /// Sends the addresses of the other nodes to one that has become connected, and its address to them.
+    /// Sends the addresses of all other connected nodes to the newly connected `peer`, and sends the peer's address to
+    /// those nodes.
     func shareAddresses(of peer: Peer) {
         guard let place = place(of: peer) else { return }
         let others = peers.filter { $0 !== peer && $0.isUp }
@@ -16,8 +17,8 @@ extension Kernel {
         peer.id.map { PeerMessage.Place(node: $0, address: peer.address) }
     }
 
-    /// Dials the nodes that are not connected at the addresses that another node has sent. Only the hello of the node
-    /// that answers there says which one it is.
+    /// Schedules connection attempts to disconnected peers at the addresses that another node has reported. A reported
+    /// address is only a hint, because only the handshake proves which node is at the address.
     func receiveAddresses(_ places: [PeerMessage.Place]) {
         for place in places {
             guard let peer = peersByID[place.node], peer.link == nil, peer.address != place.address,

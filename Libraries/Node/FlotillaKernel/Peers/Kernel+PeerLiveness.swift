@@ -3,11 +3,12 @@ import FlotillaFleet
 import FlotillaStorage
 import FlotillaWire
 
-/// The connections to other nodes, and whether those nodes are up.
+/// Manages the connections to other nodes, and detects whether those nodes are up.
 extension Kernel {
     // MARK: Connections
 
-    /// Uses a connection for a node that has none.
+    /// Makes `link` the active connection to `peer`, which must have no active connection, and sends the initial
+    /// messages.
     func establish(_ link: Link, of peer: Peer) {
         peer.link = link
         peer.listed.removeAll()
@@ -18,10 +19,11 @@ extension Kernel {
         peer.counters.connections += 1
         peer.suspicionTimer.forgive(at: now)
         peer.lastAnswer = now
-        // The ping goes first, since it has the time of this node's clock. A leader there that is elected by the votes
-        // that follow needs it.
+        // Send the ping first, because it carries this node's wall clock time. A member on the peer needs that time if
+        // the votes that follow make it leader.
         sendPing(to: peer, on: link)
-        // It may have changed since the introduction, or since a standby connection was made.
+        // Send the roster again, because it may have changed since the handshake, especially if this connection was on
+        // standby.
         send(roster, to: peer)
         becameUp(peer)
         sendMachineVersions(to: peer)
@@ -30,14 +32,14 @@ extension Kernel {
         dropCandidates()
     }
 
-    /// Closes a connection that is not wanted. What was sent on it before still arrives.
+    /// Closes an unwanted connection after its queued data has been sent.
     func close(_ link: Link) {
         link.role = .refused
         link.closesAfterFlush = true
         markDirty(link)
     }
 
-    /// Closes all connections to a node, which is down then.
+    /// Closes `link` and all standby connections to `peer`, and marks the peer as down.
     func drop(_ link: Link, of peer: Peer, reason: String) {
         close(link)
         peer.link = nil
@@ -46,7 +48,8 @@ extension Kernel {
         wentDown(peer, reason: reason)
     }
 
-    /// A connection to a node was closed, here or there.
+    /// Handles a connection to `peer` that either side has closed, and switches to a standby connection if there is
+    /// one.
     func connectionClosed(_ link: Link, of peer: Peer, reason: String) {
         peer.standby.removeAll { $0 === link }
         guard peer.link === link else { return }
@@ -58,13 +61,13 @@ extension Kernel {
 
     // MARK: Dialling
 
-    /// A node that is connected, but was not reached at its address yet, is dialled this often without a pause, and
-    /// then at this interval.
+    /// The number of quick attempts to reach a connected peer at its advertised address. Further attempts are made
+    /// every `reachInterval`.
     private static let reachAttempts = 3
     private static let reachInterval = Duration.seconds(60)
 
-    /// An attempt to connect to a node has ended. After a failure the next one waits for a random time, which grows
-    /// with the number of failures.
+    /// Handles the end of an attempt to connect to `peer`. After a failure, the next attempt is delayed by a randomized
+    /// exponential backoff.
     func dialEnded(_ peer: Peer, failed: Bool) {
         guard peer.isDialling else { return }
         peer.dial = nil
@@ -72,7 +75,8 @@ extension Kernel {
         guard failed else { return }
         peer.dialFailures += 1
         let shortest = configuration.redialDelay.lowerBound.wholeNanoseconds
-        // An empty node waits only briefly for its fleet, so each address is tried once per interval.
+        // Divide the maximum delay among the peer's addresses, so that each address is tried once per interval. A node
+        // with an empty data directory waits only briefly for its fleet to connect.
         let longest = configuration.redialDelay.upperBound.wholeNanoseconds / UInt64(peer.addressesToDial.count)
         let ceiling = min(longest, shortest << UInt64(min(peer.dialFailures, 16)))
         peer.nextDial = Instant(
@@ -84,15 +88,16 @@ extension Kernel {
         }
     }
 
-    /// Whether a node is not connected, or must prove that it can be reached.
+    /// Returns whether this node should dial `peer`, because the peer is disconnected or its advertised address must be
+    /// verified.
     func needsDial(_ peer: Peer) -> Bool {
         guard peer.link == nil || peer.isToBeReached else { return false }
-        // Another node has taken its name, most likely because the disk was replaced. If the old one comes back, it
-        // dials this node.
+        // Do not dial a peer whose name a running node has taken, most likely after its data directory was replaced. If
+        // the old peer returns, it dials this node.
         return peer.name != identity.name && !peers.contains { $0 !== peer && $0.name == peer.name && $0.isUp }
     }
 
-    /// Dials the nodes that need it.
+    /// Starts a connection attempt for each peer that needs one and whose backoff has elapsed.
     func dialMissingPeers() {
         guard !isStopping, !isForgotten else { return }
         for peer in peers where !peer.isDialling && peer.nextDial <= now && needsDial(peer) {
@@ -112,7 +117,8 @@ extension Kernel {
         if let id = peer.id { deadNodeDetector.cameUp(id, at: now) }
         shutOutUntil = nil
         sendReport(to: peer)
-        // Its disk is there, whatever an operator has said.
+        // The peer's data directory evidently still exists, even if an operator has declared it lost, so stop treating
+        // the peer as missing.
         (peer.missedSince, peer.hasEmptySuccessor) = (nil, false)
         peer.digestMismatches = 0
         versionNews += 1
@@ -120,13 +126,14 @@ extension Kernel {
         notifyMonitors(ofNode: peer.name)
         readmitAll(on: peer)
         peer.deletions.resendAll(at: now)
-        // A member that was left behind with a lost one must hear that before it can replace the lost one.
+        // Send the exclusions from shrinks before the list of `lost` members. An excluded member must learn of its
+        // exclusion before it can try to replace a `lost` member.
         sendLeftBehind(to: peer)
         sendLostServers(to: peer)
         sendEmptyNodes(to: peer)
         sendLeaderships(to: peer, wantsAnswer: false)
         for server in peer.allSharedServers { report(peer, isUp: true, to: server) }
-        // The node must not answer for clusters that were deleted while it was away.
+        // Send the deletions now, so that the peer does not serve clusters that were deleted while it was offline.
         sendDeletions(to: peer)
         findNamesakes(on: peer)
     }
@@ -141,26 +148,30 @@ extension Kernel {
         for server in peer.allSharedServers { report(peer, isUp: false, to: server) }
     }
 
-    /// Tells a server's consensus that its members on a node are up or down.
+    /// Tells the Raft core of `server` that the members on `peer` are up or down.
     private func report(_ peer: Peer, isUp: Bool, to server: HostedServer) {
         for member in server.members where member.peer === peer {
             step(server, isUp ? .peerUp(member.uid) : .peerDown(member.uid))
         }
     }
 
-    /// Another node is stopping. It stays down until it connects again.
+    /// Handles a peer's announcement that it is shutting down. The peer is considered down until it opens a new
+    /// connection.
     func receiveGoodbye(from peer: Peer) {
         peer.isLeaving = true
         wentDown(peer, reason: "it is stopping")
     }
 
-    /// A frame, or a part of one, has come from a node. Any byte is a sign of life.
+    /// Updates the failure detector after a frame, or part of a frame, has arrived from `peer`. Any received byte shows
+    /// that the peer is alive.
     func noteSignOfLife(of peer: Peer, _ type: FrameType?, on link: Link, isWhole: Bool) {
         peer.suspicionTimer.heard(at: now, isRegular: isWhole && type == .pong)
         switch type {
-        // A ping may wait for long behind many entries. The acknowledgements of those are answers as well.
+        // Treat all of these replies as proof that the peer receives this node's messages, because a ping can be queued
+        // behind many entries for a long time.
         case .pong, .appendReply, .voteReply, .readRoundReply, .readIndexReply: peer.lastAnswer = now
-        // Its answers may wait behind its own bulk data. It sends that only to nodes that it hears.
+        // Treat bulk data as a response too. The peer's replies may be queued behind that data, and the peer sends bulk
+        // data only to nodes from which it receives messages.
         case .appendEntries, .snapshotPart, .entriesReply, .forwardedCommand:
             guard peer.isUp, peer.link === link else { break }
             peer.lastAnswer = now
@@ -170,15 +181,18 @@ extension Kernel {
         if !peer.isUp, peer.link != nil, !peer.isLeaving, answers(peer) { becameUp(peer) }
     }
 
-    /// Whether another node receives what this one sends, as far as its answers show. If a connection works in one
-    /// direction only, the node counts as down, so that no leader stays one because of it. Pings may wait behind many
-    /// other frames, so an answer has as much time as the longest silence that is allowed.
+    /// Returns whether `peer` has responded recently, which shows that it receives this node's messages.
+    ///
+    /// A peer whose connection works in only one direction is considered down, so that such a connection cannot keep a
+    /// leader in office. A response may take up to `suspicionCeiling`, because pings can be queued behind many other
+    /// frames.
     private func answers(_ peer: Peer) -> Bool { now <= peer.lastAnswer + configuration.suspicionCeiling }
 
-    /// Sends pings that are due, and takes nodes for down that have been silent for too long.
+    /// Sends the pings that are due, and marks peers as down if they have been unresponsive for too long.
     func checkPeers(wasStopped: Bool) {
         for peer in peers {
-            // The node may have been back while this process stood still.
+            // Restart the wait before a rebuild, because the missing node may have returned while this process was
+            // suspended.
             if wasStopped, peer.missedSince != nil { peer.missedSince = now }
             guard let link = peer.link else { continue }
             if wasStopped {
@@ -201,8 +215,8 @@ extension Kernel {
         }
     }
 
-    /// Whether a node answers nothing that is sent over the connection in use, though it sends over another one. The
-    /// first has broken there, and this side did not notice.
+    /// Returns whether `peer` no longer responds on the active connection, but is still sending on a standby
+    /// connection. In that case the active connection has failed on the peer's side without this node noticing.
     private func usesOtherConnection(_ peer: Peer) -> Bool {
         !peer.isUp && !peer.isLeaving && !peer.standby.isEmpty && !answers(peer)
             && !peer.suspicionTimer.suspects(at: now)
@@ -227,8 +241,8 @@ extension Kernel {
         if let sequence = next.pong { write(.pong(ping(for: peer, sequence: sequence)), to: link) }
     }
 
-    /// The contents of a ping, and of the answer to one: the state of this node, and the digest of the clusters that
-    /// both share.
+    /// Returns the payload of a ping or pong for `peer`, which contains this node's status and the digest of the
+    /// clusters that both nodes share.
     func ping(for peer: Peer, sequence: UInt64) -> PeerMessage.Ping {
         var ping = PeerMessage.Ping(
             sequence: sequence, digest: peer.digest, count: UInt32(peer.sharedServers.count),
@@ -237,13 +251,14 @@ extension Kernel {
         return ping
     }
 
-    /// Takes the state of another node from a ping, or from the answer to one.
+    /// Updates the status of `peer` from a ping or pong that the peer has sent.
     func receive(_ ping: PeerMessage.Ping, from peer: Peer) {
         peer.lastBatch = max(peer.lastBatch, ping.lastBatch)
         peer.isFull = ping.isFull ?? false
         if peer.isFull { peer.lastFull = now }
         peer.freeCapacity = ping.freeCapacity
-        // After a long way the clock seems to be behind. That does no harm: it never puts a log ahead.
+        // Network delay makes the peer's clock appear to lag. That error is harmless, because it can never move the
+        // timestamps of a Raft log forward.
         peer.wallClock = ping.wallClock.map { ClockReading($0, at: now) }
         peer.features.notePing(ping)
         compare(ping, with: peer)

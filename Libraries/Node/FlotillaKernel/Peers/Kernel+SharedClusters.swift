@@ -2,10 +2,11 @@ import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
-/// Which nodes share a server's cluster: those that host its other members, as far as the server knows. Each `Peer` has
-/// a set of these servers, and a digest of them for its pings.
+/// Tracks which peers host the other members of each local member's cluster. Each `Peer` has the set of local members
+/// with which it shares a cluster, and a digest of their terms and leaders that pings carry.
 extension Kernel {
-    /// Finds the nodes of the other members again, after the configuration has changed.
+    /// Recomputes the other members of the cluster of `server` and their nodes. Called after the configuration has
+    /// changed.
     func refreshMembers(of server: HostedServer) {
         server.versionNewsSeen = 0
         server.hasOpenMove = server.core.configuration.move != nil
@@ -23,13 +24,14 @@ extension Kernel {
         }
     }
 
-    /// The other members, followed by the leader if the configuration here does not name it. That happens in two cases:
-    /// a leader that was removed leads until its removal is committed, and a server whose log is behind may not know
-    /// the leader's entry yet.
+    /// Returns the cluster's other members, followed by the leader if the leader is not in this member's configuration.
+    /// That happens in two cases: a removed leader remains leader until its removal is committed, and a lagging member
+    /// may not have the entry that added the leader yet.
     private func memberLinks(of server: HostedServer) -> [MemberLink] {
         guard !server.core.isRemoved else { return [] }
         var links: [MemberLink] = []
-        // A server that is about to join knows only the first members of the cluster.
+        // Ignore the configuration of a member that has not joined yet, because that member knows only the cluster's
+        // initial members.
         if server.core.hasBeenMember {
             links = server.core.configuration.members.filter { $0.uid != server.uid }.map { member in
                 MemberLink(uid: member.uid, peer: peer(hosting: member), isVoter: member.isVoter)
@@ -42,7 +44,7 @@ extension Kernel {
         return links
     }
 
-    /// Refreshes the members if the old or the new leader is in no configuration that the server has.
+    /// Calls `refreshMembers` after a leader change if the old or the new leader is not in the member's configuration.
     func refreshLeader(of server: HostedServer) {
         let leader = server.core.leader
         let isNew = leader.map { uid in uid != server.uid && !server.members.contains { $0.uid == uid } } ?? false
@@ -50,7 +52,7 @@ extension Kernel {
         if isNew || isOldLeft { refreshMembers(of: server) }
     }
 
-    /// Refreshes the members once the server has learned that it was removed from its cluster, or that its removal was
+    /// Calls `refreshMembers` if `server` has learned that it was removed from its cluster, or that its removal was
     /// undone.
     @inline(__always)
     func updateRemovalStatus(of server: HostedServer) {
@@ -60,7 +62,8 @@ extension Kernel {
     private func removalStatusChanged(of server: HostedServer) {
         server.isRemovalHandled = server.core.isRemoved
         refreshMembers(of: server)
-        // No leader tells it any more what is committed, so its clients would wait in vain.
+        // Fail the pending commands, because a removed member no longer learns which entries are committed, and its
+        // clients would wait in vain.
         if server.core.isRemoved { rejectAllCommands(of: server) }
     }
 
@@ -87,13 +90,13 @@ extension Kernel {
         peer.digest &-= server.digestHash
     }
 
-    /// Removes a server from the sets and digests of all nodes.
+    /// Removes `server` from the shared and excluded sets, and from the digests, of all peers.
     func stopSharing(_ server: HostedServer) {
         for peer in server.sharingPeers { stopSharing(server, with: peer) }
         for peer in peers { peer.excludedServers.remove(server) }
     }
 
-    /// Updates the digests after the server's term or leader has changed.
+    /// Updates the peers' digests after the term or leader of `server` has changed.
     func updateDigests(of server: HostedServer) {
         let hash = digestHash(of: server)
         guard hash != server.digestHash else { return }
@@ -121,25 +124,28 @@ extension Kernel {
 
     // MARK: Clusters that the other side does not share
 
-    /// Excludes a cluster from the digest of a node for `KernelConfiguration.lateStartInterval`.
+    /// Excludes the cluster of `server` from the digest for `peer` for the duration of
+    /// `KernelConfiguration.lateStartInterval`.
     func exclude(_ server: HostedServer, on peer: Peer) {
         guard server.sharingPeers.contains(where: { $0 === peer }) else { return }
         stopSharing(server, with: peer)
         peer.excludedServers.insert(server, now + configuration.lateStartInterval)
     }
 
-    /// Includes an excluded cluster in the digest again.
+    /// Includes the cluster of `server` in the digest for `peer` again, if the cluster was excluded.
     func readmit(_ server: HostedServer, on peer: Peer) {
         guard peer.excludedServers.remove(server) else { return }
         if !server.sharingPeers.contains(where: { $0 === peer }) { startSharing(server, with: peer) }
     }
 
-    /// Includes all excluded clusters again, for a new connection: the lists are exchanged then anyway.
+    /// Includes all excluded clusters in the digest for `peer` again. Called when the peer comes up, because the nodes
+    /// then exchange leadership lists anyway.
     func readmitAll(on peer: Peer) {
         for server in peer.excludedServers.servers { readmit(server, on: peer) }
     }
 
-    /// Includes the clusters again that were excluded for long enough, and exchanges the lists once more.
+    /// Includes the clusters whose exclusion has expired in the peers' digests again, and schedules another exchange of
+    /// leadership lists.
     func checkExcludedServers() {
         for peer in peers where peer.isUp && !peer.excludedServers.isEmpty {
             let due = zip(peer.excludedServers.servers, peer.excludedServers.notes).filter { $0.1 <= now }

@@ -1,45 +1,48 @@
 import FlotillaConsensus
 import FlotillaWire
 
-/// What this node knows of another one.
+/// The state that this node keeps about another node.
 final class Peer {
     // MARK: Identity
 
     let name: NodeName
-    /// Where the node says that it can be reached; until its first hello, where the configuration or a member's entry
-    /// says so.
+    /// The address that the peer advertises. Before the peer's first handshake, the address comes from the `peers`
+    /// setting or from a cluster's configuration.
     var address: NodeAddress
-    /// `nil` while only a name and an address are known, from the configuration or a request.
+    /// The peer's node ID, or `nil` while only a name and an address are known from the settings or a client's request.
     var id: NodeID?
-    /// Why a node of another fleet was refused that has answered at its address since it last connected.
+    /// The reason why a node of another fleet was refused at this peer's address, or `nil` if that has not happened
+    /// since the peer last connected.
     var refusalOfStranger: String?
     var isStranger: Bool { refusalOfStranger != nil }
-    /// The address that clients are told. They would take a node of another fleet for this one, and port 0 leads nowhere.
+    /// The address that is reported to clients. If a node of another fleet is using the address, the port is replaced
+    /// with 0, so that clients cannot connect to that node by mistake.
     var addressForClients: NodeAddress { isStranger && !isUp ? NodeAddress(host: address.host, port: 0) : address }
-    /// How often the node was started.
+    /// The number of times that the peer has been started.
     var incarnation = Incarnation(0)
-    /// The start of this incarnation, from the node's hello; `nil` until one has come.
+    /// The identifiers of the peer's current run from its handshake, or `nil` until they are known.
     var start: Hello.Start?
-    /// The newest batch of its write-ahead log that the node has ever said to be durable.
+    /// The highest write-ahead log batch number that the peer has ever reported as durable.
     var lastBatch: UInt64 = 0
-    /// The numbers of starts that were refused because they were on old copies of the disk. Starts that follow them are
-    /// refused too.
+    /// The numbers of the peer's runs that were refused because they used an outdated copy of the data directory. Later
+    /// runs on the same copy are also refused.
     var refusedStarts: Set<UInt64> = []
 
     // MARK: Connections
 
-    /// The connection in use; `nil` while there is none. The node can be down although it has one.
+    /// The active connection, or `nil` if there is none. The peer can be considered down even though it has a
+    /// connection.
     var link: Link?
-    /// Other connections, which both nodes have opened at the same time. One replaces `link` when that is closed. Empty
-    /// while `link` is `nil`.
+    /// Additional connections that exist because both nodes dialled at the same time. One of them replaces `link` when
+    /// `link` is closed. Empty while `link` is `nil`.
     var standby: [Link] = []
-    /// Whether the node is connected, answers, and has not been silent for too long.
+    /// Whether the peer is connected, responds to this node's messages, and is not suspected by the failure detector.
     var isUp = false
-    /// Whether the node has said that it is stopping. Only a new connection resets this.
+    /// Whether the peer has announced that it is shutting down. Only a new connection resets this flag.
     var isLeaving = false
     var suspicionTimer: SuspicionTimer
-    /// When the node last answered something that this one has sent. A node that sends, but never answers, does not
-    /// receive.
+    /// The time at which the peer last responded to a message from this node. A peer that sends messages but never
+    /// responds is assumed not to receive this node's messages.
     var lastAnswer: Instant
     var nextPing: Instant
     var pings = PingExchange()
@@ -53,84 +56,91 @@ final class Peer {
 
     // MARK: Dialling
 
-    /// The number of the attempt that is under way.
+    /// The number of the running connection attempt, or `nil` if no attempt is running.
     var dial: UInt64?
     var isDialling: Bool { dial != nil }
     var nextDial: Instant
-    /// How many attempts have failed in a row.
+    /// The number of consecutive failed connection attempts.
     var dialFailures = 0
-    /// Whether it was connected, or an attempt has ended, since this node's start.
+    /// Whether the peer has connected, or a connection attempt has finished, since this node started.
     var wasTried = false
-    /// Addresses from the configuration and from other nodes, if they differ from `address`. They are tried in turn.
+    /// The peer's address from the settings, if it differs from `address`. `reportedAddress` is the same for an address
+    /// that another node has reported. Connection attempts rotate through all addresses.
     var seedAddress: NodeAddress?
     var reportedAddress: NodeAddress?
-    /// A connected node must be reached at the address that it advertises, because other nodes know no other address.
+    /// The addresses at which to dial the peer. A connected peer is dialled only to verify its advertised address,
+    /// because other nodes know no other address.
     var addressesToDial: [NodeAddress] {
         [address] + (link == nil ? [seedAddress, reportedAddress].compactMap { $0 } : [])
     }
 
-    // MARK: What the node has said of itself
+    // MARK: Status reported by the peer
 
     /// What the node supports, according to its latest hello and ping.
     var features = RemoteCapabilities()
     /// What the current connection supports. No feature is announced while the node is disconnected.
     var linkFeatures: RemoteCapabilities { link?.features ?? RemoteCapabilities() }
     var willingness = Willingness.willing
-    /// The names that both nodes hold, or may hold, for different clusters. Empty while it is down.
+    /// The names that this node and the peer are known or suspected to use for different clusters. Empty while the peer
+    /// is down.
     var namesakes: [ClusterName: Namesake] = [:]
-    /// When it may be asked about these again.
+    /// The earliest time at which the peer may be asked about `namesakes` again.
     var nextNamesakeCheck: Instant
-    /// Whether it has no room for commands.
+    /// Whether the peer reports that it lacks the memory or disk space for new commands.
     var isFull = false
-    /// How much its clusters may grow.
+    /// The free memory and disk space that the peer has reported.
     var freeCapacity = FreeCapacity()
-    /// When it has last said that it has no room; `nil` if it never has.
+    /// The time at which the peer last reported a lack of memory or disk space, or `nil` if it never has.
     var lastFull: Instant?
-    /// Its wall clock; `nil` if it has not sent that.
+    /// The latest reading of the peer's wall clock, or `nil` if the peer has not sent its time.
     var wallClock: ClockReading?
-    /// Its state machines, and the versions of each that it can run.
+    /// The names of the peer's state machines, each with the range of versions that the peer supports.
     var machines: [String: ClosedRange<MachineVersion>] = [:]
-    /// How far it has got with the deleted clusters that this node remembers.
+    /// The progress of informing the peer about the deleted clusters that this node has recorded.
     var deletions = DeletionProgress()
 
     // MARK: Empty data directories
 
-    /// Other nodes that came back with an empty data directory, as this one has said.
+    /// The nodes that this peer reports as having restarted with an empty data directory.
     var emptyNodes: [NodeName] = []
-    /// Since when another node has been up under this one's name, with an empty data directory. Members on this one are
-    /// not replaced before it has been missed for some time. `nil` while there is no such node.
+    /// The start of the waiting time before this peer's members are rebuilt. Set when another node is up under the
+    /// peer's name with an empty data directory, and reset to `nil` when this peer comes up again.
     var missedSince: Instant?
-    /// Whether a node of its name has been seen that had never had a server.
+    /// Whether another node with this peer's name has been seen that had never hosted a member.
     var hasEmptySuccessor = false
-    /// Whether this node has connected to the other at its address, and whether it is to try that although they are
-    /// connected.
+    /// Whether this node has successfully dialled the peer at its advertised address. `isToBeReached` requests such a
+    /// test even though the peer is already connected.
     var wasReached = false
     var isToBeReached = false
 
     // MARK: Shared clusters
 
-    /// The sum of the `digestHash` of all `sharedServers`. Pings carry it.
+    /// The sum of the `digestHash` values of all members in `sharedServers`. Pings carry the digest, so that the nodes
+    /// can detect that they disagree about terms or leaders.
     var digest: UInt64 = 0
-    /// Servers of this node whose cluster has a member there, as far as they know.
+    /// The local members whose clusters also have a member on the peer, according to the local members' configurations.
     var sharedServers = ServerSet<Void>()
-    /// Servers that should be among these, but the other node has not listed their cluster. Each has a note until when
-    /// it is excluded from `sharedServers` and `digest`.
+    /// The local members that are temporarily excluded from `sharedServers` and `digest`, because the peer's leadership
+    /// list did not contain their cluster. Each member's note is the time at which the exclusion ends.
     var excludedServers = ServerSet<Instant>()
-    /// The servers of both sets.
+    /// The members in `sharedServers` and `excludedServers`.
     var allSharedServers: [HostedServer] {
         excludedServers.isEmpty ? sharedServers.servers : sharedServers.servers + excludedServers.servers
     }
-    /// Whether `allSharedServers` has any.
+    /// Whether `allSharedServers` is non-empty.
     var hasServers: Bool { !sharedServers.isEmpty || !excludedServers.isEmpty }
-    /// How many pings in a row had another digest, and the digests of the last of them.
+    /// The number of consecutive pings whose digest differed from `digest`. `differingDigests` holds both digests from
+    /// the last such ping.
     var digestMismatches = 0
     var differingDigests: (own: UInt64, other: UInt64) = (0, 0)
-    /// Whether the lists of clusters are to be exchanged, and the earliest time for that.
+    /// Whether an exchange of leadership lists with the peer is scheduled. `nextLeaderships` is the earliest time for
+    /// the exchange.
     var needsLeaderships = false
     var nextLeaderships = Instant(nanoseconds: 0)
-    /// The end of the last long list.
+    /// The position in the outgoing stream of the last long leadership list, which is used to determine whether the
+    /// list is still in transit.
     var lastLeaderships: PingExchange.Mark?
-    /// The servers in the pages of the other node's list that have come so far. Empty between two lists.
+    /// The members in the pages of the peer's leadership list that have arrived so far. Empty between lists.
     var listed: Set<ServerUID> = []
 
     var counters = PeerCounters()
@@ -148,8 +158,9 @@ final class Peer {
         lastAnswer = now
     }
 
-    /// What shows that a node with this identity runs on an old copy of its data directory, or that its disk has lost
-    /// records that were durable; `nil` if nothing does. A lower incarnation shows nothing: the hello may be late.
+    /// Returns a description of the evidence in a handshake that the peer runs on an outdated copy of its data
+    /// directory, or that its disk has lost durable records. Returns `nil` if there is no evidence. A lower incarnation
+    /// number is not evidence, because the handshake may have been delayed.
     func signOfOldCopy(_ saidIncarnation: Incarnation, _ said: Hello.Start) -> String? {
         if refusedStarts.contains(said.number) || refusedStarts.contains(said.previous) {
             return "it goes on from a start that was refused before"
@@ -167,7 +178,7 @@ final class Peer {
     }
 }
 
-/// Metrics of another node.
+/// The counters that this node keeps for the metrics of one peer.
 struct PeerCounters {
     var framesReceived: UInt64 = 0
     var connections: UInt64 = 0

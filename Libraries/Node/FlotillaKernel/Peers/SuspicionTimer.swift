@@ -3,8 +3,8 @@ import FlotillaConsensus
 /// Suspects that another node is down when the node has not responded for too long. Only `DeadNodeDetector` declares a
 /// node dead.
 ///
-/// The timeout is the mean time between responses to pings plus eight mean deviations, within a floor and a ceiling. A
-/// slow or busy connection therefore gets more time, as with TCP's retransmission timer (RFC 6298).
+/// The timeout is the mean silence before a response to a ping plus eight mean deviations, within a floor and a
+/// ceiling. A slow or busy connection therefore gets more time, as with TCP's retransmission timer (RFC 6298).
 struct SuspicionTimer {
     private let floor: UInt64
     private let ceiling: UInt64
@@ -20,12 +20,13 @@ struct SuspicionTimer {
         deviation = interval.wholeNanoseconds / 2
     }
 
-    /// The longest silence that is no reason for suspicion, in nanoseconds.
+    /// The time without a frame after which the node is suspected to be down, in nanoseconds.
     var limit: UInt64 { min(max(mean &+ 8 &* deviation, floor), ceiling) }
 
-    /// A frame has come.
+    /// Records that a frame has arrived from the node.
     ///
-    /// - Parameter isRegular: whether it is an answer to a ping. Only these come regularly enough for the mean.
+    /// - Parameter isRegular: Whether the frame is a response to a ping. Only those frames arrive regularly enough to
+    ///   update the mean.
     mutating func heard(at now: Instant, isRegular: Bool) {
         let interval = now > lastSign ? now.nanoseconds - lastSign.nanoseconds : 0
         lastSign = max(lastSign, now)
@@ -35,15 +36,16 @@ struct SuspicionTimer {
         mean = (7 * mean + interval) / 8
     }
 
-    /// Forgets the silence until now: after this process itself stood still, others only seem to have been silent.
+    /// Restarts the timeout at `now`. Called for a new connection, and after this process was suspended, which makes
+    /// other nodes falsely appear unresponsive.
     mutating func forgive(at now: Instant) { lastSign = max(lastSign, now) }
 
-    /// Whether the silence is so long that the connection should be replaced.
+    /// Returns whether no frame has arrived for so long that the connection should be closed and reopened.
     func isHopeless(at now: Instant) -> Bool {
         now > lastSign && now.nanoseconds - lastSign.nanoseconds > 2 &* ceiling
     }
 
-    /// Whether the silence is longer than `limit`.
+    /// Returns whether no frame has arrived for longer than `limit`.
     func suspects(at now: Instant) -> Bool {
         now > lastSign && now.nanoseconds - lastSign.nanoseconds > limit
     }

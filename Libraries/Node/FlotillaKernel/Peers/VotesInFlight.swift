@@ -1,13 +1,14 @@
 import FlotillaWire
 
-/// The requests for votes that are on their way to one node, by their targets.
+/// The vote requests that are in transit to one node, indexed by target member.
 ///
-/// A candidate repeats its request several times a second. On a slow link, the copies of many clusters would come faster than
-/// they leave, and no election would end. So a request is not sent while the same one is still in the stream.
+/// A candidate repeats its request several times per second. On a slow connection, the repeated requests of many
+/// clusters would be queued faster than they can be sent, and no election would finish. A request is therefore not sent
+/// while an identical request is still in transit.
 struct VotesInFlight {
     private var requests: [ServerUID: (request: VoteRequest, mark: PingExchange.Mark)] = [:]
 
-    /// Whether to send a request. It counts as sent then.
+    /// Returns whether to send `request`, and if so, records the request as in transit.
     mutating func admit(_ request: VoteRequest, to target: ServerUID, _ pings: PingExchange) -> Bool {
         if let last = requests[target], last.request == request, !pings.hasPassed(last.mark) { return false }
         requests[target] = (request, pings.mark)
@@ -16,7 +17,7 @@ struct VotesInFlight {
 
     mutating func answered(by target: ServerUID) { requests[target] = nil }
 
-    /// Forgets the requests that have arrived and got no answer.
+    /// Stops tracking the unanswered requests that must have arrived, because the node has answered a later ping.
     mutating func forgetPassed(_ pings: PingExchange) {
         if !requests.isEmpty { requests = requests.filter { !pings.hasPassed($0.value.mark) } }
     }

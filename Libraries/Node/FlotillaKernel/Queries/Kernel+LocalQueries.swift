@@ -3,14 +3,16 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-/// Called once, with a machine to read or the reason why it can't be read. It must not keep the machine.
+/// A closure that is called once, with either a state machine to read or the reason why the state machine cannot be
+/// read. The closure must not retain the state machine.
 package typealias StateLook = (Result<(machine: HostedMachine, context: QueryContext), FlotillaError>) -> Void
 
-/// Queries from the process that runs the node. They read the machine itself, without a connection.
+/// Serves queries from the node's own process. These queries read the state machine directly, without a connection.
 extension Kernel {
-    /// Shows the machine of a cluster's server on this node, as soon as its state is as fresh as `consistency` asks.
+    /// Calls `look` with the state machine of this node's member of `cluster`, as soon as the state is recent enough
+    /// for `consistency`.
     ///
-    /// - Parameter patience: how long to wait for that at most.
+    /// - Parameter patience: The maximum time to wait for a sufficiently recent state.
     package func look(
         at cluster: ClusterName, _ consistency: QueryConsistency, patience: Duration, _ look: @escaping StateLook
     ) {
@@ -24,7 +26,7 @@ extension Kernel {
         serve(ticket, consistency, 1, by: server)
     }
 
-    /// Refuses all waiting queries, because the node stops.
+    /// Fails all waiting queries. Called when the node shuts down.
     package func refuseReads() {
         let error = FlotillaError(.shuttingDown, "node \(identity.name) is stopping")
         for server in servers {

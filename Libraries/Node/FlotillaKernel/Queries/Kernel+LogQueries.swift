@@ -3,15 +3,17 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Queries that need entries of the log. Entries that are not in memory are fetched from segments first.
+/// Completes queries whose results need entries of the Raft log. Entries that are not in memory are read from segments
+/// first.
 extension Kernel {
-    /// How often a query is evaluated before its client must ask again. Twice is nearly always enough: a third time is
-    /// needed only if the entry was overwritten and removed from the log before it was read.
+    /// The maximum number of times that a query is evaluated before it fails with `busy`. Two evaluations are nearly
+    /// always enough. A third is needed only if the value was overwritten and its entry was compacted before the entry
+    /// could be read.
     private static let attemptsMax = 4
 
-    /// Answers a query from entries in memory.
+    /// Completes `read` if all the entries that it needs are in memory.
     ///
-    /// - Returns: `false` if some are not there. Nothing has happened then.
+    /// - Returns: `false` if any entry is not in memory, in which case the call has no effect.
     func finishFromMemory(_ read: WaitingEntryRead, of server: HostedServer) -> Bool {
         var entries: [ByteBuffer?] = []
         entries.reserveCapacity(read.pending.indexes.count)
@@ -23,7 +25,7 @@ extension Kernel {
         return true
     }
 
-    /// Hands entries over to whoever has asked for them.
+    /// Delivers the log entries to the query, state machine or auxiliary state that requested them.
     func finish(_ read: WaitingEntryRead, with entries: ReadEntries, of server: HostedServer) {
         switch read.reader {
         case .query(let query): finish(query, read.pending, with: entries, of: server)
@@ -39,7 +41,8 @@ extension Kernel {
         }
     }
 
-    /// Answers a query from the entries that it needs, or evaluates it again if they do not fit.
+    /// Answers a query from the log entries that it requested, or evaluates the query again if the state machine cannot
+    /// build the result from those entries.
     private func finish(
         _ query: WaitingEntryRead.Query, _ pending: PendingRead, with entries: ReadEntries, of server: HostedServer
     ) {
@@ -53,7 +56,7 @@ extension Kernel {
         if !isAnswered { evaluateAgain(query, of: server) }
     }
 
-    /// Evaluates a query again, in the state as it is now.
+    /// Evaluates a query again against the current state, or rejects the query after `attemptsMax` evaluations.
     func evaluateAgain(_ query: WaitingEntryRead.Query, of server: HostedServer) {
         guard let link = links[query.link] else { return }
         markDirty(link)
@@ -61,7 +64,8 @@ extension Kernel {
             let error = FlotillaError(.busy, "the entries that the query needs change faster than they can be read")
             return reject([query.correlation], server: server.uid, error, on: link)
         }
-        // A snapshot may have been installed since the last time, and its state may not be readable yet.
+        // Check the state machine again, because a snapshot may have been installed since the last evaluation, and may
+        // not be restored yet.
         if let refusal = refusalOfAnswers(by: server) {
             return reject([query.correlation], server: server.uid, refusal, on: link)
         }
@@ -78,7 +82,8 @@ extension Kernel {
         }
     }
 
-    /// Tells whoever has asked for entries why they can't be read.
+    /// Reports to the client that requested log entries why the entries cannot be read. If the state machine requested
+    /// the entries, the failure is logged instead.
     func refuse(_ read: WaitingEntryRead, of server: HostedServer, _ reason: String, _ code: FlotillaError.Code) {
         switch read.reader {
         case .query(let query):

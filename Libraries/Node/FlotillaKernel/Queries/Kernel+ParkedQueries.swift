@@ -4,13 +4,14 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-/// The servers that have applied entries since some of their parked queries were checked. All their checks together
-/// get 5 % of the event loop's time, so under load one check covers many entries.
+/// Schedules the rechecking of parked watch queries, which wait for new events, on the members that have applied
+/// entries since the last check. All rechecks together get 5% of the event loop's time, so under load one check covers
+/// many entries.
 struct Rechecks {
     private var flows = FairQueue(headStart: Int(TurnBudget.stepNanoseconds))
     private var pauseEnd = Instant(nanoseconds: 0)
 
-    /// When the next step is due; `nil` if there is nothing to check.
+    /// The time at which the next recheck is due, or `nil` if no member needs a recheck.
     var deadline: Instant? { flows.isEmpty ? nil : pauseEnd }
 
     mutating func add(_ flow: Int) { flows.wake(flow) }
@@ -23,12 +24,16 @@ struct Rechecks {
     }
 }
 
-/// The queries of watches wait in the node until the machine has news for them.
+/// Implements long polling for watches. A watch's query is *parked* on the node until the state machine has new events
+/// for the watch.
 extension Kernel {
-    /// After this time a parked query is answered without news, so that its client's position in the history keeps up.
+    /// The time after which a parked watch query is answered even without new events, so that the client's position in
+    /// the history keeps advancing.
     private static let parkingTime = Duration.seconds(1)
 
-    /// - Returns: `false` if the query must be answered.
+    /// Parks a watch query until the state machine has new events for it.
+    ///
+    /// - Returns: `false` if the query was not parked and must be answered now.
     func park(_ ticket: WaitingReads.Ticket, in server: HostedServer) -> Bool {
         var queries = QueryBatch.Cursor(verified: ticket.body)
         guard let (correlation, query) = queries.next(), let later = server.machine.queryToRepeat(for: query) else {
@@ -43,12 +48,13 @@ extension Kernel {
         return true
     }
 
-    /// Answers the parked queries whose time is up.
+    /// Answers the parked watch queries whose deadline has passed.
     func unparkLateQueries(of server: HostedServer) {
         for ticket in server.reads.removeExpiredParked(now) { answer(ticket, from: server) }
     }
 
-    /// Checks some parked queries, if that is due.
+    /// Checks parked watch queries for new events, as far as the time budget allows, and answers the queries that have
+    /// events.
     func recheckParkedQueries() {
         while budget.hasTime, let flow = rechecks.next(at: now) {
             guard let server = servers[flow: flow] else { continue }

@@ -4,12 +4,12 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Queries. They are answered at once, or wait until the leader is confirmed and the entries are applied that they must
-/// see.
+/// Serves clients' queries. Depending on its consistency, a query is answered immediately, or waits until a majority
+/// has confirmed the leader and the member has applied the entries that the query must observe.
 extension Kernel {
     /// Handles a `queries` frame from a client.
     func receiveQueries(_ body: ByteBuffer, on link: Link) throws(WireError) {
-        // The whole frame is read before anything is answered, so that a broken frame is refused as a whole.
+        // Decode the whole frame before answering any query, so that a malformed frame is rejected as a whole.
         var count: UInt64 = 0
         var waits = false
         let (uid, consistency) = try QueryBatch.decode(body) { _, _, entry in
@@ -56,16 +56,19 @@ extension Kernel {
         }
     }
 
-    /// Asks a member's aux state once the member has applied all that was acknowledged before.
+    /// Passes a command to the member's auxiliary state with linearizable consistency, that is, after the member has
+    /// applied all commands that were acknowledged before this request.
     func askConsistently(_ command: ByteBuffer, _ correlation: UInt64, of server: HostedServer, over link: Link) {
         let ticket = WaitingReads.Ticket(
             link: link.id, body: command, deadline: now + configuration.readPatience, aux: correlation)
         serve(ticket, .consistent, 1, by: server)
     }
 
-    /// Responds to a request once a majority has confirmed a leader. For answers that a deposed leader could get wrong.
+    /// Responds to a request after a majority has confirmed that `leader` is still the leader. Use this method for
+    /// responses that a deposed leader could get wrong.
     ///
-    /// - Parameter needsMachine: whether the machine must have applied all that was committed before.
+    /// - Parameter needsMachine: Whether the state machine must also have applied all entries that were committed
+    ///   before the request.
     func respondOnceConfirmed(
         _ leader: HostedServer, to link: LinkID, correlation: UInt64, needsMachine: Bool,
         _ answer: @escaping (HostedMachine) -> ClientResponse
@@ -73,7 +76,7 @@ extension Kernel {
         var ticket = WaitingReads.Ticket(link: link, body: ByteBuffer(), deadline: now + configuration.readPatience)
         ticket.isForLeader = true
         ticket.needsMachine = needsMachine
-        // Only this kernel calls the closure, so it is alive then.
+        // `unowned` is safe because only this kernel calls the closure.
         ticket.look = { [unowned self] result in
             guard let link = links[link] else { return }
             switch result {
@@ -81,26 +84,31 @@ extension Kernel {
             case .failure(let error): respond(.error(error), to: link, correlation: correlation)
             }
         }
-        // It counts as no query in the metrics.
+        // Pass a count of 0, so that the metrics do not count this read as a query.
         serve(ticket, .consistent, 0, by: leader)
     }
 
-    /// Refuses a query if there is no state that could answer it.
+    /// Returns whether the member has a state machine that can answer queries. If not, this method also rejects the
+    /// query.
     private func mayAnswer(_ ticket: WaitingReads.Ticket, _ server: HostedServer) -> Bool {
         guard let refusal = refusalOfAnswers(by: server) else { return true }
         refuse(ticket, of: server, refusal)
         return false
     }
 
-    /// Why a server has no state that could answer queries; `nil` if it has one.
+    /// Returns the error for queries if the member is halted or its state machine is not restored yet, and `nil`
+    /// otherwise.
     func refusalOfAnswers(by server: HostedServer) -> FlotillaError? {
         if let failure = server.failure { return halted(server, failure) }
         guard server.restore.isMachineMissing else { return nil }
         return FlotillaError(.busy, "the state of \(server.creation.id) is still being read from its snapshot")
     }
 
-    /// Why a consistent query can't wait here; `nil` if it can. A client asks again while the server has no state, and by
-    /// then another member may lead. Whoever asks within the process or asks an aux state does not, so these wait.
+    /// Returns the error for a linearizable query that must not wait on this member, or `nil` if the query may wait.
+    ///
+    /// While the state machine is being restored, a remote client's query is rejected, because the client retries and
+    /// may then find another leader. Queries from the node's own process and requests to the auxiliary state are not
+    /// retried, so they wait.
     private func refusalToWait(_ ticket: WaitingReads.Ticket, for server: HostedServer) -> FlotillaError? {
         guard ticket.needsMachine else { return nil }
         guard ticket.look == nil, ticket.aux == nil else { return server.failure.map { halted(server, $0) } }
@@ -121,17 +129,18 @@ extension Kernel {
         refuse(ticket, of: server, notLeader(server))
     }
 
-    /// Refuses the queries that wait for entries, since the server was removed from its cluster and may never get them.
+    /// Rejects the queries that wait for entries to be applied, because the member was removed from its cluster and may
+    /// never receive those entries.
     func refuseWaitingQueries(ofRemoved server: HostedServer) {
         for ticket in server.reads.drainReady() { refuse(ticket, of: server, removed(server)) }
     }
 
-    /// With this code a client asks another server.
+    /// Returns the error for a query to a removed member. The code `notLeader` makes the client try another member.
     private func removed(_ server: HostedServer) -> FlotillaError {
         FlotillaError(.notLeader, "\(server.creation.id) was removed from its cluster and receives no further entries")
     }
 
-    /// Refuses queries that have waited too long. A client that still wants an answer asks again.
+    /// Fails the queries that have waited too long. A client that still needs the result retries the query.
     func checkWaitingQueries() {
         for server in trackedServers where !server.isDeleted && server.reads.count > 0 {
             unparkLateQueries(of: server)
@@ -146,7 +155,7 @@ extension Kernel {
         }
     }
 
-    /// Answers the queries whose index is applied.
+    /// Answers the waiting queries whose required index the member has now applied.
     func answerReads(of server: HostedServer) {
         if !server.applyWaiters.isEmpty { answerApplyWaiters(of: server) }
         if server.reads.hasParked(checkedBefore: server.applied) { rechecks.add(server.flow) }
@@ -158,7 +167,7 @@ extension Kernel {
         refuse(ticket, server: server.uid, error)
     }
 
-    /// Refuses all queries of a frame.
+    /// Rejects all queries in a `queries` frame with `error`.
     func refuseQueries(_ body: ByteBuffer, _ error: FlotillaError, on link: Link) throws(WireError) {
         var correlations: [UInt64] = []
         let (uid, _) = try QueryBatch.decode(body) { correlation, _, _ in correlations.append(correlation) }
@@ -175,19 +184,20 @@ extension Kernel {
 }
 
 extension WaitingReads.Ticket {
-    /// One ticket for each query, since each may wait for another entry.
+    /// Splits this ticket into one ticket for each query, because each query may wait for a different entry.
     fileprivate func parts() throws(WireError) -> [WaitingReads.Ticket] {
         var parts: [WaitingReads.Ticket] = []
         _ = try QueryBatch.decode(body) { parts.append(part($1, correlation: $0, after: $2)) }
         return parts
     }
 
-    /// The same ticket with a single query.
+    /// Returns a copy of this ticket that contains only `query`.
     func part(_ query: ByteBuffer, correlation: UInt64, after entry: AppliedEntry?) -> WaitingReads.Ticket {
         var part = self
         part.after = entry
         part.body = ByteBuffer()
-        // The target and the consistency were read from the whole frame; nothing reads them here.
+        // Use placeholders for the target and the consistency. Both were read from the original frame, and are not read
+        // from this body.
         QueryBatch.begin(target: .none, consistency: .local, into: &part.body)
         QueryBatch.append(correlation: correlation, into: &part.body) { $0.writeImmutableBuffer(query) }
         QueryBatch.setCount(1, from: 0, in: &part.body)

@@ -4,9 +4,10 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Has machines answer the queries of a frame, in steps.
+/// Evaluates the queries of a frame against a state machine, split into time-limited steps.
 extension Kernel {
-    /// Answers queries whose server has a state that is fresh enough. Any later state is as well.
+    /// Answers the queries in `ticket`. The member's state must be recent enough for the queries. Evaluation may be
+    /// deferred, because any later state is also recent enough.
     func answer(_ ticket: WaitingReads.Ticket, from server: HostedServer) {
         if ticket.isForLeader, server.core.role != .leader { return refuse(ticket, of: server, notLeader(server)) }
         if let look = ticket.look { return look(.success((server.machine, queryContext(of: server)))) }
@@ -15,7 +16,8 @@ extension Kernel {
             return serveAux(ticket.body, waits: true, of: server, self.ticket(correlation, on: link, timeout: 0))
         }
         if let contradiction = ticket.after.flatMap({ contradiction(of: $0, in: server) }) {
-            // With `overwritten` the client would ask again, but the entry that it waits for never comes.
+            // Use `invalidArgument` instead of `overwritten`, which would make the client retry although the awaited
+            // entry will never be applied.
             return refuse(ticket, of: server, FlotillaError(.invalidArgument, contradiction.message))
         }
         var queries = QueryBatch.Cursor(verified: ticket.body)
@@ -29,7 +31,10 @@ extension Kernel {
         if !queries.isEmpty { answerLater(queries, after: state, of: ticket, from: server, to: link) }
     }
 
-    /// - Parameter state: the index at which the frame's earlier queries were answered, if any were.
+    /// Queues the remaining queries of a frame, to be answered when event loop time and memory are available.
+    ///
+    /// - Parameter state: The applied index at which the frame's earlier queries were answered, or `nil` if none were
+    ///   answered.
     private func answerLater(
         _ queries: QueryBatch.Cursor, after state: LogIndex?, of ticket: WaitingReads.Ticket, from server: HostedServer,
         to link: Link
@@ -50,7 +55,7 @@ extension Kernel {
         }
     }
 
-    /// Answers queries until the time of a step is up, or the connection has enough to send.
+    /// Answers queries until the step's time limit is reached or the connection's output buffer is full.
     private func answerSome(
         _ queries: inout QueryBatch.Cursor, of ticket: WaitingReads.Ticket, from server: HostedServer, to link: Link,
         since began: UInt64
@@ -112,15 +117,17 @@ extension Kernel {
         QueryContext(index: server.applied, term: server.appliedTerm, machineVersion: server.machineVersion)
     }
 
-    /// What has come of evaluating a query.
+    /// The outcome of evaluating one query.
     enum Evaluation {
         case answered
-        /// The machine can't read the query, or has thrown; `nil` if it has trapped on the spare thread.
+        /// The state machine could not decode the query or threw an error. The error is `nil` if the state machine
+        /// trapped.
         case failed(WireError?)
         case needs(PendingRead)
     }
 
-    /// Has the machine answer a query, or say which entries it needs for that.
+    /// Evaluates one query and writes the result to `link`, unless the query fails or the state machine first needs log
+    /// entries.
     func evaluate(
         _ query: ByteBuffer, _ correlation: UInt64, at context: QueryContext, in server: HostedServer, for link: Link
     ) -> Evaluation {
@@ -135,11 +142,13 @@ extension Kernel {
         return outcome
     }
 
-    /// The longest answer. It may contain what the longest command has put, with more fields around that.
+    /// The maximum size of a query's result in bytes. The limit allows for a value written by the largest possible
+    /// command, plus additional fields.
     private static let answerBytesMax = Limits.commandBytesMax + 4_096
 
-    /// Appends the answer to one query, if `write` returns `true`. Answers are appended one by one, so that a long
-    /// frame is closed in time. An answer that is too long for any frame is rejected.
+    /// Writes the result of one query to `link` if `write` returns `true`. Results are written individually, so that a
+    /// frame can be closed before it becomes too long. A result that exceeds `answerBytesMax` is replaced with an
+    /// error.
     func writeAnswer(
         _ correlation: UInt64, at context: QueryContext, from server: HostedServer, to link: Link,
         _ write: (inout ByteBuffer) -> Bool

@@ -2,39 +2,42 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-/// A query, machine or request that waits for entries of the log.
+/// A read of Raft log entries for which a query, a state machine or a client's request is waiting.
 struct WaitingEntryRead {
-    /// A query. It is evaluated again if the entries do not fit its state.
+    /// A query whose result needs log entries. The query is evaluated again if the state machine cannot build the
+    /// result from the entries that were read.
     struct Query {
         var link: LinkID
         var correlation: UInt64
         var query: ByteBuffer
-        /// The state in which it was last evaluated.
+        /// The applied index, term and state machine version at which the query was last evaluated.
         var context: QueryContext
-        /// How often it was evaluated.
+        /// The number of times that the query has been evaluated.
         var attempts = 1
     }
 
-    /// Who needs the entries.
+    /// The recipient of the log entries.
     enum Reader {
         case query(Query)
-        /// A machine, which may issue effects when it gets them.
+        /// The state machine, whose closure receives the entries and may request effects.
         ///
-        /// - Parameter asMember: whether it reads as the member on a certain node, and not as the leader.
+        /// - Parameter asMember: Whether the read was requested for the member on a particular node, instead of for the
+        ///   leader.
         case machine(@Sendable (ReadEntries, inout Effects) -> Void, asMember: Bool)
-        /// A client that waits for the reply of an aux state.
+        /// A client that waits for a reply from the member's auxiliary state.
         case aux(RequestTicket)
-        /// A client that wants to see an entry.
+        /// A client that has asked to read one log entry.
         case request(RequestTicket)
     }
 
     var reader: Reader
     var pending: PendingRead
-    /// The entries that were in memory when the others were requested, and which of the indexes those are.
+    /// The requested entries that were in memory when the disk read began. `isInMemory` says for each requested index
+    /// whether the entry was in memory.
     var entries: [ByteBuffer?] = []
     var isInMemory: [Bool] = []
 
-    /// The connection of the client that waits; `nil` for a machine.
+    /// The connection of the waiting client, or `nil` if the state machine requested the read.
     var link: LinkID? {
         switch reader {
         case .query(let query): query.link
@@ -43,7 +46,8 @@ struct WaitingEntryRead {
         }
     }
 
-    /// About how much memory it holds while it waits. A machine mostly keeps a key for each entry.
+    /// The approximate memory that the read uses while it waits, in bytes. The estimate assumes that the state machine
+    /// keeps one key for each requested entry.
     var estimatedBytes: Int {
         let query = if case .query(let query) = reader { query.query.readableBytes } else { 0 }
         return AnswerBudget.requestBytes + query + 64 * pending.indexes.count
@@ -51,6 +55,6 @@ struct WaitingEntryRead {
 
     var isOfQuery: Bool { if case .query = reader { true } else { false } }
 
-    /// The same read from the beginning.
+    /// A copy of this read without the entries collected so far, for retrying the read.
     var again: WaitingEntryRead { WaitingEntryRead(reader: reader, pending: pending) }
 }

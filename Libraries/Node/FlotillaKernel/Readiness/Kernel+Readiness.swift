@@ -5,12 +5,15 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Clients that wait until this node is ready. A rollout that waits for this on each node never takes a second vote away.
+/// Determines whether this node is ready, and responds to the clients that wait for readiness. A rolling restart that
+/// waits for each node to be ready never makes two voters of a cluster unavailable at the same time.
 extension Kernel {
-    /// Whether the node has been found ready.
+    /// Whether a readiness check has found this node to be ready.
     package var isReady: Bool { readiness.obstacle == nil }
 
-    /// - Parameter store: a cluster in which the node must be sound, even if that has no leader.
+    /// Responds to a request when this node is ready, or fails the request at its deadline.
+    ///
+    /// - Parameter store: A cluster whose member on this node must be healthy, even if that cluster has no leader.
     func awaitReadiness(with store: ClusterName?, _ ticket: RequestTicket) {
         wait(ticket, for: store, in: &readinessWaiters)
         checkReadiness()
@@ -35,7 +38,7 @@ extension Kernel {
     private func obstacle(toStore store: ClusterName?) -> String? {
         guard let store else { return founding.reasonToWait(with: roster, at: now) }
         guard let server = servers[store] ?? stopped[store] else { return "this node has no member yet" }
-        // Nothing more can be expected of a removed member.
+        // A member that was removed from its cluster does not block readiness, because the member will never catch up.
         return server.core.isRemoved ? nil : trouble(of: server)
     }
 
@@ -52,7 +55,8 @@ extension Kernel {
         guard !hasMembers || duties.contains(where: { !$0.cluster.isCatalogue }) else {
             return readiness.block("none of its clusters has a leader and applies entries")
         }
-        // Clusters without a majority report no duties. An empty node must not take that for having none.
+        // Clusters without a majority do not report that they expect a member here. A node without voters must not
+        // mistake that for being ready, so require that the catalogue has a leader.
         guard hasMembers || !founding.usesCatalogue || registrar.target != nil else {
             return readiness.block(
                 """
@@ -71,7 +75,8 @@ extension Kernel {
 
     private var obstacleOfNode: String? {
         if peers.contains(where: { !$0.wasTried && needsDial($0) }) { return "it is still connecting to other nodes" }
-        // Nodes of earlier releases report no clusters, but the roster shows a disk whose members they miss.
+        // Nodes of earlier releases do not report which clusters expect a member here, so check separately whether the
+        // fleet has members in another data directory with this node's name.
         let isAfterOtherDisk =
             peers.contains { $0.isUp && !$0.linkFeatures.reportsDuties && $0.emptyNodes.contains(identity.name) }
             || !founding.tracksDiskGenerations && !ownRow.isUsed
@@ -86,7 +91,8 @@ extension Kernel {
         if FormatRules(ownRow.level).needsUpgrade(to: fleetLevel) {
             return "it is switching to format level \(fleetLevel)"
         }
-        // The settings may still name hosts that were replaced under new names.
+        // Do not wait for dead peers, because the `peers` setting may still list hosts that were replaced by nodes with
+        // new names.
         let deaths = founding.ignoresDeadPeers ? deadNodeDetector.deaths(at: now) : DeadNodeDetector.Deaths()
         let expected = Set(configuredPeers).filter { name in
             !wasMet(name)
@@ -108,7 +114,7 @@ extension Kernel {
         if member.appliesEntries, server.core.leader != nil, readiness.beginRead(on: uid) {
             var ticket = WaitingReads.Ticket(
                 link: .none, body: ByteBuffer(), deadline: now + configuration.readPatience)
-            // Only this kernel calls the closure, so it is alive then.
+            // `unowned` is safe because only this kernel calls the closure.
             ticket.look = { [unowned self] in readiness.endRead(on: uid, succeeded: (try? $0.get()) != nil) }
             serve(ticket, .consistent, 0, by: server)
         }
@@ -117,8 +123,9 @@ extension Kernel {
 
     // MARK: For other nodes
 
-    /// The clusters here that count on a node's name, or are about to. One that is halted or has no majority counts on nobody:
-    /// waiting would not help it.
+    /// Returns the clusters on this node that have a member on a node with the name of `node`, or are about to add one.
+    /// Clusters that are halted or have no majority are omitted, because delaying the node's readiness would not help
+    /// them.
     func duties(of node: NodeID) -> [Duty] {
         guard let name = roster[node]?.name else { return [] }
         updatePlanner()

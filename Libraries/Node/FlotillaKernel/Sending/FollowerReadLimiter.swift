@@ -2,9 +2,9 @@ import FlotillaConsensus
 import FlotillaWire
 
 /// Limits the entries that have been read from segments for the followers on one node, but not yet sent, to about 16
-/// MiB. Servers take turns to read.
+/// MiB. The leaders on this node take turns to read.
 struct FollowerReadLimiter {
-    /// The most bytes of one read, unless a single entry is longer.
+    /// The maximum size of one segment read in bytes, unless a single entry is larger.
     static let readBytes = 1 << 20
     private static let limit = 16 * readBytes
 
@@ -19,14 +19,16 @@ struct FollowerReadLimiter {
 
     mutating func wait(_ flow: Int) { waiting.wake(flow) }
 
-    /// The server that may read next; `nil` if none waits, or there is no room.
+    /// Returns the flow number of the leader that may read next, or `nil` if no leader is waiting or another read would
+    /// exceed the memory limit.
     mutating func next() -> Int? {
         guard heldBytes + Self.readBytes <= Self.limit, let flow = waiting.next() else { return nil }
         waiting.charge(1, to: flow)
         return flow
     }
 
-    /// Notes how much a server holds, and which entry it sends next.
+    /// Records how many bytes of unsent entries the leader `flow` holds, and the index of the next entry that the
+    /// leader will send.
     mutating func hold(_ bytes: Int, next: LogIndex, by flow: Int, at now: Instant) {
         let since = holders[flow].flatMap { $0.next == next && $0.bytes == bytes ? $0.since : nil } ?? now
         release(flow)
@@ -36,7 +38,7 @@ struct FollowerReadLimiter {
 
     mutating func release(_ flow: Int) { heldBytes -= holders.removeValue(forKey: flow)?.bytes ?? 0 }
 
-    /// The servers that have sent nothing for some time.
+    /// Returns the flow numbers of the leaders that hold entries but have sent none of them for at least `time`.
     func stuckFlows(for time: Duration, at now: Instant) -> [Int] {
         holders.filter { $0.value.since + time <= now }.keys.sorted()
     }

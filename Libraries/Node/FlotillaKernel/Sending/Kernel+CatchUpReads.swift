@@ -4,9 +4,10 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Reads entries from segments for followers that are behind those in memory.
+/// Reads entries from segments for lagging followers that need entries that are no longer in the leader's memory.
 extension Kernel {
-    /// Has a read start when it is the server's turn.
+    /// Queues a segment read for the followers whose next entry is `index`. The read starts when the peer's
+    /// `FollowerReadLimiter` selects this leader.
     func fetchEntries(of server: HostedServer, from index: LogIndex) {
         for case let peer? in server.members.map(\.peer) where server.nextIndex(for: peer) == index {
             peer.fetches.wait(server.flow)
@@ -15,7 +16,8 @@ extension Kernel {
 
     func startWaitingFetches(for peer: Peer) {
         while let flow = peer.fetches.next() {
-            // The leader asks again when its read has ended, or is to be retried.
+            // Skipping a leader here is safe, because the leader queues another request when its running read has
+            // finished or is due for a retry.
             guard let server = servers[flow: flow], !server.segmentReads.isFetching, server.segmentReads.retryAt == nil,
                 let next = server.nextIndex(for: peer), next < server.table.firstIndex,
                 !server.segmentReads.fetched.contains(where: { $0.holds(next) })
@@ -34,7 +36,8 @@ extension Kernel {
         step(server, .entriesFetched)
     }
 
-    /// Keeps only the reads that have the next entry of some follower.
+    /// Releases the entries that were read from segments, except for the reads that contain the next entry of some
+    /// follower.
     func releaseFetchedEntries(of server: HostedServer) {
         var needed: [LogIndex] = []
         for case let peer? in server.members.map(\.peer) {
@@ -50,7 +53,8 @@ extension Kernel {
         server.segmentReads.releaseFetched { !needed.contains(where: $0.holds) }
     }
 
-    /// Takes the room from servers whose followers accept nothing, if others wait for it.
+    /// Releases the entries held by leaders whose followers are not accepting entries, if other leaders are waiting to
+    /// read for the same peer.
     func checkFetchTurns() {
         for peer in peers where peer.fetches.hasWaiting {
             for flow in peer.fetches.stuckFlows(for: configuration.raft.electionTimeout * 2, at: now) {

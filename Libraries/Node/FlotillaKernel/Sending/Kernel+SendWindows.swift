@@ -3,13 +3,17 @@ import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
-/// Sends entries and chunks to other nodes as fast as their connections take them (see `SendWindow`).
+/// Sends log entries and snapshot chunks to other nodes as fast as the connections can transmit them (see
+/// `SendWindow`).
 extension Kernel {
-    /// Tells the kernel how many of the bytes that `Link.drain` has handed over still wait for the socket. An owner that
-    /// never calls this is taken to send everything at once. A turn must follow if the number has fallen.
+    /// Tells the kernel how many of the bytes that `Link.drain` has returned are still waiting to be written to the
+    /// socket.
+    ///
+    /// If the owner never calls this method, the kernel assumes that all data is sent immediately. The owner must run
+    /// another turn after the number has decreased.
     public func socketHolds(_ bytes: Int, of link: Link) { link.noteBacklog(bytes, at: now) }
 
-    /// Has a leader send what it has gathered.
+    /// Makes the leader `server` send its pending entries and messages to its followers.
     @inline(__always)
     func flush(_ server: HostedServer) {
         var actions = acquireScratch()
@@ -19,12 +23,13 @@ extension Kernel {
         if !server.isPlain, !server.segmentReads.fetched.isEmpty { releaseFetchedEntries(of: server) }
     }
 
-    /// Whether bulk data waits that could be sent once this turn's output is.
+    /// Whether any peer has queued entries or chunks that could be sent after this turn's output has been written.
     var hasBulkToSend: Bool {
         peers.contains { !$0.window.isIdle && $0.window.hasCapacity(unsent: $0.link?.backlog ?? 0) }
     }
 
-    /// Adds bulk data to the connections that have room. The owner may call it again after it has sent a turn's output.
+    /// Adds queued entries and chunks to the connections whose send windows have capacity. The owner may call this
+    /// method again after it has sent a turn's output.
     package func fillSendWindows() {
         for peer in peers {
             if !peer.window.isIdle { fillSendWindow(of: peer) }
@@ -32,7 +37,8 @@ extension Kernel {
         }
     }
 
-    /// For a node that is down, all that waits gets its turn, and sends nothing.
+    /// Sends queued entries and chunks to `peer` until its send window is full. If the peer is down, the whole queue is
+    /// processed, but nothing is sent.
     private func fillSendWindow(of peer: Peer) {
         var unsent: Int { peer.isUp ? peer.link?.unsentBytes ?? 0 : 0 }
         while let turn = peer.window.nextTurn(unsent: unsent) {
@@ -52,13 +58,13 @@ extension Kernel {
         seal(server)
         server.core.linkHasCapacity()
         flush(server)
-        // An offer of a snapshot has timeouts.
+        // Sending may have started a snapshot transfer, whose timeouts the periodic checks must track.
         updateTracking(of: server)
         arm(server)
     }
 
-    /// About how many bytes wait to be sent to a node: on its connection, in the logs of the servers that wait for
-    /// their turn, and in the snapshots that it receives.
+    /// Returns the approximate number of bytes that wait to be sent to `peer`. The total includes the connection's
+    /// buffer, the unsent log entries of the waiting leaders, and the remainder of running snapshot transfers.
     func queuedBytes(for peer: Peer) -> Int {
         guard peer.isUp, let link = peer.link else { return 0 }
         let receiving = trackedServers.filter { !$0.isDeleted && !$0.log.outgoing.isEmpty }.map(\.flow)
@@ -70,11 +76,11 @@ extension Kernel {
         }
     }
 
-    /// The most bytes that are queued on the connection to any node.
+    /// The largest number of unsent bytes on the connection to any peer.
     package var longestPeerQueue: Int { peers.map { $0.link?.unsentBytes ?? 0 }.max() ?? 0 }
 }
 
-/// The windows through which one leader sends.
+/// Gives the Raft core of one leader access to the send windows of its followers' nodes.
 struct ServerLinks: FollowerLinks {
     private let server: HostedServer
 
@@ -83,14 +89,16 @@ struct ServerLinks: FollowerLinks {
     func allowance(for follower: ServerUID, isProbe: Bool) -> Int {
         guard let peer = server.peer(of: follower), let link = peer.link else { return .max }
         let bytes = peer.window.allowance(for: server.flow, unsent: link.unsentBytes)
-        // A full node will most likely drop the probe, so it gets one entry.
+        // Limit a probe to one entry if the peer is out of memory or disk space, because the peer will most likely drop
+        // the probe.
         return isProbe && peer.isFull ? min(bytes, 1) : bytes
     }
 
     func waitForCapacity(for follower: ServerUID, next: LogIndex) {
         guard let peer = server.peer(of: follower), !peer.window.isWaiting(server.flow) else { return }
         let (table, share) = (server.table, SendWindow.smallestShare)
-        // Measuring takes time, and many entries are not few bytes.
+        // Measure the pending entries only if there are few. Measuring takes time, and many entries probably exceed the
+        // smallest share anyway.
         let areFew = table.contains(next) && table.lastIndex - next < 64
         peer.window.wait(
             server.flow, bytes: areFew ? table.extent(from: next, through: table.lastIndex, bytes: share).bytes : share)
@@ -98,15 +106,16 @@ struct ServerLinks: FollowerLinks {
 }
 
 extension HostedServer {
-    /// The next entry that this leader has to send to a node; `nil` if it sends no entries there.
+    /// Returns the index of the next entry that this leader must send to its follower on `peer`, or `nil` if the leader
+    /// is not sending entries to the peer.
     func nextIndex(for peer: Peer) -> LogIndex? {
         guard core.role == .leader else { return nil }
         let follower = core.peerOverview.first { $0.isUp && $0.state != .snapshot && self.peer(of: $0.uid) === peer }
-        // A probe does not move `next`.
+        // Also count the entries in flight, because sending a probe does not advance `next`.
         return follower.map { max($0.next, ($0.match + $0.inFlightEntries).next) }
     }
 
-    /// The bytes of the entries from an index on, estimated from their average sizes.
+    /// Returns the size in bytes of the log entries from `first` onward, estimated from average entry sizes.
     fileprivate func bytesOfLog(from first: LogIndex) -> Int {
         let count = table.lastIndex.next - table.firstIndex
         let inMemory = table.byteCount / max(1, count) * max(0, min(count, table.lastIndex.next - first))
@@ -117,7 +126,8 @@ extension HostedServer {
         }
     }
 
-    /// About how much a node lacks of the snapshot that it receives, and of the log behind it; `nil` if it receives none.
+    /// Returns the approximate number of bytes that `node` still needs of the snapshot that it is receiving and of the
+    /// log after the snapshot. Returns `nil` if the node is not receiving a snapshot from this member.
     fileprivate func bytesLeftOfTransfer(to node: Peer) -> Int? {
         guard let member = log.outgoing.members.first(where: { peer(of: $0) === node }),
             let transfer = log.outgoing[member],

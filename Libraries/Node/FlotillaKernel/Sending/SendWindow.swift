@@ -1,32 +1,36 @@
 import DequeModule
 import FlotillaWire
 
-/// Decides whose bulk data goes to another node next. Little of it is queued on the connection, so pings, votes and the
-/// entries of quiet clusters never wait long.
+/// Decides which member's entries, or which snapshot or repair chunk, to send to a peer next. Only a small amount of
+/// this bulk data is queued on the connection, so pings, votes and the entries of quiet clusters never wait long.
 ///
-/// Entries are encoded only when their turn comes. So all frames stay in one stream, and none overtakes another.
+/// Entries are encoded only when they are selected for sending. All frames can therefore share one stream without being
+/// reordered.
 struct SendWindow {
-    /// What is sent next.
+    /// The bulk data to send next.
     enum Turn {
-        /// The entries of a server, as far as `allowance` says.
+        /// The log entries of the member with this flow number, up to the size that `allowance` returns.
         case entries(flow: Int)
         case chunk(PeerMessage)
     }
 
-    /// However many servers wait, each gets this much in its turn.
+    /// The minimum number of bytes that a member may send when it is selected, however many members are waiting.
     static let smallestShare = 16 << 10
 
     private let limit: Int
     private var servers = FairQueue(headStart: smallestShare)
     private var current: (flow: Int, bytes: Int)?
-    /// Parts of snapshots and of repairs. Each transfer has one here at most.
+    /// The queued chunks of snapshot transfers and segment repairs. Each transfer has at most one chunk in this queue.
     private var chunks = Deque<PeerMessage>()
-    /// How many more bytes chunks have had than entries. While both wait, each kind gets half of the link.
+    /// The number of bytes by which the sent chunks are ahead of the sent entries. While both kinds of data are
+    /// waiting, each kind gets half of the bandwidth.
     private var leadOfChunks = 0
-    /// Whether nothing waits.
+    /// Whether no member and no chunk is waiting to be sent.
     private(set) var isIdle = true
 
-    /// - Parameter limit: how many bytes may be unsent before a frame is added.
+    /// Creates an empty send window.
+    ///
+    /// - Parameter limit: The number of unsent bytes on the connection at which no more bulk data is added.
     init(limit: Int) { self.limit = limit }
 
     var waitingFlows: [Int] { servers.all }
@@ -35,14 +39,16 @@ struct SendWindow {
 
     func hasCapacity(unsent: Int) -> Bool { unsent < limit }
 
-    /// How many bytes of entries a server may send now.
+    /// Returns the number of bytes of entries that the member `flow` may send now.
     @inline(__always)
     func allowance(for flow: Int, unsent: Int) -> Int {
         if isIdle { return limit - unsent }
         return current.map { $0.flow == flow ? $0.bytes : 0 } ?? 0
     }
 
-    /// - Parameter bytes: how much the server has to send.
+    /// Queues the member `flow` until it is selected to send entries.
+    ///
+    /// - Parameter bytes: The number of bytes that the member has to send.
     mutating func wait(_ flow: Int, bytes: Int) {
         servers.wake(flow, expecting: min(bytes, Self.smallestShare))
         isIdle = false
@@ -53,7 +59,8 @@ struct SendWindow {
         isIdle = false
     }
 
-    /// Begins a turn, which `endTurn` must end; `nil` if there is no room, or nothing waits.
+    /// Selects the data to send next, or returns `nil` if the window is full or nothing is waiting. After sending the
+    /// selected data, the caller must call `endTurn`.
     mutating func nextTurn(unsent: Int) -> Turn? {
         guard hasCapacity(unsent: unsent) else { return nil }
         if leadOfChunks == 0 || servers.isEmpty, let chunk = chunks.popFirst() { return .chunk(chunk) }

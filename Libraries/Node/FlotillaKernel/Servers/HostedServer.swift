@@ -6,72 +6,75 @@ import FlotillaMemory
 import FlotillaStorage
 import FlotillaWire
 
-/// One server of this node: its Raft state, its log in memory, its state machine, and the requests that wait for it.
+/// One cluster member on this node, with its Raft state, in-memory log entries, state machine and waiting requests.
 ///
-/// It is a final class that only the kernel changes, so that a change of one part copies nothing.
+/// The type is a class, so that modifying one property copies nothing. Only the kernel modifies a member.
 ///
-/// With many servers, few are in the processor's cache. So the properties that each command needs come first, and lie
-/// side by side in memory.
+/// On a node with many members, few members are in the CPU cache. The properties that every command needs are therefore
+/// declared first, so that they are adjacent in memory.
 package final class HostedServer {
-    // MARK: What each step of the consensus needs
+    // MARK: Properties used by every Raft step
 
-    /// Its position in the kernel's table of servers. After it is deleted another server may get the same one.
+    /// The member's index in the kernel's `ServerTable`. The slot can be reused after the member is deleted.
     let slot: Int
     package let uid: ServerUID
     let clusterID: ClusterID
-    /// Whether it only takes, replicates and applies commands (see `Kernel+FastPath.swift`). Whatever may give it
-    /// other work clears this.
+    /// Whether the member is on the fast path, because it only accepts, replicates and applies commands (see
+    /// `Kernel+FastPath.swift`). Any change that may give the member other work must clear this flag.
     var isPlain = false
-    /// Whether it belongs to the fleet's catalogue of names, and not to a user's cluster.
+    /// Whether the member belongs to the fleet's catalogue instead of a user's cluster.
     package let isCatalogue: Bool
-    /// Whether it was deleted, or another object took its place. The kernel's lists may still hold it; they skip it.
+    /// Whether the member was deleted, or this object was replaced when the member stopped or restarted. The kernel's
+    /// lists may still contain the object, and their users must skip it.
     var isDeleted = false
-    /// Whether it is in the kernel's `dirtyServers`.
+    /// Whether the member is in the kernel's `dirtyServers` list.
     var isDirty = false
-    /// Whether it is in the kernel's `trackedServers`.
+    /// Whether the member is in the kernel's `trackedServers` list.
     var isTracked = false
-    /// Whether it is in the kernel's `unrecordedServers`.
+    /// Whether the member is in the kernel's `unrecordedServers` list.
     var isUnrecorded = false
     /// The last value of `core.isRemoved` that the kernel has acted on.
     var isRemovalHandled = false
-    /// Whether `members` has any. Applying asks that, and need not fetch the array from memory.
+    /// Whether `members` is non-empty. The value is cached so that applying entries does not need to load the array.
     private(set) var hasOtherMembers = false
     package let table: MemoryTable
-    /// The other members in the order of the configuration, then the leader if it is not among them. Empty once this
-    /// server was removed from its cluster.
+    /// The cluster's other members in configuration order, followed by the leader if the leader is not in the
+    /// configuration. Empty after this member has been removed from its cluster.
     var members: [MemberLink] = [] { didSet { hasOtherMembers = !members.isEmpty } }
     package internal(set) var applied: LogIndex = .zero
-    /// The applied index in the write-ahead log. After a restart it is ahead of `applied` until the log is replayed.
+    /// The applied index that was last recorded in the write-ahead log. After a restart, the value exceeds `applied`
+    /// until the Raft log has been replayed.
     var recordedApplied: LogIndex
-    /// The earliest deadline of this server in the kernel's heap.
+    /// The earliest deadline that this member has in the kernel's `DeadlineHeap`, if any.
     var armedDeadline: Instant?
     package internal(set) var core: RaftServer
 
-    // MARK: What each command needs
+    // MARK: Properties used by every command
 
     var appliedTerm: Term = .zero
-    /// Whether the machine is the application's own, which may trap.
+    /// Whether the state machine is supplied by the application instead of being built in, and must therefore be
+    /// expected to trap.
     var mayTrap = false
     package internal(set) var machineVersion: MachineVersion = 0
-    /// The version that this leader has last named in an entry.
+    /// The state machine version that this member, as leader, last proposed in a log entry.
     var proposedVersion: MachineVersion = 0
     package internal(set) var machine: HostedMachine { didSet { isPlain = false } }
-    /// How far it was when it was last started.
+    /// The member's applied index, last index and term when the member was last started.
     var restart: RestartPoint
-    /// The clock that gives entries their times.
+    /// The clock that supplies the timestamps of log entries.
     var logClock = LogClock()
-    /// Commands whose entries are not applied yet.
+    /// The clients' commands that are in the Raft log and wait to be applied.
     var pending = PendingReplies()
-    /// When commands came that are not applied yet, to measure their latency.
+    /// The arrival times of commands that are not applied yet, for measuring commit latency.
     var commitLatencyTimer = CommitLatencyTimer()
     var pace = ApplyPace()
-    /// Why the machine has halted; it applies nothing more then.
+    /// The reason why the member has halted and applies no more entries, or `nil` if the member has not halted.
     package internal(set) var failure: MachineFailure? { didSet { isPlain = false } }
     /// The bytes of the entries that were applied since the last snapshot.
     var bytesSinceSnapshot = 0
-    /// While it is plain: the value of `bytesSinceSnapshot` at which its next snapshot is due.
+    /// The value of `bytesSinceSnapshot` at which the next snapshot is due. Valid only while `isPlain` is set.
     var snapshotDistance = 0
-    /// Checksums of replies and states, of this member and of others.
+    /// The checksums of replies and states that this member compares with other members to detect divergence.
     var comparison = Comparison()
     package var counters = ServerCounters()
 
@@ -81,121 +84,137 @@ package final class HostedServer {
     package let log: ServerLog
     package internal(set) var segmentReads = SegmentReads() { didSet { isPlain = false } }
     package internal(set) var restore = MachineRestore() { didSet { isPlain = false } }
-    /// The state machine does not need the log through this index.
+    /// The index through which the state machine has declared that it no longer needs the Raft log.
     var releaseCursor = LogIndex.zero { didSet { isPlain = false } }
     /// Whether the state machine has asked for a checkpoint.
     var wantsCheckpoint = false { didSet { isPlain = false } }
     var snapshotRetry = SnapshotRetry() { didSet { isPlain = false } }
-    /// The client that waits until its snapshot chunk is written, or until its snapshot is installed.
+    /// The request of a client that is uploading a snapshot, and waits until a chunk is written or the snapshot is
+    /// installed.
     var uploader: RequestTicket?
 
     // MARK: Life cycle
 
-    /// What it had applied when periodic checks last visited it.
+    /// The member's applied index when the once-per-second sweep last visited the member.
     var appliedAtLastVisit = LogIndex.zero
 
-    /// Whether it stands in for a server that an operator has stopped. It takes part in nothing; the kernel only looks
-    /// after its log and its files.
+    /// Whether this object is the placeholder for a member that an operator has stopped. The placeholder does not
+    /// participate in its cluster. The kernel only maintains its Raft log and files.
     package internal(set) var isStopped = false { didSet { isPlain = false } }
-    /// Whether another member's node has started it, and no client has asked for that yet.
+    /// Whether the member was started at the request of another member's node, and no client has requested its start
+    /// yet.
     var isStartedByOthers = false
-    /// Whether this node started its cluster, and the client that asked for it got a timeout instead of the leader.
+    /// Whether this node started the member's cluster, and the client's start request timed out before the client
+    /// learned of a leader.
     var isStartUnanswered = false
     /// Requests that wait until the cluster is deleted.
     var endWaiters = WaitList<Void>()
-    /// Set once this server has applied the entry that ends the cluster, and has it on disk.
+    /// The progress of the cluster's deletion. Set after this member has applied the entry that deletes the cluster,
+    /// and the entry is durable.
     @Indirect var ending: ClusterEnding?
-    /// The check of its cluster's name, while its log is empty.
+    /// The state of the check that the cluster's name is unique. Used only while the member's Raft log is empty.
     @Indirect var nameCheck: NameCheck?
-    /// When it next asks its leader to replace it, because it is damaged; `nil` while it is whole.
+    /// The time at which this corrupted member next asks its leader for a replacement, or `nil` if the member is not
+    /// corrupted.
     var nextReplacementRequest: Instant? { didSet { isPlain = false } }
 
     // MARK: Consensus and log
 
-    /// The commands of its leader that it has last held back.
+    /// The commands from the leader that this follower last declined because its node was out of memory or disk space.
     @Indirect var heldBack: HeldBack? { didSet { isPlain = false } }
     var handover = Handover()
-    /// What it remembers of the term that it leads, or is chosen to lead.
+    /// The healing state for the term in which this member is leader, or for which an operator has chosen the member as
+    /// leader.
     @Indirect var healingState: LeaderHealingState?
-    /// The registrar's epoch in which it has last registered its cluster.
+    /// The value of `Registrar.epoch` when this member last registered its cluster in the catalogue. The epoch changes
+    /// with each new catalogue.
     var registeredEpoch = 0
 
     // MARK: State machine
 
-    /// Whether the machine has halted for a reason of this node alone, so that other members may apply the same entry.
+    /// Whether the cause of `failure` is specific to this node, so that other members may still apply the same entry.
     var isFailureLocal = false
-    /// The index of the last entry by which this leader has raised the version.
+    /// The index of the last entry with which this leader has proposed a higher state machine version.
     var versionProposedAt: LogIndex = .zero
-    /// Whether this leader was elected before it had applied its log, and has not looked for a higher version yet.
+    /// Whether this leader was elected before it had applied its Raft log, and has not yet checked for a higher state
+    /// machine version.
     var isVersionUndecided = false { didSet { isPlain = false } }
-    /// The kernel's `versionNews` when this leader last found no higher version that all members can run.
+    /// The value of `Kernel.versionNews` when this leader last found that the cluster cannot upgrade its state machine
+    /// version.
     var versionNewsSeen = 0
-    /// The machine's timers and monitors, and what it has still to be told.
+    /// The state machine's timers, monitors and undelivered notifications.
     var monitors = MachineMonitors() { didSet { isPlain = false } }
 
     // MARK: Requests that wait
 
-    /// Commands whose entries were truncated, until something else is committed at their indexes.
+    /// The commands whose entries were truncated from the Raft log. Each command waits until an entry is committed at
+    /// its index, which decides the command's outcome.
     var displaced = DisplacedReplies() { didSet { isPlain = false } }
-    /// Commands that are applied, and to which the machine replies later.
+    /// The applied commands for which the state machine has deferred its reply.
     var lateReplies = LateReplies() { didSet { isPlain = false } }
-    /// Commands of low priority that are not in the log yet.
+    /// The low-priority commands that have not been appended to the Raft log yet.
     var lowPriority = WaitingCommands() { didSet { isPlain = false } }
-    /// Commands of normal priority that wait for time on the event loop, or for the disk.
+    /// The normal-priority commands that wait for event loop time or for the disk before they are appended.
     var delayed = WaitingCommands() { didSet { isPlain = false } }
     var reads: WaitingReads { didSet { isPlain = false } }
-    /// What this server knows of the clients of its sessions.
+    /// This member's local, unreplicated state for the clients of the cluster's sessions.
     var sessions = SessionClients() { didSet { isPlain = false } }
     /// Requests that wait until an entry is applied.
     var applyWaiters = WaitList<AppliedEntry>() { didSet { isPlain = false } }
-    /// Requests that wait until an entry is committed, to read it.
+    /// Requests to read a log entry that wait until the entry is committed.
     var logWaiters = WaitList<LogIndex>() { didSet { isPlain = false } }
-    /// Reads of its machine that have failed and are repeated.
+    /// The log reads that the state machine requested, and that have failed and will be retried.
     var postponedReads: [WaitingEntryRead] = []
-    /// Requests that wait for a snapshot of this index or a later one.
+    /// Requests that wait for a snapshot, each with the minimum index that the snapshot must cover.
     var snapshotWaiters = WaitList<LogIndex>() { didSet { isPlain = false } }
     /// Requests that wait until a leader is known.
     var locateWaiters = WaitList<Void>() { didSet { isPlain = false } }
-    /// The request that waits for a transfer of leadership to a member; there is one at a time.
+    /// The request that waits for a leadership transfer, with the transfer's target. At most one transfer runs at a
+    /// time.
     var transferWaiters = WaitList<ServerUID>() { didSet { isPlain = false } }
 
     // MARK: Members
 
-    /// The nodes of servers that have sent messages and are not in `members`. A leader whose configuration is not here
-    /// yet is one of them. At most `Limits.members`.
+    /// The nodes of members that have sent messages but are not in `members`, such as a leader whose configuration
+    /// entry has not reached this member yet. Holds at most `Limits.members` entries.
     var unknownSenders: [ServerUID: Peer] = [:]
-    /// The nodes whose `sharedServers` has this server, each once.
+    /// The peers whose `sharedServers` set contains this member, without duplicates.
     var sharingPeers: [Peer] = []
-    /// The hash that this server adds to the `digest` of each of `sharingPeers`.
+    /// The hash of the cluster ID, term and leader that this member contributes to the `digest` of each peer in
+    /// `sharingPeers`.
     var digestHash: UInt64 = 0
-    /// Membership changes that wait until the leader may make them, in the order in which they were asked for.
+    /// The requested membership changes that wait until the leader may make them, in order of arrival.
     var waitingChanges: [WaitingChange] = [] { didSet { isPlain = false } }
     /// Requests whose membership change is in the log and not committed yet.
     var changeWaiters = WaitList<AwaitedChange>() { didSet { isPlain = false } }
-    /// The last reason that was logged for each node that refuses to host its member.
+    /// The last reason that was logged for each node that has rejected a request to host a member of this cluster.
     var loggedRefusals: [NodeName: String] = [:]
-    /// Members that have lost their data, as their nodes say.
+    /// The other members whose nodes have reported that the member's data is lost.
     var lostMembers: [ServerUID] = [] { didSet { isPlain = false } }
-    /// Members that have asked this leader to replace them, and how long that counts.
+    /// The corrupted members that have asked this leader for a replacement, each with the time at which the request
+    /// expires.
     var damagedMembers: [(uid: ServerUID, until: Instant)] = []
-    /// Whether the configuration has an open move.
+    /// Whether the configuration contains an unfinished move of a member to another node.
     var hasOpenMove = false { didSet { isPlain = false } }
-    /// How far that is, as this server has found out as a leader.
+    /// The progress of the unfinished member move, as observed by this member while it is leader.
     @Indirect var moveProgress: MoveProgress?
-    /// The records of members that were left out when this server was made the only one (`shrink`).
+    /// The records of the members that were excluded when a shrink made this member the cluster's only member.
     var leftBehind: [Tombstone] = [] { didSet { isPlain = false } }
-    /// The entry by which the other voters show that they can do without a lost one.
+    /// The no-op entry that the remaining voters must make durable before a voter is removed. The entry proves that
+    /// they can form a majority without that voter.
     var replacementProbe: ProbeEntry?
-    /// Whether the configuration without `leftBehind` is not known to be committed yet. They are told once it is.
+    /// Whether the configuration that a shrink created is not yet known to be committed. The members in `leftBehind`
+    /// are notified of their exclusion only after the commit.
     var isShrinkPending = false { didSet { isPlain = false } }
-    /// Whether it was told of an end of its cluster that it can't accept. That is logged once.
+    /// Whether this member has rejected a report that its cluster was deleted. The flag ensures that the rejection is
+    /// logged only once.
     var hasRefusedEnd = false
 
     // MARK: Comparison with other members
 
-    /// The last difference that was found.
+    /// The most recent divergence that was detected between the cluster's members.
     @Indirect var difference: FoundDifference?
-    /// Set once this member differs from a majority and has to halt.
+    /// Set when this member has diverged from a majority and must halt.
     @Indirect var divergence: Divergence? { didSet { isPlain = false } }
 
     init(
@@ -217,10 +236,12 @@ package final class HostedServer {
         log.attach(to: self)
     }
 
-    /// Whether its machine exists. It does not while it is restored from a snapshot, or while that can't be read.
+    /// Whether the member has a usable state machine. The value is `false` while the state machine is being restored
+    /// from a snapshot, or while the snapshot is unreadable.
     package var hasMachine: Bool { isPlain || !restore.isRunning && !restore.isMachineMissing }
 
-    /// When its consensus or its machine next needs to be told the time.
+    /// The time of the next timeout of the member's Raft core or the next timer of its state machine, whichever is
+    /// earlier.
     var deadline: Instant? {
         if isPlain { return core.deadline }
         if isStopped { return nil }
@@ -228,42 +249,46 @@ package final class HostedServer {
         return core.deadline.map { min($0, timer) } ?? timer
     }
 
-    /// Whether it applies nothing for now: the machine has halted, or waits for entries that can't be read. When it
-    /// goes on, it reads entries from segments, so it needs none in memory.
+    /// Whether the member cannot apply entries at present, because it has halted or cannot read its snapshot or the
+    /// next entries. When the member resumes, it reads entries from segments, so the entries need not stay in memory.
     var isApplyStalled: Bool {
         failure != nil || restore.unreadSince != nil
             || (segmentReads.retryAt != nil || log.isRepairing) && applied.next < table.firstIndex
     }
 
-    /// Entries through this index may leave memory once they are in segments. Uncommitted ones stay, since another
-    /// leader may replace them. A removed server may never hear that its last entries are committed, and a stopped one
-    /// starts again as after a restart of its node, so all of theirs may go.
+    /// The index through which entries may be released from memory once they are stored in segments.
+    ///
+    /// Uncommitted entries normally stay in memory, because another leader may overwrite them. Removed and stopped
+    /// members may release all entries: a removed member may never learn that its last entries are committed, and a
+    /// stopped member resumes as if its node had restarted.
     var releasableIndex: LogIndex {
         isRemovalHandled || isStopped ? core.lastIndex : isApplyStalled ? core.commitIndex : applied
     }
 
-    /// Whether another member should lead in its place, since it can't apply what is committed.
+    /// Whether this member cannot apply committed entries, so that another member should be leader.
     var cannotServe: Bool { failure != nil || !hasMachine || segmentReads.retryAt != nil }
 
-    /// The memory of the properties that each step of the consensus needs.
+    /// The address range of the properties that every Raft step uses, for prefetching.
     var memoryOfSteps: MemoryRange {
         let start = UnsafeRawPointer(Unmanaged.passUnretained(self).toOpaque())
         let core = withUnsafePointer(to: &core) { UnsafeRawPointer($0) }
         return MemoryRange(start, bytes: core + RaftServer.replicationBytes - start)
     }
 
-    /// The memory of those that each command needs besides. They end with the first seven counters.
+    /// The address range of the additional properties that every command uses, for prefetching. The range ends after
+    /// the first seven fields of `counters`.
     var memoryOfCommands: MemoryRange {
         let start = withUnsafePointer(to: &appliedTerm) { UnsafeRawPointer($0) }
         return withUnsafePointer(to: &counters) { MemoryRange(start, bytes: UnsafeRawPointer($0) + 56 - start) }
     }
 
-    /// Releases memory that only a busy server needs. A node has many servers, and few of them are busy.
+    /// Releases the spare capacity of buffers that only a busy member needs. This matters because most of a node's many
+    /// members are idle.
     func releaseSpareMemory() {
         pending.releaseSpareMemory()
         commitLatencyTimer.releaseSpareMemory()
     }
 
-    /// The name of a member by its storage identity.
+    /// Returns the name of the member with the given UID, or `nil` if the member is not in the current configuration.
     func name(of uid: ServerUID?) -> ServerID? { uid.flatMap { core.configuration.member($0)?.id } }
 }

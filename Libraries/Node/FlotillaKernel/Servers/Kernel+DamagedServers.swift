@@ -2,20 +2,22 @@ import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
-/// Damaged servers: their snapshot or their state is wrong for good, but they still know their term, their vote and the end
-/// of their log.
+/// Replaces members whose snapshot or state is permanently corrupted, but whose term, vote and last log entries are
+/// intact.
 ///
-/// Such a server can't know whether its cluster can do without it. So it votes and stores entries until its removal is
-/// committed, and only asks its leader to replace it. Its node deletes it when the leader asks for the new member.
+/// A corrupted member cannot know whether its cluster has a majority without it. The member therefore only asks its
+/// leader for a replacement, and continues to vote and store entries until its removal is committed. Its node deletes
+/// the member when the leader asks the node to start the new member.
 extension Kernel {
-    /// How often a damaged server asks.
+    /// The interval at which a corrupted member repeats its request for a replacement.
     private static let requestInterval = Duration.milliseconds(500)
-    /// How long a request counts. The server may have become whole since.
+    /// The time after which the leader discards a replacement request, because the member may have been repaired in the
+    /// meantime.
     private static let requestLifetime = Duration.seconds(5)
 
     // MARK: On this node
 
-    /// Has a server ask its leader for a replacement, until it gets one.
+    /// Makes `server` ask its leader repeatedly for a replacement, until the member is replaced.
     func requestReplacement(of server: HostedServer, because reason: String) {
         guard server.nextReplacementRequest == nil else { return }
         server.nextReplacementRequest = now
@@ -23,10 +25,11 @@ extension Kernel {
         output.events.append(.serverDamaged(server.creation.id, reason: reason))
     }
 
-    /// Whether the leader may replace a server with a new member on this node.
+    /// Returns whether the leader may replace `server` with a new member on this node, because `server` is corrupted or
+    /// lacks disk space or memory.
     func awaitsReplacement(_ server: HostedServer) -> Bool { server.nextReplacementRequest != nil || isStarved(server) }
 
-    /// Sends the request of a damaged server when it is due.
+    /// Sends a corrupted member's replacement request to its leader, if the request is due.
     func repeatReplacementRequest(of server: HostedServer) {
         guard let time = server.nextReplacementRequest, time <= now, let leader = server.core.leader,
             let peer = server.members.first(where: { $0.uid == leader })?.peer, peer.features.acceptsReplacementRequests
@@ -38,7 +41,7 @@ extension Kernel {
 
     // MARK: On the leader's node
 
-    /// A member asks this node's leader to replace it.
+    /// Handles a request from a member on `peer` that the leader on this node replace the member.
     func receive(_ replacement: Replacement, from peer: Peer) {
         guard !replacement.isGranted, let (server, member) = server(addressedBy: replacement.address, from: peer),
             server.core.role == .leader
@@ -46,15 +49,15 @@ extension Kernel {
         scheduleReplacement(of: member.uid, in: server)
     }
 
-    /// Has a leader replace a running member as soon as that is safe.
+    /// Makes the leader `server` replace the running member `member` as soon as the replacement is safe.
     func scheduleReplacement(of member: ServerUID, in server: HostedServer) {
         server.damagedMembers.removeAll { $0.uid == member }
         server.damagedMembers.append((member, now + Self.requestLifetime))
         addToRepairs(server)
     }
 
-    /// The damaged members that a leader may replace now. It must be able to bring a new member up itself, and replaces
-    /// one at a time.
+    /// Returns the corrupted members that the leader `server` may replace now. The result is empty if the leader is not
+    /// healthy enough to initialize a new member, or if another member is still catching up.
     func damagedMembersToReplace(of server: HostedServer) -> [ServerUID] {
         guard !server.damagedMembers.isEmpty, !server.cannotServe, !server.isApplyStalled,
             server.nextReplacementRequest == nil, !hasMemberCatchingUp(in: server)
@@ -62,7 +65,8 @@ extension Kernel {
         return server.damagedMembers.map(\.uid).sorted()
     }
 
-    /// The server that a message is for, and its sender, if that is a member on the node which has sent it.
+    /// Returns the local member to which a message is addressed, and the member that sent the message. Returns `nil`
+    /// unless `peer` is up and the sender is a member of the cluster on `peer`.
     func server(addressedBy address: ConsensusAddress, from peer: Peer) -> (HostedServer, sender: Member)? {
         guard peer.isUp, let server = servers[address.target], server.creation.clusterID == address.cluster,
             let member = server.core.configuration.member(address.sender), member.nodeID == peer.id

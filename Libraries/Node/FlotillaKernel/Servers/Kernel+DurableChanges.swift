@@ -2,7 +2,8 @@ import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
-/// A request to delete a server, or to make it the only member, that waits until a job on the server's files has ended.
+/// A request to delete a member, or to shrink the cluster to that member, that waits until a job on the member's files
+/// has finished.
 struct DelayedChange {
     var server: ServerUID
     var action: ServerControl
@@ -10,18 +11,20 @@ struct DelayedChange {
 }
 
 extension Kernel {
-    /// Deletes a server or makes it the only member, and answers the request once that is on disk.
+    /// Deletes a member or shrinks its cluster to that member, and responds to the request when the change is durable.
     ///
-    /// If that is not possible yet, the request waits here, for this server. A client that asks again can only name the
-    /// cluster, and a new one may have the name by then.
+    /// If the member is busy, the request waits on this node and stays bound to that member. Leaving the retry to the
+    /// client would be unsafe, because the client can only name the cluster, and a new cluster may have the name by
+    /// then.
     ///
-    /// - Parameter uid: the only server that may be deleted; `nil` for what has the name.
+    /// - Parameter uid: The only member that may be deleted, or `nil` to delete the member that currently has the name.
     func changeDurably(
         _ name: ClusterName, only uid: ServerUID? = nil, _ action: ServerControl, _ ticket: RequestTicket
     ) {
         let server = servers[name] ?? stopped[name]
         do throws(FlotillaError) {
-            // The member may be on the disk that is not mounted.
+            // Do not report success if this node runs on the wrong data directory. The member may exist in a directory
+            // that is not mounted.
             if action == .delete, servers(named: name).isEmpty { try checkOwnDisk() }
             switch (action, uid) {
             case (.shrink, _): _ = try shrink(name)
@@ -43,15 +46,15 @@ extension Kernel {
         respondOnceDurable(to: ticket)
     }
 
-    /// Answers a request once all records up to now are durable. If the request has changed nothing, an earlier one may
-    /// have made the change a moment ago.
+    /// Responds to a request when all write-ahead log records produced so far are durable. Even a request that changed
+    /// nothing must wait, because an earlier request may have just made the same change.
     func respondOnceDurable(to ticket: RequestTicket) {
         let record = disk.submitted + UInt64(output.records.count)
         guard record > disk.settled else { return respond(.done, to: ticket) }
         wait(ticket, for: record, in: &durableWaiters)
     }
 
-    /// Carries out the changes that are possible by now.
+    /// Retries the deletions and shrinks that were delayed because their member was busy.
     func retryDelayedChanges() {
         guard !delayedChanges.isEmpty else { return }
         let changes = delayedChanges
@@ -60,7 +63,7 @@ extension Kernel {
             if let server = hosted(change.server) {
                 changeDurably(server.creation.clusterName, only: server.uid, change.action, change.ticket)
             } else if case .delete = change.action {
-                // It may have been quarantined since then.
+                // The member may have been quarantined while the request waited, so delete the `lost` member instead.
                 if let creation = lost[change.server]?.creation { deleteLostServer(creation) }
                 respondOnceDurable(to: change.ticket)
             } else {
@@ -69,7 +72,7 @@ extension Kernel {
         }
     }
 
-    /// Answers the requests whose change is on disk, and those whose time is over.
+    /// Responds to the requests whose change has become durable, and fails the requests whose deadline has passed.
     func checkDurableChanges() {
         respond(.done, to: durableWaiters.removePrefix { $0 <= disk.settled })
         let error = FlotillaError(

@@ -6,16 +6,17 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Servers that the node finds on its disk when it starts.
+/// Recovers the members that the node finds on disk at startup.
 extension Kernel {
-    /// With a memory limit, small states come first, so that a large one can't keep them out.
+    /// Returns the members in the order in which to recover them. With a memory limit, members with small snapshots
+    /// come first, so that one large state cannot use the memory that the small states need.
     func inOrderOfRecovery(_ servers: [RecoveredServer]) -> [RecoveredServer] {
         guard capacity.estimator.plan != nil else { return servers }
         return servers.sorted { $0.files?.snapshots.newestBytes ?? 0 < $1.files?.snapshots.newestBytes ?? 0 }
     }
 
-    /// Hosts a server again. If its machine can't be made, the server is halted; if its log contradicts itself, it is
-    /// quarantined. Other servers are not affected.
+    /// Starts a member that was found on disk. The member is halted if its state machine cannot be created, and
+    /// quarantined if its Raft log is inconsistent. Other members are not affected.
     func recover(_ recovered: RecoveredServer) {
         let found = logTerms(of: recovered).map { logTerms in
             RecoveredState(
@@ -48,7 +49,8 @@ extension Kernel {
         markDirty(server)
     }
 
-    /// Goes on from the newest snapshot. The write-ahead log gets a record of its index, unless it has one.
+    /// Starts restoring a recovered member from its newest snapshot. Also records the snapshot's index in the
+    /// write-ahead log if that record is missing.
     private func recoverSnapshot(_ recovered: RecoveredServer, for server: HostedServer) {
         let name = recovered.snapshot
         guard name.index > .zero else { return }
@@ -63,7 +65,7 @@ extension Kernel {
         restoreFromSnapshot(server)
     }
 
-    /// Restores the machine from the snapshot that precedes the log, if there is one.
+    /// Restores the member's state machine from the snapshot that precedes its Raft log, if there is such a snapshot.
     func restoreFromSnapshot(_ server: HostedServer) {
         guard let file = server.log.floor else { return }
         server.applied = file.index
@@ -73,7 +75,8 @@ extension Kernel {
         restoreMachine(of: server, from: file, nil)
     }
 
-    /// The terms of a server's log; `nil` if they fall somewhere, which shows that the log is corrupt.
+    /// Returns the terms of a recovered member's log entries, or `nil` if the terms decrease anywhere, which means that
+    /// the log is corrupted.
     private func logTerms(of recovered: RecoveredServer) -> LogTerms? {
         let runs = recovered.termRuns
         let base = recovered.snapshot
@@ -97,11 +100,12 @@ extension Kernel {
         }
     }
 
-    /// Makes the machine of a server that starts again. If it can't be made, or must not apply the next entries, the
-    /// result is a failure with an empty machine in its place: the server takes part in its cluster and applies
-    /// nothing.
+    /// Creates the state machine of a member that is restarting.
     ///
-    /// - Parameter next: the entry that the failure names if the machine can't be made.
+    /// Returns a placeholder state machine and a failure if creation fails, or if the next entries have already crashed
+    /// the node twice. The member then participates in Raft, but applies no entries.
+    ///
+    /// - Parameter next: The log index to report in the failure if the state machine cannot be created.
     func makeMachineOrFail(for creation: ServerCreation, next: LogIndex) -> (HostedMachine, MachineFailure?) {
         if let poison = applyMark.poison(of: creation.uid) {
             let message =
@@ -121,11 +125,11 @@ extension Kernel {
                 cluster: creation.clusterName, settings: creation.machineConfiguration))
     }
 
-    /// A server of this node, running or stopped. Jobs on files go by it, since a stopped server keeps its log and its
-    /// files.
+    /// Returns the running or stopped member with the given UID. Storage jobs use this lookup, because a stopped member
+    /// keeps its Raft log and files.
     func hosted(_ uid: ServerUID) -> HostedServer? { servers[uid] ?? stopped[uid] }
 
-    /// Makes a server and puts it into the kernel's tables.
+    /// Creates a running member and adds the member to the kernel's tables.
     func host(
         _ creation: ServerCreation, machine: HostedMachine, state: RecoveredState, log: ServerLog, restart: RestartPoint
     ) -> HostedServer {

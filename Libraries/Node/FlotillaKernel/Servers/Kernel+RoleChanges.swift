@@ -3,9 +3,9 @@ import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
 
-/// What follows when a server's role or leader changes.
+/// Handles changes of a member's Raft role or leader.
 extension Kernel {
-    /// Called when a server has another role in its cluster.
+    /// Updates the metrics, state machine and waiting requests of `server` after its Raft role has changed.
     func roleChanged(_ role: Role, of server: HostedServer) {
         switch role {
         case .preCandidate: server.counters.preVotes += 1
@@ -13,7 +13,8 @@ extension Kernel {
         case .leader: beginHealingState(of: server, in: server.core.term)
         case .follower: break
         }
-        // An answer about the name counts only in the campaign that has asked.
+        // Discard any running check of the cluster's name, because its result is valid only for the election that
+        // started the check.
         server.nameCheck?.attempt = nil
         if server.monitors.leads != (role == .leader) {
             if server.monitors.leads { releaseSessions(of: server) }
@@ -27,7 +28,8 @@ extension Kernel {
         updateDigests(of: server)
     }
 
-    /// Called when a server has another leader, or knows none any more.
+    /// Updates the digests and waiting requests of `server` after its leader has changed. `leader` is `nil` if the
+    /// member no longer knows a leader.
     func leaderChanged(_ leader: ServerUID?, term: Term, of server: HostedServer) {
         updateDigests(of: server)
         refreshLeader(of: server)
@@ -38,7 +40,8 @@ extension Kernel {
         finishStartIfLed(server)
     }
 
-    /// The clusters whose members on this node know no leader, and whether this node reaches a quorum of their voters.
+    /// The clusters whose member on this node knows no leader. Each value says whether this node can reach a majority
+    /// of the cluster's voters.
     package var leaderlessClusters: [ClusterName: Bool] {
         servers.reduce(into: [:]) { clusters, server in
             guard knownLeader(of: server) == nil, !server.isCatalogue, !server.isStopped, !server.core.isRemoved,
@@ -48,10 +51,11 @@ extension Kernel {
         }
     }
 
-    /// Called when a leader's attempt to hand over its leadership has succeeded or failed.
+    /// Responds to the waiting client after the leadership transfer from `server` to `target` has succeeded or failed.
     func transferEnded(_ outcome: TransferOutcome, to target: ServerUID, for server: HostedServer) {
         handoverEnded(outcome, for: server)
-        // The node may have begun the transfer for a reason of its own, just before the client asked for another one.
+        // Respond only to requests for this target. The node may have started this transfer automatically, just before
+        // a client requested a transfer to a different member.
         respond(
             response(to: outcome, from: server, to: target), to: server.transferWaiters.remove { $0.awaited == target })
     }

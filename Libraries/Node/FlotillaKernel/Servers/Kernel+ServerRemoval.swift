@@ -4,16 +4,17 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// How servers leave this node: out of all tables, with an answer for every request that waits for them.
+/// Removes members from this node's tables, and responds to every request that waits for those members.
 extension Kernel {
     // MARK: Deletion
 
-    /// Deletes the server that this node has of a cluster, running, stopped or quarantined, without asking its cluster.
-    /// Where the cluster counts it as a member, the leader puts an empty server in its place.
+    /// Deletes this node's running, stopped or `lost` member of the cluster `name`, without a membership change. If the
+    /// member is still in the cluster's configuration, the leader replaces it with an empty member.
     ///
-    /// The node may also have lost servers of earlier clusters with this name, for example after a restore. These are
-    /// deleted first, and the other one only by another call: it may have the only copy of what is in use. What a failed
-    /// restore has left, or a server that was removed from its cluster, is deleted before them.
+    /// The node may also have `lost` members of earlier clusters with the same name, for example after a restore. In
+    /// that case, the call deletes only the `lost` members, and a second call is needed for the current member, which
+    /// may hold the only copy of live data. However, a member that remains from a failed restore or was removed from
+    /// its cluster is deleted before the `lost` members.
     package func deleteServer(of name: ClusterName) throws(FlotillaError) {
         let lostServers = lost.values.compactMap(\.creation).filter { $0.clusterName == name }
         if let server = servers[name] ?? stopped[name],
@@ -24,13 +25,13 @@ extension Kernel {
         for creation in lostServers.sorted(by: { $0.uid < $1.uid }) { deleteLostServer(creation) }
     }
 
-    /// Deletes a lost server at an operator's request.
+    /// Deletes a member in the `lost` state at an operator's request.
     func deleteLostServer(_ creation: ServerCreation) {
         deleteLostServers(of: creation.clusterID)
         releaseIfLast(creation, wasAlone: false)
     }
 
-    /// Deletes a running or stopped server at an operator's request.
+    /// Deletes a running or stopped member at an operator's request.
     func deleteServer(_ server: HostedServer) throws(FlotillaError) {
         guard starts[server.creation.clusterID] == nil else {
             throw FlotillaError(.busy, "\(server.creation.id) is being started")
@@ -51,13 +52,13 @@ extension Kernel {
         }
     }
 
-    /// Deletes a server for good. Its identity is never used again.
+    /// Deletes a member permanently. The member's UID is never reused.
     ///
     /// - Parameters:
-    ///   - end: the entry that has ended the whole cluster; `nil` if only this server is deleted.
-    ///   - isGivenUp: whether the start of its cluster was given up, so that there is no cluster.
+    ///   - end: The log entry that deleted the whole cluster, or `nil` if only this member is deleted.
+    ///   - isGivenUp: Whether the creation of the member's cluster was abandoned, so that the cluster never existed.
     func delete(_ server: HostedServer, _ end: PeerMessage.DeletedCluster? = nil, isGivenUp: Bool = false) {
-        // A message can name a server several times.
+        // Ignore a repeated deletion, because one message can list the same member several times.
         guard !server.isDeleted else { return }
         let name = server.creation.clusterName
         let error = FlotillaError(end == nil ? .unknownCluster : .deleted, "cluster \(name) was deleted")
@@ -74,9 +75,9 @@ extension Kernel {
 
     // MARK: Tables
 
-    /// Takes a running or stopped server out of the kernel's tables for good.
+    /// Removes a running or stopped member from the kernel's tables permanently.
     ///
-    /// - Parameter error: the answer to all requests that wait for it.
+    /// - Parameter error: The error to return to the requests that wait for the member.
     func remove(_ server: HostedServer, because error: FlotillaError) {
         server.isDeleted = true
         servers.replace(server, with: nil)
@@ -92,7 +93,7 @@ extension Kernel {
         refuseWaiters(of: server, error)
     }
 
-    /// Takes a server out of the lists of the kernel and of its peers.
+    /// Removes a member from the auxiliary lists of the kernel, its peers and its connections.
     func removeFromLists(_ server: HostedServer) {
         stopSharing(server)
         capacity.states.remove(server.slot)
@@ -104,7 +105,7 @@ extension Kernel {
 
     // MARK: Waiting requests
 
-    /// Answers all requests that wait for a server which leaves the tables.
+    /// Fails all requests that wait for `server`. Called when the member is stopped or removed from this node.
     func refuseWaiters(of server: HostedServer, _ error: FlotillaError) {
         respond(.error(error), to: server.locateWaiters.drain())
         respond(.error(error), to: server.snapshotWaiters.drain())
@@ -114,7 +115,8 @@ extension Kernel {
         answerUploader(of: server, .error(error))
         reject(entryMemory.drain(&server.delayed) + entryMemory.drain(&server.lowPriority), by: server, error)
         refuseWaitingWork(of: server, error)
-        // The other members may have the entry that ends the cluster, and commit it.
+        // The outcome of a cluster deletion is unknown, because the other members may have the deletion entry and
+        // commit it.
         let ending =
             "the member of \(server.creation.clusterName) that was to delete the cluster was removed or stopped"
         respond(.error(FlotillaError(.outcomeUnknown, ending)), to: server.endWaiters.drain())
@@ -124,7 +126,8 @@ extension Kernel {
         let lost = "the member of \(server.creation.clusterName) that accepted the change was removed or stopped"
         respond(.error(FlotillaError(.outcomeUnknown, lost)), to: server.changeWaiters.drain())
         for ticket in server.reads.removeExpired(Instant(nanoseconds: .max)) { refuse(ticket, of: server, error) }
-        // The other members may have committed the commands that this one had in its log.
+        // The outcome of commands in this member's Raft log is unknown, because the other members may have committed
+        // them.
         let unknown = FlotillaError(
             .outcomeUnknown,
             "the member of \(server.creation.clusterName) that accepted the command was removed or stopped")
@@ -135,7 +138,8 @@ extension Kernel {
 
     // MARK: Jobs
 
-    /// Whether a job on a server's files is under way that can't be cancelled: the server must know how it ends.
+    /// Returns whether a job on the member's files is running that cannot be cancelled, because the member must process
+    /// the job's result.
     func hasUncancellableJob(_ server: HostedServer) -> Bool {
         jobs.values.contains { job in
             guard job.server == server.uid else { return false }
@@ -147,8 +151,8 @@ extension Kernel {
         }
     }
 
-    /// Ignores the results of jobs that read for a server which leaves the tables, and answers the requests behind
-    /// them. Jobs that write go on.
+    /// Discards the results of the running read jobs of `server`, and fails the requests that wait for those jobs.
+    /// Write jobs continue. Called when the member is stopped or removed from this node.
     func cancelJobs(of server: HostedServer, _ error: FlotillaError) {
         for number in jobs.keys.sorted() {
             guard let job = jobs[number], job.server == server.uid else { continue }

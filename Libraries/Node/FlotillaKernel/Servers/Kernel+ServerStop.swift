@@ -5,12 +5,12 @@ import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
 
-/// Single servers that an operator stops and starts while their node runs. A stopped server also starts again with its
-/// node.
+/// Stops and starts individual members at an operator's request while their node keeps running. A stopped member also
+/// starts again when its node restarts.
 extension Kernel {
     // MARK: Requests
 
-    /// A client wants something done with the server that this node has of a cluster.
+    /// Handles a client's request to start, stop, restart, delete or shrink this node's member of the cluster `name`.
     func control(_ name: ClusterName, _ action: ServerControl, _ ticket: RequestTicket) {
         switch action {
         case .start: respond(answer { () throws(FlotillaError) in try startAgain(name) }, to: ticket)
@@ -28,7 +28,8 @@ extension Kernel {
         }
     }
 
-    /// The same for the server with one identity only. Another one may have got the name since the client has looked.
+    /// Handles a control request only if the member has the given UID. Another member may have taken the name since the
+    /// client looked up the UID.
     func control(_ name: ClusterName, only uid: ServerUID, _ action: ServerControl, _ ticket: RequestTicket) {
         guard action != .delete else { return changeDurably(name, only: uid, action, ticket) }
         if let refusal = refusal(ofOtherServerThan: uid, named: name) { return respond(.error(refusal), to: ticket) }
@@ -40,18 +41,19 @@ extension Kernel {
         return FlotillaError(.unknownServer, "node \(identity.name) has no member \(uid) of cluster \(name)")
     }
 
-    /// Stops the server that this node has of a cluster. It takes part in nothing until it or its node is started
-    /// again, and keeps its data.
+    /// Stops this node's member of the cluster `name`. The member keeps its data, but does not participate in the
+    /// cluster until the member or its node is started again.
     ///
-    /// - Returns: why it can't be stopped now; `nil` if it has stopped, or does as soon as its last writes are durable.
+    /// - Returns: The reason why the member cannot be stopped now, or `nil` if the member has stopped or will stop when
+    ///   its last writes are durable.
     package func stopServer(of name: ClusterName) -> FlotillaError? {
         guard let server = servers[name] else { return unknown(name) }
         return tryToStop(server, waiter: nil)
     }
 
-    /// Starts a stopped server again.
+    /// Starts this node's stopped member of the cluster `name`.
     ///
-    /// - Returns: why it can't be started now; `nil` if it runs.
+    /// - Returns: The reason why the member cannot be started now, or `nil` if the member was started.
     package func startServer(of name: ClusterName) -> FlotillaError? {
         do throws(FlotillaError) { try startAgain(name) } catch { return error }
         return nil
@@ -77,14 +79,14 @@ extension Kernel {
         return FlotillaError(.unknownServer, reason)
     }
 
-    /// Answers a request to stop a server that does not run.
+    /// Responds to a request to stop a member that is not running.
     private func answerStopped(_ name: ClusterName, _ ticket: RequestTicket) {
         guard let server = stopped[name] else {
             let isLost = lost.values.contains { $0.creation?.clusterName == name }
             return respond(isLost ? .done : .error(unknown(name)), to: ticket)
         }
         stopped.restarting.remove(server.uid)
-        // The last request counts, so earlier requests to restart the server fail.
+        // The most recent request takes precedence, so fail the earlier requests to restart the member.
         for request in stopped.requests where request.uid == server.uid && request.startsAgain {
             let error = FlotillaError(.outcomeUnknown, "\(server.creation.id) was stopped while it was restarted")
             respond(.error(error), to: request.ticket)
@@ -102,7 +104,7 @@ extension Kernel {
         retryStops()
     }
 
-    /// Carries out the requests to stop and restart servers that can be carried out by now.
+    /// Executes the waiting requests to stop or restart members that are no longer blocked.
     private func retryStops() {
         for uid in stopped.restarting.sorted() {
             if let server = stopped[uid], refusalOfStart(of: server) == nil { resume(server) }
@@ -113,7 +115,9 @@ extension Kernel {
         for request in requests where !carryOut(request) { stopped.requests.append(request) }
     }
 
-    /// - Returns: `false` if the request has to wait.
+    /// Executes a request to stop or restart a member, and responds to the client.
+    ///
+    /// - Returns: `false` if the request must wait and be retried.
     private func carryOut(_ request: StopRequest) -> Bool {
         if let server = servers[request.uid] {
             let waiter = request.startsAgain ? nil : request.ticket
@@ -125,7 +129,7 @@ extension Kernel {
             guard request.startsAgain else { return true }
         }
         guard request.startsAgain else {
-            // An earlier request has stopped the server.
+            // The member was not running, typically because an earlier request has already stopped it.
             if let server = stopped[request.uid] {
                 answerStopped(server.creation.clusterName, request.ticket)
             } else {
@@ -139,7 +143,8 @@ extension Kernel {
         }
         if let refusal = refusalOfStart(of: server) {
             guard request.ticket.deadline <= now else { return false }
-            // The server must start again even if no client repeats the request.
+            // Remember the restart after the request's timeout, because the member must start again even if the client
+            // does not retry.
             stopped.restarting.insert(server.uid)
             let reason = "\(server.creation.id) starts again as soon as it can: \(refusal.message)"
             respond(.error(FlotillaError(.outcomeUnknown, reason)), to: request.ticket)
@@ -150,10 +155,10 @@ extension Kernel {
         return true
     }
 
-    /// Stops a server unless a job on its files can't be cancelled.
+    /// Stops a member, unless the member is being created or deleted, or has a storage job that cannot be cancelled.
     ///
-    /// - Parameter waiter: the request that is answered once the server's last writes are durable.
-    /// - Returns: why it can't be stopped now.
+    /// - Parameter waiter: The request to respond to when the member's last writes are durable.
+    /// - Returns: The reason why the member cannot be stopped now, or `nil` on success.
     private func tryToStop(_ server: HostedServer, waiter: RequestTicket?) -> FlotillaError? {
         if durableStarts[server.uid] != nil || starts[server.creation.clusterID] != nil {
             return FlotillaError(.busy, "\(server.creation.id) is being started")
@@ -186,7 +191,8 @@ extension Kernel {
         return nil
     }
 
-    /// Removes a running server and puts a stand-in into its slot, which keeps its log and its files and does nothing.
+    /// Replaces a running member with an inactive placeholder in the same slot, and returns the placeholder. The
+    /// placeholder keeps the member's Raft log and files.
     private func replaceByStandIn(_ server: HostedServer) -> HostedServer {
         let error = FlotillaError(.unknownServer, "\(server.creation.id) was stopped")
         cancelJobs(of: server, error)
@@ -213,8 +219,10 @@ extension Kernel {
         return standIn
     }
 
-    /// How far a server is that stops while its node goes on. How far it has applied its log is known exactly. Later
-    /// entries may have been applied before the node was started, until there is an entry of a later term.
+    /// Returns the `RestartPoint` of a member that stops while its node keeps running.
+    ///
+    /// The member's current applied index is known exactly. However, the member may have applied later entries before
+    /// the node last started. That uncertainty remains until the member has applied an entry of a later term.
     private func restartPoint(of server: HostedServer) -> RestartPoint {
         RestartPoint(
             applied: max(server.applied, server.restart.applied),
@@ -222,7 +230,7 @@ extension Kernel {
             term: server.appliedTerm > server.restart.term ? .zero : server.restart.term)
     }
 
-    /// The Raft state that a server would have after a restart of its node.
+    /// Returns the Raft state that `server` would have after a restart of its node.
     private func recoveredCore(of server: HostedServer) -> RaftServer {
         RaftServer(
             uid: server.uid, settings: configuration.raft, recovered: server.core.stateToRecover, seed: random.next(),
@@ -231,7 +239,8 @@ extension Kernel {
 
     // MARK: Pending writes
 
-    /// Entries of a stopped server have become durable.
+    /// Handles the notice that a stopped member's entries are durable through `index`, and completes the stop if no
+    /// other write is pending.
     func entriesDurable(ofStopped uid: ServerUID, epoch: LogEpoch, through index: LogIndex) {
         guard let entries = stopped.pendingWrites[uid]?.entries, entries.epoch <= epoch, entries.index <= index else {
             return
@@ -240,7 +249,8 @@ extension Kernel {
         finishStopIfDurable(uid)
     }
 
-    /// Term and vote of a stopped server have become durable.
+    /// Handles the notice that a stopped member's term and vote are durable, and completes the stop if no other write
+    /// is pending.
     func hardStateDurable(ofStopped uid: ServerUID, _ state: HardState) {
         guard stopped.pendingWrites[uid]?.hardState == state else { return }
         stopped.pendingWrites[uid]?.hardState = nil
@@ -250,13 +260,14 @@ extension Kernel {
     private func finishStopIfDurable(_ uid: ServerUID) {
         guard stopped.pendingWrites[uid]?.isEmpty == true else { return }
         stopped.pendingWrites[uid] = nil
-        // After a shrink the server is the only voter, so what it has on disk is committed.
+        // Finalize a pending shrink. After a shrink the member is the only voter, so its durable entries are committed.
         if let standIn = stopped[uid] { shrinkIsFinal(of: standIn) }
         respond(.done, to: stopped.waiters.remove { $0.awaited == uid })
         retryStops()
     }
 
-    /// Retries requests that wait, and answers those whose deadline has passed.
+    /// Retries the waiting requests to stop, restart, delete or shrink members, and fails the requests whose deadline
+    /// has passed.
     func checkStops() {
         checkDurableChanges()
         retryDelayedChanges()
@@ -283,15 +294,15 @@ extension Kernel {
         resume(server)
     }
 
-    /// Why a stopped server can't start yet; `nil` if it can. It goes on from what is durable and from its newest
-    /// snapshot, so both must have been written.
+    /// Returns the reason why a stopped member cannot start yet, or `nil` if the member can start. The member resumes
+    /// from its durable log and its newest snapshot, so the writes of both must have finished.
     private func refusalOfStart(of server: HostedServer) -> FlotillaError? {
         let isWriting = server.log.work.isWritingSnapshot || server.log.snapshots.newestIndex > server.log.floorIndex
         guard stopped.pendingWrites[server.uid] != nil || isWriting else { return nil }
         return FlotillaError(.busy, "\(server.creation.id) has not stopped yet")
     }
 
-    /// Starts a server from its stand-in, as a restart of its node would.
+    /// Starts a stopped member from its placeholder `standIn`, in the same way as a restart of the node would.
     private func resume(_ standIn: HostedServer) {
         stopped.remove(standIn.uid)
         standIn.isDeleted = true

@@ -1,9 +1,9 @@
 import FlotillaWire
 
-/// Another member of a server's cluster, and the node that hosts it.
+/// Another member of a local member's cluster, together with the node that hosts the other member.
 struct MemberLink {
     var uid: ServerUID
-    /// `nil` where the node was forgotten.
+    /// The node that hosts the member, or `nil` if the node was removed from the fleet with `node forget`.
     var peer: Peer?
     var isVoter: Bool
 }

@@ -2,22 +2,24 @@ import FlotillaConsensus
 import FlotillaMachine
 import FlotillaWire
 
-/// How far a server was when it was last started. What it did before is known only in part: the write-ahead log records
-/// the applied index once a second.
+/// A member's position in its Raft log when the member was last started. The applied index before a restart is known
+/// only approximately, because the write-ahead log records that index once per second.
 struct RestartPoint {
-    /// It had applied its log at least through this index.
+    /// A lower bound for the index that the member had applied before it was restarted.
     var applied = LogIndex.zero
-    /// The last index of its log.
+    /// The last index of the member's Raft log when the member was started.
     var lastIndex = LogIndex.zero
     var term = Term.zero
 }
 
 extension HostedServer {
-    /// Effects of entries through this index may have been carried out before the last start, so they are skipped.
+    /// The index through which effects are skipped, because they may already have been executed before the member's
+    /// last restart.
     ///
-    /// A leader may have applied entries that were not on its own disk yet, and that the recovered log lacks. So for a
-    /// leader the term decides: it applied no entry of a later term before the start. For a follower only the end of
-    /// the recovered log counts, since a term may last for weeks.
+    /// A leader may have applied entries that were not yet durable on its own disk, and that are missing from its
+    /// recovered log. A leader therefore skips all entries up to its term at the restart, since it cannot have applied
+    /// an entry of a later term. A follower skips entries only up to the end of its recovered log, because a term can
+    /// last for weeks.
     var effectsSkippedThrough: LogIndex {
         guard core.role == .leader, appliedTerm <= restart.term else { return restart.lastIndex }
         return max(restart.lastIndex, core.logTerms.lastIndex(termAtMost: restart.term))
@@ -25,13 +27,13 @@ extension HostedServer {
 }
 
 extension Effect {
-    /// Whether it sends something to a client.
+    /// Whether the effect sends a message to a client.
     var isMessage: Bool { if case .send = self { true } else { false } }
 
-    /// Whether it names a node, whose member alone carries it out.
+    /// Whether the effect names a node, so that only the member on that node executes the effect.
     var isOfOneMember: Bool { if case .readLog(let reading) = self { reading.node != nil } else { false } }
 
-    /// Whether it does no harm when it is carried out twice, since it concerns only the member's own files.
+    /// Whether the effect is safe to execute twice, because it affects only the member's own files.
     var isRepeatable: Bool {
         switch self {
         case .releaseCursor, .checkpoint: true

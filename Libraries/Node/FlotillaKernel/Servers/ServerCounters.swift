@@ -1,15 +1,17 @@
 import FlotillaWire
 
-/// Counters of one server since its node was started. The overview shows them under the names in `values`.
+/// The counters of one member since its node started. The node's overview reports the counters under the names in
+/// `values`.
 package struct ServerCounters {
-    // These change with each command.
+    // The first seven counters change with every command, and must stay first for `HostedServer.memoryOfCommands`.
     package var commands: UInt64 = 0
     var commandBytes: UInt64 = 0
     var appendsSent: UInt64 = 0
     var appendsReceived: UInt64 = 0
     var entriesReceived: UInt64 = 0
     package var entriesApplied: UInt64 = 0
-    /// The time of its steps on the event loop. `EventLoopLoad` reports it.
+    /// The total time that the member has used on the event loop. `EventLoopLoad` derives the member's share from this
+    /// value.
     var loopNanoseconds: UInt64 = 0
 
     var rejectedCommands: UInt64 = 0

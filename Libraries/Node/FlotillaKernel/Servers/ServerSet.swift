@@ -1,13 +1,14 @@
 import FlotillaStorage
 
-/// An unordered set of servers of a node, each with a note.
+/// An unordered set of a node's members that stores an associated value, the note, for each member.
 ///
-/// A server's slot in the kernel's table leads to its position, so that insertion and removal take constant time.
+/// An array indexed by the members' slots holds their positions in the set, so insertion and removal take constant
+/// time.
 struct ServerSet<Note> {
     private(set) var servers: [HostedServer] = []
-    /// The note of each server, at the same position.
+    /// The value associated with each member, at the same index as the member in `servers`.
     private(set) var notes: [Note] = []
-    /// By slot: the server's position in `servers` plus one; zero for a server that is not in the set.
+    /// For each slot, the member's index in `servers` plus one, or zero if the member is not in the set.
     private var positions: [UInt32] = []
 
     var isEmpty: Bool { servers.isEmpty }
@@ -21,7 +22,8 @@ struct ServerSet<Note> {
 
     func contains(_ server: HostedServer) -> Bool { position(of: server) != nil }
 
-    /// Adds a server, which must not be in the set yet. It must be removed before another server gets its slot.
+    /// Adds a member that is not in the set yet. The member must be removed from the set before another member reuses
+    /// its slot.
     mutating func insert(_ server: HostedServer, _ note: Note) {
         if server.slot >= positions.count {
             positions.append(contentsOf: repeatElement(0, count: server.slot + 1 - positions.count))
@@ -33,13 +35,15 @@ struct ServerSet<Note> {
         positions[server.slot] = UInt32(servers.count)
     }
 
-    /// - Returns: whether the set had it.
+    /// Removes a member from the set.
+    ///
+    /// - Returns: Whether the member was in the set.
     @discardableResult
     mutating func remove(_ server: HostedServer) -> Bool {
         guard let position = position(of: server) else { return false }
         positions[server.slot] = 0
         let (last, note) = (servers.removeLast(), notes.removeLast())
-        // The last one fills the gap.
+        // Move the last element into the removed element's position, to keep the arrays contiguous.
         if position < servers.count {
             servers[position] = last
             notes[position] = note

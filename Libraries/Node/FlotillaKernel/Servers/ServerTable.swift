@@ -2,24 +2,25 @@ import FlotillaMemory
 import FlotillaStorage
 import FlotillaWire
 
-/// The servers of a node. Each has a slot; a sequence of them has the running and the stopped ones in that order.
-/// Identities and names find only running servers.
+/// The members on a node, each stored in a numbered slot. Iteration yields running and stopped members in slot order.
+/// Lookups by ID or name find only running members.
 ///
-/// A class, because the compiler would copy a struct for each look-up.
+/// The type is a class, because the compiler would copy a struct for each lookup.
 final class ServerTable: Sequence {
     private var slots: [HostedServer?] = []
     private var freeSlots: [Int] = []
     private var byUID: [ServerUID: HostedServer] = [:]
-    /// Saves most look-ups in `byUID`, whose hash is slow and whose memory is seldom in the cache.
+    /// A cache of slots by UID. The cache avoids most lookups in `byUID`, which hashes slowly and is seldom in the CPU
+    /// cache.
     private(set) var guesses = SlotGuesses()
     private var byCluster: [ClusterID: HostedServer] = [:]
     private var byName: [ClusterName: HostedServer] = [:]
-    /// The servers of catalogues. They are not counted, and no name finds them.
+    /// The running catalogue members. These members are excluded from `runningCount` and from lookups by name.
     private(set) var catalogues: [HostedServer] = []
 
-    /// The number of slots, free ones too. It never falls.
+    /// The number of slots, including free slots. The number never decreases.
     var slotCount: Int { slots.count }
-    /// The slot that the next server must have.
+    /// The slot that the next inserted member must use.
     var nextSlot: Int { freeSlots.last ?? slots.count }
     var runningCount: Int { byUID.count - catalogues.count }
     var runningNames: [ClusterName] { byName.keys.sorted() }
@@ -27,13 +28,13 @@ final class ServerTable: Sequence {
     subscript(slot slot: Int) -> HostedServer? { slots[slot] }
     subscript(uid: ServerUID) -> HostedServer? {
         let guess = guesses[uid]
-        // A plain server is not stopped.
+        // `isPlain` implies that the member is running, so the fast path cannot return a stopped member.
         if guess < slots.count, let server = slots[guess], server.uid == uid, server.isPlain { return server }
         guard let server = byUID[uid] else { return nil }
         guesses.note(uid, slot: server.slot, of: slots.count)
         return server
     }
-    /// The running server to which a message is addressed.
+    /// The running member to which a Raft message is addressed.
     subscript(address: ConsensusAddress) -> HostedServer? {
         self[address.target].flatMap { $0.clusterID == address.cluster ? $0 : nil }
     }
@@ -41,7 +42,7 @@ final class ServerTable: Sequence {
     subscript(cluster: ClusterID) -> HostedServer? { byCluster[cluster] }
     subscript(name: ClusterName) -> HostedServer? { byName[name] }
 
-    /// The memory of a slot.
+    /// Returns the address range of a slot, for prefetching.
     func memory(ofSlot slot: Int) -> MemoryRange {
         slots.withUnsafeBufferPointer { MemoryRange($0.baseAddress.map { $0 + slot }, bytes: 1) }
     }
@@ -57,7 +58,7 @@ final class ServerTable: Sequence {
         if server.isCatalogue { catalogues.append(server) } else { byName[server.creation.clusterName] = server }
     }
 
-    /// Takes a server out of its slot. If nothing stands in for it, the slot is free.
+    /// Replaces `server` in its slot with the placeholder of a stopped member, or frees the slot if `standIn` is `nil`.
     func replace(_ server: HostedServer, with standIn: HostedServer?) {
         slots[server.slot] = standIn
         if standIn == nil { freeSlots.append(server.slot) }

@@ -1,31 +1,33 @@
 import FlotillaStorage
 import FlotillaWire
 
-/// What a server had written and not on disk yet when it was stopped. Only when all of it is durable has the server
-/// stopped: a later start goes on from its memory as if that had been read from the disk.
+/// The writes of a member that were not durable yet when the member was stopped. The stop completes only when all these
+/// writes are durable, because the member later resumes from its in-memory state as if that state had been read from
+/// disk.
 struct PendingWrites {
-    /// The last entry, the epoch in which it was appended, and the last entry that was durable when the server was
-    /// stopped; `nil` once all are durable.
+    /// The index and log epoch of the member's last entry, and the member's durable index when it was stopped. `nil`
+    /// once all entries are durable.
     var entries: (index: LogIndex, epoch: LogEpoch, durable: LogIndex)?
-    /// The last record of term and vote; `nil` once it is durable.
+    /// The term and vote that the member last wrote, or `nil` once they are durable.
     var hardState: HardState?
 
     var isEmpty: Bool { entries == nil && hardState == nil }
 }
 
-/// The servers of a node that operators have stopped or want to stop.
+/// The members that operators have stopped, and the pending requests to stop or restart members.
 ///
-/// Clients and other nodes don't find a stopped server. It keeps its slot, its log in memory and its files, and its
-/// entries still go from the write-ahead log to segments.
+/// A stopped member is invisible to clients and other nodes. The member keeps its slot, its in-memory entries and its
+/// files, and its entries are still flushed from the write-ahead log to segments.
 struct StoppedServers {
     private(set) var servers: [ServerUID: HostedServer] = [:]
-    /// For servers that have not stopped yet: what must become durable first.
+    /// For each member whose stop is not complete, the writes that must become durable first.
     var pendingWrites: [ServerUID: PendingWrites] = [:]
-    /// Requests that are answered once their server has stopped.
+    /// The requests that receive their response when their member's stop is complete.
     var waiters = WaitList<ServerUID>()
-    /// Requests that can't be carried out yet, since a job on their server's files can't be cancelled.
+    /// The stop and restart requests that cannot be executed yet, for example because a job on the member's files
+    /// cannot be cancelled.
     var requests: [StopRequest] = []
-    /// Servers that start again as soon as they can, although the request for that has timed out.
+    /// The members whose restart request has timed out, and that will still be started as soon as possible.
     var restarting: Set<ServerUID> = []
 
     var isEmpty: Bool { servers.isEmpty }
@@ -44,10 +46,10 @@ struct StoppedServers {
     }
 }
 
-/// A request to stop a server.
+/// A client's request to stop or restart a member.
 struct StopRequest {
     var uid: ServerUID
     var ticket: RequestTicket
-    /// Whether the server is to start again afterwards.
+    /// Whether to start the member again after it has stopped.
     var startsAgain: Bool
 }

@@ -16,12 +16,13 @@ extension StoragePolicy {
     }
 }
 
-/// The storage policies of a node's servers, by the names of their clusters.
+/// Selects the snapshot and segment settings of each member by the name of its cluster.
 struct StoragePolicies {
     private let common: StoragePolicy
-    /// For clusters with exactly this name.
+    /// The policies that apply to an exact cluster name, indexed by that name.
     private let exact: [String: StoragePolicy]
-    /// For clusters whose names begin with `text`; in the settings a `*` follows it. The longest comes first.
+    /// The policies that apply to cluster names that start with `text`, sorted with the longest prefix first. In the
+    /// settings, a prefix is followed by `*`.
     private let prefixes: [(text: String, policy: StoragePolicy)]
 
     init(_ configuration: KernelConfiguration) {

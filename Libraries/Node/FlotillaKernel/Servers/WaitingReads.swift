@@ -3,60 +3,67 @@ import FlotillaConsensus
 import FlotillaWire
 import NIOCore
 
-/// Queries that wait: linearizable ones for the read index that the leader confirms, then all until that index is
-/// applied here.
+/// The waiting queries of one member. A linearizable query first waits for the leader to confirm a read index. Every
+/// query then waits until this member has applied the index that the query requires.
 struct WaitingReads {
-    /// The queries of one frame, one question to a member's auxiliary state, or one local query.
+    /// A waiting read: the queries of one frame, one request to the member's auxiliary state, or one query from the
+    /// node's own process.
     struct Ticket {
         var link: LinkID
         var body: ByteBuffer
-        /// When it is refused if there is no answer yet.
+        /// The time at which the read fails if it has not been answered.
         var deadline: Instant
-        /// Whether only the leader may answer.
+        /// Whether only the leader may answer the read.
         var isForLeader = false
-        /// Whether a majority has confirmed the leader, so that only entries are waited for.
+        /// Whether a majority has confirmed the read index, so that the read only waits for entries to be applied.
         var isConfirmed = false
-        /// An entry that must be applied first.
+        /// The entry that the member must have applied before it answers the read.
         var after: AppliedEntry?
-        /// The correlation of a question to a member's auxiliary state; `body` holds the question then.
+        /// The correlation ID of a request to the member's auxiliary state, or `nil` for other reads. `body` contains
+        /// the request.
         var aux: UInt64?
-        /// Reads the machine, for a query from the node's own process or for `respondOnceConfirmed`. There is no body then.
+        /// The closure that reads the state machine for a query from the node's own process or for
+        /// `respondOnceConfirmed`. If this closure is set, `body` is empty.
         var look: StateLook?
-        /// Whether the answer depends on the machine. If not, it is given as soon as the leader is confirmed.
+        /// Whether the response depends on the state machine. If not, the response is sent as soon as a majority has
+        /// confirmed the leader.
         var needsMachine = true
-        /// Whether it only waits for an entry, as the queries of watches do. These have a limit of their own, so that
-        /// they never take the room of a consistent read or a keep-alive.
+        /// Whether the read only waits for a future entry, as the queries of watches do. These reads have a separate
+        /// limit, so that they cannot crowd out linearizable queries or keep-alives.
         var isWatch = false
 
-        /// Whether it may wait for news: it is a single query that has waited for an entry, and was not parked yet.
+        /// Whether the read may be parked, that is, held until the state machine has new events for it. Only a single
+        /// query that has waited for an entry and has not been parked before qualifies.
         var mayPark: Bool { after != nil }
     }
 
     private let flow: Int
     private let budget: AnswerBudget
 
-    /// Tickets without a read index yet, by the token that the consensus knows them by.
+    /// The reads that wait for a read index, indexed by the token that was passed to the Raft core.
     private var asked: [UInt64: Ticket] = [:]
     private var nextToken: UInt64 = 0
-    /// Tickets with a read index; ascending by index.
+    /// The reads that wait until an index is applied, in ascending order of that index.
     private var ready: [(index: LogIndex, ticket: Ticket)] = []
-    /// Tickets that wait for news, and the index at which each had none; ascending by index.
+    /// The watch queries that wait for new events, each with the applied index at which it was last checked, in
+    /// ascending order of that index.
     private var parked = Deque<(index: LogIndex, ticket: Ticket)>()
     private var watchCount = 0
 
     init(flow: Int, budget: AnswerBudget) { (self.flow, self.budget) = (flow, budget) }
 
-    /// Whether no ticket waits for an index to be applied.
+    /// Whether no read waits for an index to be applied. Reads may still be parked or wait for a read index.
     var isEmpty: Bool { ready.isEmpty }
-    /// How many tickets wait for anything.
+    /// The total number of waiting reads of all kinds.
     var count: Int { asked.count + ready.count + parked.count }
 
-    /// Whether one more ticket may wait.
+    /// Returns whether `ticket` can be added without exceeding the limits on the number and memory of waiting reads.
     func hasCapacity(for ticket: Ticket) -> Bool {
         guard (ticket.isWatch ? watchCount : count - watchCount) < Limits.openCommandsPerConnection else {
             return false
         }
-        // Keep-alives have no body, and must not fail because others ask too much.
+        // Exempt reads with a `look` closure, such as keep-alives, from the memory limit. They have no body, and must
+        // not fail because other clients send too many queries.
         return ticket.look != nil
             || budget.admitsRequest(of: ticket.body.readableBytes, flow: flow, isWatch: ticket.isWatch)
     }
@@ -71,7 +78,9 @@ struct WaitingReads {
         budget.releaseRequest(of: ticket.body.readableBytes, flow: flow, isWatch: ticket.isWatch)
     }
 
-    /// - Returns: the token under which the consensus confirms the read index.
+    /// Adds a read that waits for a read index.
+    ///
+    /// - Returns: The token with which the Raft core will report the read index.
     mutating func add(_ ticket: Ticket) -> UInt64 {
         nextToken += 1
         charge(ticket)
@@ -98,8 +107,8 @@ struct WaitingReads {
         return release(tickets)
     }
 
-    /// Takes all tickets whose deadline has passed: those without a read index in the order in which they came, then
-    /// the others.
+    /// Removes and returns all reads whose deadline has passed. The reads without a read index come first, in order of
+    /// arrival.
     mutating func removeExpired(_ now: Instant) -> [Ticket] {
         let late = asked.filter { $0.value.deadline <= now }.keys.sorted()
         let tickets =
@@ -108,7 +117,8 @@ struct WaitingReads {
         return release(tickets) + removeExpiredParked(now)
     }
 
-    /// Takes all tickets that wait for an index to be applied. Called when the server will never apply it.
+    /// Removes and returns all reads that are parked or wait for an index to be applied. Called when the member will
+    /// apply no more entries.
     mutating func drainReady() -> [Ticket] {
         let tickets = ready.map(\.ticket)
         ready.removeAll()
@@ -135,7 +145,7 @@ struct WaitingReads {
         return release(tickets)
     }
 
-    /// Stops counting tickets that were taken out.
+    /// Releases the capacity that the removed reads had reserved, and returns the same reads.
     private mutating func release(_ tickets: [Ticket]) -> [Ticket] {
         for ticket in tickets { release(ticket) }
         return tickets

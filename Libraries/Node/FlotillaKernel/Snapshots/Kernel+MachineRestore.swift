@@ -4,11 +4,12 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Restores machines from snapshots.
+/// Restores state machines from snapshots.
 extension Kernel {
-    /// Starts to restore the machine of a server from a snapshot.
+    /// Starts a background job that restores the member's state machine from a snapshot.
     ///
-    /// - Parameter metadata: that of a snapshot from another member; `nil` for an own one.
+    /// - Parameter metadata: The metadata of a snapshot that was received from another member, or `nil` for the
+    ///   member's own snapshot.
     func restoreMachine(of server: HostedServer, from file: SnapshotFile, _ metadata: SnapshotMetadata?) {
         if let failure = server.failure, capacity.halted.contains(server.slot) {
             return haltWithoutMachine(server, file, metadata, because: failure)
@@ -35,8 +36,9 @@ extension Kernel {
             .restore(restorer, file, metadata, claim))
     }
 
-    /// With a memory limit, a shipped machine gives up its state before a newer one is restored, so that the two need not
-    /// fit side by side. Other machines may need theirs for `snapshotInstalled`.
+    /// If the node has a memory limit, discards the state of a built-in state machine before a newer snapshot is
+    /// restored, so that both states need not fit in memory together. An application's state machine keeps its old
+    /// state, which `snapshotInstalled` may need.
     private func dropState(of server: HostedServer, for file: SnapshotFile) throws(FlotillaError) {
         guard capacity.estimator.plan != nil, !server.mayTrap, mayHaltForMemory(server), file.index > server.applied
         else {
@@ -45,7 +47,9 @@ extension Kernel {
         setMachine(try makeMachine(for: server.creation), of: server)
     }
 
-    /// - Throws: `machine` if the machine refuses the snapshot after all its pieces.
+    /// Finishes a restore after the whole snapshot has been read, and gives the member the restored state machine.
+    ///
+    /// - Throws: An error with the code `machine` if the state machine rejects the complete snapshot.
     func restored(
         _ restorer: MachineRestorer, of version: MachineVersion, from file: SnapshotFile, _ metadata: SnapshotMetadata?,
         for server: HostedServer
@@ -76,10 +80,11 @@ extension Kernel {
         }
     }
 
-    /// Installs a snapshot from another member that the disk refuses to read. The log is replaced all the same, and the
-    /// server goes on as with an own snapshot that can't be read.
+    /// Installs a snapshot from another member that cannot be read back because of a file system error. The Raft log is
+    /// replaced anyway, and the member continues as if its own snapshot were unreadable.
     ///
-    /// - Returns: `false` if the machine has applied more by now, and needs no snapshot.
+    /// - Returns: `false` if the state machine has already applied the snapshot's index, and does not need the
+    ///   snapshot.
     func installUnread(_ file: SnapshotFile, _ metadata: SnapshotMetadata, for server: HostedServer) -> Bool {
         let isNeeded = file.index > server.applied
         if isNeeded {
@@ -90,10 +95,10 @@ extension Kernel {
         return isNeeded
     }
 
-    /// Halts a server whose machine can't be restored from a snapshot.
+    /// Halts a member whose state machine cannot be restored from a snapshot.
     ///
-    /// If the snapshot came from another member, the log is replaced all the same. The server then stores the entries
-    /// that the others send, and the log files of its node can be released.
+    /// If the snapshot came from another member, the Raft log is replaced anyway. The member can then store the entries
+    /// that the leader sends, and its node can release old write-ahead log files.
     func haltWithoutMachine(
         _ server: HostedServer, _ file: SnapshotFile, _ metadata: SnapshotMetadata?, because failure: MachineFailure
     ) {
@@ -103,7 +108,7 @@ extension Kernel {
 }
 
 extension MachineRestorer {
-    /// Takes the next piece of a snapshot's file, or `nil` at its end.
+    /// Processes the next part of a snapshot file. `piece` is `nil` at the end of the file.
     fileprivate func receive(_ piece: SnapshotPiece?, within claim: RestoreBudget.Claim?) throws(WireError) {
         switch piece {
         case nil: try complete()

@@ -4,7 +4,7 @@ import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
 
-/// Replaces the state and the log of a server by a snapshot from another member or a client.
+/// Replaces a member's state and Raft log with a snapshot from another member or from a client.
 extension Kernel {
     /// Informs the state machine and the uploading client about a snapshot that `LogStore` receives.
     func handle(_ event: TransferEvent, of server: HostedServer) {
@@ -26,7 +26,8 @@ extension Kernel {
         }
     }
 
-    /// Continues from a committed snapshot with the restored state machine.
+    /// Installs a received snapshot whose file is complete, and makes `machine`, which was restored from the snapshot,
+    /// the member's state machine.
     func install(_ machine: HostedMachine, _ file: SnapshotFile, _ metadata: SnapshotMetadata, for server: HostedServer)
     {
         logs.install(file, for: server) { replaceState(of: server, with: machine, file, metadata) }
@@ -58,14 +59,15 @@ extension Kernel {
         refreshMembers(of: server)
     }
 
-    /// Rejects the commands that the snapshot covers: this server does not apply them, so it never has their replies.
+    /// Fails the pending commands that the snapshot covers with an unknown outcome. This member never applies those
+    /// commands, so it cannot produce their replies.
     private func rejectCoveredCommands(of server: HostedServer, through index: LogIndex) {
         let unknown = FlotillaError(
             .outcomeUnknown, "\(server.creation.id) has caught up from a snapshot: the command's outcome is not known")
         reject(server.pending.drain(through: index), by: server, unknown)
     }
 
-    /// Replaces the whole log by a snapshot that is durable.
+    /// Discards the member's whole Raft log, so that the log continues after a durable snapshot at `index`.
     func resetLog(of server: HostedServer, after index: LogIndex) {
         seal(server)
         displace(server.pending.drainWithIndexes(from: index.next), of: server)

@@ -21,7 +21,7 @@ extension Kernel {
         }
     }
 
-    /// Sends a chunk that has waited for the connection.
+    /// Sends a queued snapshot chunk. Called when the peer's send window has selected the chunk.
     func send(_ part: SnapshotPart, to peer: Peer) {
         guard let server = servers[part.address.sender],
             logs.confirmSending(part, from: server, over: peer.chunkConnection), peer.isUp

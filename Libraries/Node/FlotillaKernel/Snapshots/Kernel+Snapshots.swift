@@ -5,19 +5,20 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Takes snapshots and checkpoints of the machines of this node.
+/// Takes snapshots and checkpoints of the state machines on this node. A checkpoint is a snapshot that does not yet
+/// allow the Raft log to be compacted.
 extension Kernel {
-    // MARK: When
+    // MARK: Scheduling
 
-    /// Takes a snapshot if one is due: enough bytes were applied since the last, the machine has released enough of the
-    /// log, or a client waits for one.
+    /// Takes a snapshot or checkpoint if one is due. A snapshot is due when enough bytes were applied since the last
+    /// snapshot, the state machine has released enough of the log, or a client has requested a snapshot.
     func takeSnapshotIfDue(of server: HostedServer) {
         if server.isPlain, server.bytesSinceSnapshot < server.snapshotDistance { return }
         guard !server.log.work.isWritingSnapshot, server.hasMachine, server.failure == nil, server.ending == nil,
             server.applied != server.core.endIndex
         else { return }
-        // If a written snapshot covers what a client waits for, it gets its response when the record of that snapshot
-        // is durable. No other snapshot is needed.
+        // Ignore the requests that an already written snapshot covers. Those clients receive their response when the
+        // snapshot's record is durable in the write-ahead log.
         let newest = server.log.snapshots.newestIndex
         let isRequested = server.snapshotWaiters.contains { $0 > newest }
         guard server.snapshotRetry.allowsAttempt(isRequested: isRequested) else { return }
@@ -32,30 +33,30 @@ extension Kernel {
         }
     }
 
-    /// Whether a snapshot or a checkpoint may become due for another reason than the bytes that are applied.
+    /// Returns whether a snapshot or checkpoint may become due for a reason other than the number of applied bytes.
     func isSnapshotWanted(of server: HostedServer) -> Bool {
         server.log.damagedSnapshots.needsReplacement || isCursorFarEnough(server) || !server.snapshotWaiters.isEmpty
             || server.wantsCheckpoint
     }
 
-    /// How many more bytes a server applies until its next snapshot.
+    /// Returns the number of bytes of entries that the member must still apply before its next snapshot is due.
     func bytesToSnapshot(of server: HostedServer) -> Int {
         snapshotDistance(of: server) - server.bytesSinceSnapshot
     }
 
-    /// The bytes from one snapshot to the next: at least as many as the last snapshot has, so that snapshots never cost
-    /// more than the log.
+    /// Returns the number of applied bytes between two snapshots. The distance is at least the size of the last
+    /// snapshot, so that writing snapshots never costs more than writing the log.
     func snapshotDistance(of server: HostedServer) -> Int {
         max(server.log.policy.snapshotBytes, Int(clamping: server.log.snapshots.newestBytes))
     }
 
-    /// Counts the bytes until the next snapshot, from a random value on, so that members don't take theirs at the same
-    /// time.
+    /// Restarts the count of applied bytes for the next snapshot. The count starts at a random value, so that the
+    /// members of a cluster take their snapshots at different times.
     func startCountingBytes(of server: HostedServer) {
         server.bytesSinceSnapshot = Int(random.next() % UInt64(max(1, snapshotDistance(of: server) / 4)))
     }
 
-    /// Makes a snapshot due, however few bytes were applied since the last.
+    /// Makes a snapshot due, regardless of how many bytes were applied since the last snapshot.
     func takeSnapshotSoon(of server: HostedServer) {
         server.bytesSinceSnapshot += max(0, bytesToSnapshot(of: server))
         markDirty(server)
@@ -66,8 +67,9 @@ extension Kernel {
         return server.releaseCursor >= last + server.log.policy.snapshotInterval
     }
 
-    /// Checkpoints keep a distance, because each contains the whole state and a machine may ask for one with every
-    /// command.
+    /// Returns whether enough entries were applied since the last checkpoint or snapshot to take another checkpoint.
+    /// The minimum distance is needed because each checkpoint contains the whole state, and a state machine may request
+    /// a checkpoint with every command.
     private func isFarFromCheckpoint(_ server: HostedServer) -> Bool {
         let snapshots = server.log.snapshots
         let last = max(snapshots.newestIndex, snapshots.checkpoints.last?.index ?? .zero)
@@ -76,7 +78,8 @@ extension Kernel {
 
     // MARK: Clients that wait for a snapshot
 
-    /// A client wants a snapshot now.
+    /// Handles a client's request for a snapshot, and responds when a snapshot covers the member's current applied
+    /// index.
     func takeSnapshot(of server: HostedServer, for ticket: RequestTicket) {
         if let failure = server.failure { return respond(.error(halted(server, failure)), to: ticket) }
         guard server.applied > server.log.floorIndex else { return respond(.done, to: ticket) }
@@ -86,7 +89,8 @@ extension Kernel {
 
     // MARK: Failures
 
-    /// Schedules another attempt, and tells the waiting clients if the state machine is the cause.
+    /// Handles a failed snapshot by scheduling another attempt. If the state machine caused the failure, the waiting
+    /// clients receive an error.
     func snapshotFailed(_ cause: SnapshotRetry.Cause, at index: LogIndex, for server: HostedServer) {
         // Only the first of consecutive failures is logged. The overview shows the latest reason.
         if case .machine(let reason) = cause, !server.snapshotRetry.hasMachineFault {
@@ -100,25 +104,27 @@ extension Kernel {
         case .unsupported: message = "the state machine of \(server.creation.id) does not support snapshots"
         case .machine(let reason): message = "the snapshot of \(server.creation.id) failed: \(reason)"
         }
-        // A request for a later state gets its own attempt, because that state may be valid.
+        // Fail only the requests that this snapshot would have satisfied. A request for a later index gets its own
+        // attempt, because the later state may be encodable.
         let written = server.log.snapshots.newestIndex
         let refused = server.snapshotWaiters.remove { $0.awaited > written && $0.awaited <= index }
         respond(.error(FlotillaError(.unsupported, message)), to: refused)
     }
 
-    /// Called once a second.
+    /// Allows another snapshot attempt if the pause after a failure has elapsed. Called once per second.
     func retrySnapshotIfDue(of server: HostedServer) {
         guard server.snapshotRetry.isDue(at: now) else { return }
         server.snapshotRetry.endPause()
         markDirty(server)
     }
 
-    // MARK: How
+    // MARK: Writing
 
-    /// Freezes the machine, which takes the same time for any size of state, and starts to write it. If there is a
-    /// checkpoint at the same index, that becomes the snapshot.
+    /// Captures the state machine's state in constant time, and starts a job that writes the state to disk. If a
+    /// checkpoint exists at the same index, the checkpoint is promoted to a snapshot instead.
     ///
-    /// All applied entries must be durable here, since the snapshot may need entries of the log.
+    /// Does nothing until all applied entries are durable on this node, because the snapshot may reference entries of
+    /// the Raft log.
     private func takeSnapshot(of server: HostedServer, _ kind: SnapshotKind) {
         let index = server.applied
         let newest = server.log.snapshots.newestIndex
@@ -151,8 +157,8 @@ extension Kernel {
         logs.writeSnapshot(order, of: server)
     }
 
-    /// The time of the last entry that was applied. If it is not in memory any more, the time of the last entry of the
-    /// log, which is no earlier.
+    /// Returns the timestamp of the last applied entry. If that entry is no longer in memory, returns the timestamp of
+    /// the last entry in the log, which is never earlier.
     private func timeApplied(of server: HostedServer) -> UInt64 {
         let index = server.applied
         let replayed = server.segmentReads.replay.first { $0.first <= index && index <= $0.last }
@@ -164,7 +170,8 @@ extension Kernel {
         }
     }
 
-    /// Makes the newest checkpoint that the release cursor has passed a snapshot. Its file only gets another name.
+    /// Promotes the newest checkpoint at or below `releaseCursor` to a snapshot by renaming its file. Returns `false`
+    /// if no such checkpoint is newer than the last snapshot.
     private func promoteCheckpoint(of server: HostedServer) -> Bool {
         guard let checkpoint = server.log.snapshots.newestCheckpoint(atOrBelow: server.releaseCursor),
             checkpoint.index > server.log.snapshots.newestIndex
@@ -173,7 +180,8 @@ extension Kernel {
         return true
     }
 
-    /// Called when the record of a snapshot is durable in the write-ahead log.
+    /// Makes the snapshot at `index` the base of the member's Raft log, and responds to the clients that wait for the
+    /// snapshot. Called when the snapshot's record is durable in the write-ahead log.
     func floorIsDurable(_ server: HostedServer, _ index: LogIndex) {
         guard let file = logs.raiseFloor(of: server, to: index) else { return }
         announce(file, of: server)

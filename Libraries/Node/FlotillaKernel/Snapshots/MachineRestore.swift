@@ -2,19 +2,21 @@ import FlotillaConsensus
 import FlotillaLog
 import FlotillaStorage
 
-/// The progress of restoring a server's state machine from a snapshot.
+/// The progress of restoring a member's state machine from a snapshot.
 package struct MachineRestore {
-    /// The snapshot that is being read. The result of an earlier restore is ignored.
+    /// The snapshot that is being restored. The kernel ignores the result of a restore job for any other snapshot.
     @Indirect private(set) var file: SnapshotFile? { didSet { isRunning = file != nil } }
-    /// Invariant: equals `file != nil`. The value is stored because every turn reads it.
+    /// Whether a restore is running. The value always equals `file != nil`, and is stored separately because every turn
+    /// reads it.
     package private(set) var isRunning = false
-    /// Whether the server has no state machine yet, because its snapshot has not been read.
+    /// Whether the member has no state machine yet, because its snapshot has not been read.
     private(set) var isMachineMissing = false
-    /// The snapshot that the disk refused to read, until the next attempt begins.
+    /// The snapshot that could not be read because of a file system error. Reset to `nil` when the next attempt begins.
     @Indirect private(set) var unreadFile: SnapshotFile?
-    /// When the disk first refused to read the snapshot.
+    /// The time at which reading the snapshot first failed with a file system error.
     private(set) var unreadSince: Instant?
-    /// Whether the unread snapshot came from another member. The restored state machine is then notified.
+    /// Whether the unreadable snapshot came from another member, so that the state machine must be notified of the
+    /// installation after the restore succeeds.
     private(set) var owesInstallNotice = false
 
     mutating func markMachineMissing(afterInstallation: Bool) {
@@ -41,6 +43,6 @@ package struct MachineRestore {
 
     mutating func removeUnreadFile() -> SnapshotFile? { unreadFile.take() }
 
-    /// Called when a newer snapshot has made the unread snapshot obsolete.
+    /// Stops retrying an unreadable snapshot. Called when a newer snapshot has made that snapshot obsolete.
     mutating func forgetUnread() { (unreadFile, unreadSince, owesInstallNotice) = (nil, nil, false) }
 }

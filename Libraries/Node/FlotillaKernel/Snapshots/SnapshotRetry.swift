@@ -1,7 +1,7 @@
 import FlotillaConsensus
 import FlotillaLog
 
-/// Records why a server's last snapshot failed, and decides when the server tries again.
+/// Records why a member's last snapshot failed, and decides when the member tries again.
 ///
 /// No failure is permanent, because a later command may remove the value that could not be encoded. Each attempt may
 /// encode the whole state, so the pause between attempts doubles from 1 to 256 seconds.
@@ -11,14 +11,14 @@ struct SnapshotRetry {
         case unsupported
         /// The state machine could not encode its state.
         case machine(reason: String)
-        /// The pause lasts until the node retries all of its failed writes.
+        /// The disk was full. The next attempt waits until the node retries all of its failed writes.
         case diskFull
     }
 
     private struct Failure {
         var cause: Cause
         var attempts: Int
-        /// `nil` once the next attempt may start.
+        /// The end of the pause before the next attempt, or `nil` once the next attempt may start.
         var pauseEnd: Instant?
     }
 
@@ -40,7 +40,10 @@ struct SnapshotRetry {
 
     var waitsForDiskSpace: Bool { failure?.cause == .diskFull && failure?.pauseEnd != nil }
 
-    /// - Parameter isRequested: whether a client waits for the snapshot. A request waits only for disk space.
+    /// Returns whether a snapshot may be attempted now.
+    ///
+    /// - Parameter isRequested: Whether a client waits for the snapshot. A requested snapshot ignores the pause after a
+    ///   failure, unless the disk was full.
     func allowsAttempt(isRequested: Bool) -> Bool { failure?.pauseEnd == nil || isRequested && !waitsForDiskSpace }
 
     /// Whether the pause after a failure of the state machine has elapsed.

@@ -2,43 +2,45 @@ import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
-/// Measures whether the disk of the write-ahead log is too slow for leaders: how long no record has become durable
-/// though some wait, and how many of the last writes were slow.
+/// Decides whether the disk of the write-ahead log is too slow to host leaders. The decision depends on how long
+/// pending records have waited without any record becoming durable, and on how many recent writes were slow.
 ///
-/// Only progress counts, not the length of the queue. A backlog that gets shorter is load, not a stall.
+/// The length of the write queue is ignored, because a long queue that makes progress indicates load and not a stall.
 struct DiskHealth {
-    /// The writes of a period.
+    /// The number of writes, and of slow writes, in one measurement window.
     private struct Window {
         var writes = 0
         var slow = 0
     }
 
-    /// The length of a window. The current window and the one before count, so a slow write counts for 5 to 10 seconds.
+    /// The length of a measurement window. The current and the previous window are evaluated together, so a slow write
+    /// is counted for 5 to 10 seconds.
     private static let windowLength = Duration.seconds(5)
 
-    /// How many records were handed to the log, and how many of them it has completed.
+    /// The number of records that were submitted to the write-ahead log. `settled` is the number of those records that
+    /// the log has completed.
     private(set) var submitted: UInt64 = 0
     private(set) var settled: UInt64 = 0
     private var batches: UInt64 = 0
-    /// The time to write and sync each batch.
+    /// A histogram of the time taken to write and fsync each batch.
     private(set) var syncLatency = NamedHistogram("wal_sync_nanoseconds", bounds: Kernel.latencyBounds)
-    /// Since when records wait and the log has completed none; `nil` while none wait.
+    /// The time since which records have been pending without any progress, or `nil` if no record is pending.
     private var waitingSince: Instant?
 
-    /// When the log last said that the disk is full; `nil` while there is space.
+    /// The time at which the write-ahead log last reported a full disk, or `nil` if the disk has space.
     private var diskFullAt: Instant?
 
     private var window = Window()
     private var windowBefore = Window()
     private var windowStart: Instant
 
-    /// Whether the servers know that no record becomes durable at the moment.
+    /// Whether the members have been notified that the disk is stalled.
     var isStalled = false
-    /// Since when the disk is too slow for leaders; `nil` while it is fast enough.
+    /// The time since which the disk has been too slow to host leaders, or `nil` if the disk is fast enough.
     private(set) var slowSince: Instant?
-    /// The longest time without a durable record since then.
+    /// The longest time since `slowSince` during which no pending record became durable.
     private(set) var longestWait = Duration.zero
-    /// Whether the node was told to end because its disk hangs.
+    /// Whether the kernel has already asked the node to exit because the disk hangs.
     var hasGivenUp = false
 
     init(now: Instant) { windowStart = now }
@@ -49,9 +51,9 @@ struct DiskHealth {
         if waitingSince == nil { waitingSince = now }
     }
 
-    /// The log has completed records, or its status has changed.
+    /// Updates the measurements after the write-ahead log has completed records or changed its status.
     ///
-    /// - Parameter limit: a write that took longer is slow.
+    /// - Parameter limit: The duration above which a write is counted as slow.
     mutating func completed(_ status: WALStatus, at now: Instant, limit: Duration) {
         if status.batches > batches {
             let wait = waited(until: now)
@@ -66,37 +68,41 @@ struct DiskHealth {
         waitingSince = settled < submitted ? now : nil
     }
 
-    /// The process was suspended. What waited during that time says nothing about the disk.
+    /// Restarts the timers after the process was suspended, because the time of the suspension says nothing about the
+    /// disk.
     mutating func restart(at now: Instant) {
         if waitingSince != nil { waitingSince = now }
         if diskFullAt != nil { diskFullAt = now }
     }
 
-    /// How long no record has become durable though some wait. A full disk does not count as stalled while the log
-    /// keeps saying that it is full.
+    /// Returns how long records have been pending without any record becoming durable. A full disk is not considered
+    /// stalled while the write-ahead log keeps reporting that the disk is full.
     func waited(until now: Instant) -> Duration {
-        // When there is space again, the log is silent until it has prepared its next file. That may take long.
+        // After a full disk has space again, the write-ahead log reports nothing until it has prepared its next file,
+        // which can take a long time.
         guard let waitingSince else { return .zero }
         guard let diskFullAt else { return now - waitingSince }
         return max(.zero, now - max(diskFullAt, waitingSince) - Self.fullDiskInterval)
     }
 
-    /// How often the log checks whether the disk still is full.
+    /// The interval at which the write-ahead log checks whether the disk is still full.
     private static let fullDiskInterval = Duration.nanoseconds(Int64(WriteAheadLog.retryNanoseconds))
 
-    /// The writes of both windows, and how many of them were slow.
+    /// The number of writes, and of slow writes, in the current and the previous measurement window.
     var recent: (writes: Int, slow: Int) {
         (window.writes + windowBefore.writes, window.slow + windowBefore.slow)
     }
 
-    /// Whether more than one in a hundred of these writes was slow. A single slow write does not count.
+    /// Whether more than 1% of the recent writes were slow. A single slow write is ignored.
     private var isSlow: Bool { recent.slow >= 2 && recent.slow * 100 > recent.writes }
 
-    /// - Returns: `true` if the disk has become too slow for leaders, `false` if it has recovered, `nil` if nothing has
+    /// Re-evaluates whether the disk is too slow to host leaders.
+    ///
+    /// - Returns: `true` if the disk has become too slow, `false` if the disk has recovered, or `nil` if nothing has
     ///   changed.
     mutating func judge(at now: Instant, limit: Duration) -> Bool? {
         if now - windowStart >= Self.windowLength {
-            // If this was not called for long, both windows are old.
+            // Discard both windows if two window lengths have passed since the current window began.
             windowBefore = now - windowStart < Self.windowLength * 2 ? window : Window()
             window = Window()
             windowStart = now

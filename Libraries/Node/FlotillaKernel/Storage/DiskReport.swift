@@ -1,19 +1,19 @@
-/// Why a disk is too slow for leaders.
+/// The measurements that show that the disk of the write-ahead log is too slow to host leaders.
 public struct DiskReport: Sendable, Equatable {
-    /// How long no record has become durable though some wait.
+    /// How long records have been pending without any record becoming durable.
     public var waited: Duration
-    /// How long that may be, and how long a single write may take.
+    /// The limit for `waited`, and for the duration of a single write.
     public var limit: Duration
     /// The number of recent writes.
     public var writes: Int
-    /// How many of them took longer than the limit.
+    /// The number of recent writes that took longer than `limit`.
     public var slowWrites: Int
-    /// How many servers of this node lead.
+    /// The number of members on this node that are leaders.
     public var leaders: Int
 }
 
 extension DiskReport: CustomStringConvertible {
-    /// All figures on one line.
+    /// A one-line description that contains all measurements.
     public var description: String {
         "the disk of the write-ahead log is too slow for leaders: nothing has become durable for \(waited.inSeconds), "
             + "\(slowWrites) of the last \(writes) writes took longer than \(limit.inSeconds); "
@@ -22,7 +22,7 @@ extension DiskReport: CustomStringConvertible {
 }
 
 extension Duration {
-    /// In seconds with one decimal place, for people.
+    /// The duration as human-readable text, in seconds with one decimal place.
     package var inSeconds: String {
         let tenths = components.seconds * 10 + components.attoseconds / 100_000_000_000_000_000
         return "\(tenths / 10).\(tenths % 10) s"

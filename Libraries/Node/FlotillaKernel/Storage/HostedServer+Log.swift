@@ -10,8 +10,8 @@ extension HostedServer: LogOwner {
     /// The state machine's estimate of its live data. The bounds prevent overflows in calculations.
     var estimatedLiveBytes: Int? { machine.estimatedLiveBytes.map { min(max(0, $0), 1 << 60) } }
 
-    /// Approximately how many of its stored bytes the server needs, according to the state machine or else to the last
-    /// snapshot.
+    /// The approximate number of stored bytes that the member still needs. The value is the state machine's estimate if
+    /// there is one, and is otherwise derived from the last snapshot.
     package var liveBytes: Int {
         if let estimatedLiveBytes { return estimatedLiveBytes }
         guard let floor = log.floor else { return 0 }
@@ -19,7 +19,7 @@ extension HostedServer: LogOwner {
         return Int(clamping: floor.bytes) + (floor.liveCount > 0 ? entries : 0)
     }
 
-    /// Whether some entries can leave memory, now or once they are applied.
+    /// Whether some entries can be released from memory, either now or after they are applied.
     var hasEntriesToRelease: Bool {
         log.lastReleasableEntry(settled: log.flushed, base: core.logTerms.baseIndex) >= table.firstIndex
     }

@@ -3,7 +3,7 @@ import FlotillaFleet
 import FlotillaStorage
 import FlotillaWire
 
-/// Leaders hand over when their node's disk is too slow, and a node ends when its disk hangs.
+/// Transfers leadership to other nodes when this node's disk is too slow, and makes the node exit when its disk hangs.
 extension Kernel {
     /// Checks the progress of the write-ahead log.
     ///
@@ -27,7 +27,8 @@ extension Kernel {
             slowWrites: disk.recent.slow, leaders: servers.count { $0.core.role == .leader && !$0.isCatalogue })
     }
 
-    /// A server that can't write its own vote does not campaign.
+    /// Notifies all members when the disk stalls or recovers. A member does not start elections during a stall, because
+    /// it could not make its own vote durable.
     private func setStalled(_ isStalled: Bool) {
         guard isStalled != disk.isStalled else { return }
         disk.isStalled = isStalled
@@ -44,8 +45,8 @@ extension Kernel {
 
     // MARK: A hung disk
 
-    /// Ends the node if its disk hangs, as if the disk had failed. A log that has reached its size limit does not
-    /// count.
+    /// Makes the node exit if its disk hangs, as if the disk had failed. A write-ahead log that is blocked by its size
+    /// limit is not considered hung.
     private func endIfHung() {
         let waited = disk.waited(until: now)
         guard waited > configuration.diskHangLimit, !disk.hasGivenUp, !waitsForCapacity else { return }
@@ -55,13 +56,15 @@ extension Kernel {
             .hung, "disk hung: no write completed for \(waited.inSeconds), though something waits for it")
     }
 
-    /// Whether the node should have ended before now because its disk hangs; for the simulator.
+    /// Whether the node is still running although it should have exited because its disk hangs. The simulator checks
+    /// this invariant.
     package var goesOnWithHungDisk: Bool {
-        // A process that was suspended may not have checked yet.
+        // Require that no periodic check is overdue, because a process that was suspended may not have checked its disk
+        // yet.
         disk.waited(until: now) > configuration.diskHangLimit + .seconds(1) && !waitsForCapacity
             && nextHousekeeping > now
     }
 
-    /// Whether `wal-max-total-bytes` keeps the log from creating the file that it waits for.
+    /// Whether `wal-max-total-bytes` prevents the write-ahead log from creating the next file that it needs.
     private var waitsForCapacity: Bool { walStatus.waitingForFile && walStatus.limitReached }
 }

@@ -3,7 +3,7 @@ import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
-/// Updates the metrics, the process log and the waiting requests after `LogStore` has worked on a server's files.
+/// Updates the metrics, the log output and the waiting requests after `LogStore` has worked on a member's files.
 extension Kernel {
     func handle(_ event: LogEvent, of server: HostedServer) {
         let id = server.creation.id
@@ -25,7 +25,8 @@ extension Kernel {
         case .repairStarted(let segment): output.events.append(.repairBegan(id, segment: segment))
         case .repairFinished(let count):
             server.counters.entriesRepaired += UInt64(count)
-            // The server requests a replacement again if other entries are still missing.
+            // Cancel any request for a replacement after the repair. The member requests a replacement again if other
+            // entries are still missing.
             if server.failure == nil { server.nextReplacementRequest = nil }
             output.events.append(.repairEnded(id, entries: count))
         case .repairAbandoned(let index, let isDamaged, let needsReplacement):

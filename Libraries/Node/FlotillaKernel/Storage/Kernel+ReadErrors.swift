@@ -5,18 +5,18 @@ import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
 
-/// What a server does when its segments or its snapshot can't be read.
+/// Handles failures to read a member's segments or snapshot.
 extension Kernel {
-    /// Entries can't be read.
+    /// Handles a failure to read log entries from a segment.
     ///
-    /// The read is retried if the file system refuses it, which may pass, or if a compaction has removed the segment:
-    /// then another has the entries by now. Damaged entries are fetched from other members.
+    /// The read is retried after a file system error, which may be temporary, and after a compaction has moved the
+    /// entries to another segment. Corrupted entries are fetched from other members.
     func couldNotRead(_ entry: SegmentedEntry, _ error: StorageError, for server: HostedServer) {
         switch error.code {
         case .gone where server.log.segments.lookUp(entry.index)?.number != entry.segment:
             step(server, .entriesFetched)
         case .fileSystem:
-            // If the disk refuses this for good, the entries come from other members.
+            // Also start fetching the entries from other members, in case the file system error is permanent.
             logs.repair(server, after: error)
             retryReadLater(error, for: server)
         case .corrupt, .gone:
@@ -28,7 +28,11 @@ extension Kernel {
         }
     }
 
-    /// - Parameter metadata: that of a snapshot from another member; `nil` for an own one.
+    /// Handles a failure to restore the state machine from a snapshot. A file system error is retried, and any other
+    /// error halts the member.
+    ///
+    /// - Parameter metadata: The metadata of a snapshot that was received from another member, or `nil` for the
+    ///   member's own snapshot.
     func couldNotRestore(
         _ file: SnapshotFile, _ metadata: SnapshotMetadata?, _ error: StorageError, for server: HostedServer
     ) {
@@ -45,13 +49,14 @@ extension Kernel {
                 return
             }
         }
-        // The server is never given up for this, however long it lasts: the disks of several members may fail at the
-        // same time.
+        // Retry indefinitely instead of replacing the member, because the disks of several members may be failing at
+        // the same time.
         server.restore.markUnread(file, at: now)
         retryReadLater(told, for: server)
     }
 
-    /// A leader hands over to a member that can read.
+    /// Schedules a retry of a failed read in one second. If the member is leader, it also tries to transfer leadership
+    /// to another member.
     private func retryReadLater(_ error: StorageError, for server: HostedServer) {
         let time = now + .seconds(1)
         server.segmentReads.retryAt = time
@@ -61,7 +66,7 @@ extension Kernel {
         handOver(server, because: .cannotServe)
     }
 
-    /// Retries the reads that are due.
+    /// Retries the failed reads of segments and snapshots whose retry time has arrived.
     func retryReads() {
         guard let time = nextReadRetry, time <= now else { return }
         nextReadRetry = nil
@@ -79,7 +84,7 @@ extension Kernel {
         }
     }
 
-    /// Halts a server whose files can't be read.
+    /// Halts a member whose files cannot be read.
     private func haltUnreadable(_ error: StorageError, for server: HostedServer) {
         guard server.failure == nil else { return }
         let message = error.code == .machine ? error.message : "its files can't be read: \(error)"

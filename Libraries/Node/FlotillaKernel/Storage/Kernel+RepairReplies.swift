@@ -6,7 +6,7 @@ import NIOCore
 
 /// Sends entries to other members that repair their segments.
 extension Kernel {
-    /// The most bytes of one reply, unless a single entry is longer.
+    /// The maximum size of the entries in one reply, in bytes, unless a single entry is larger.
     private static let replyBytes = 256 << 10
 
     func receive(_ request: EntriesRequest, from peer: Peer) {
@@ -21,7 +21,8 @@ extension Kernel {
         start(.lookUp(wanted, maxBytes: Self.replyBytes, atLeast: 1), of: server.uid, .sendEntries(request, node))
     }
 
-    /// Sends the entries up to the first that is missing here, as many as fit into one reply.
+    /// Queues the reply to a repair request. The reply contains as many entries as fit, and stops before the first
+    /// entry that this member lacks.
     func sendEntries(_ entries: [ByteBuffer?], answering request: EntriesRequest, to node: NodeID) {
         guard let peer = peersByID[node], let first = request.indexes.first else { return }
         var bytes = ByteBuffer()
@@ -34,7 +35,7 @@ extension Kernel {
         peer.window.wait(.entriesReply(EntriesReply(address: request.address.reversed, first: first, entries: bytes)))
     }
 
-    /// Sends a reply whose turn has come.
+    /// Sends a queued repair reply. Called when the peer's send window has selected the reply.
     func send(_ reply: EntriesReply, to peer: Peer) {
         peer.repairReplies.sent(reply, peer.pings)
         if peer.isUp { send(.entriesReply(reply), to: peer) }

@@ -6,11 +6,11 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Reads entries that are not in memory from segments: for the machine, and for queries.
+/// Reads log entries that are not in memory from segments, for the state machine and for queries.
 extension Kernel {
-    // MARK: For the machine
+    // MARK: For the state machine
 
-    /// Reads the entries that are to be applied next.
+    /// Starts a job that reads from segments the entries that the member must apply next.
     func readForReplay(of server: HostedServer, through last: LogIndex) {
         guard !server.segmentReads.isReplaying, server.segmentReads.retryAt == nil else { return }
         let slices = server.log.segments.slices(
@@ -27,8 +27,8 @@ extension Kernel {
 
     // MARK: Memory
 
-    /// Releases entries that were read from segments and that nothing needs any more. Called once a second for each
-    /// server to which something has happened. An idle server would keep them for good otherwise.
+    /// Releases the entries that were read from segments and are no longer needed. Called once per second for each
+    /// active member, because a member that becomes idle would otherwise keep the entries in memory indefinitely.
     func releaseReadEntries(of server: HostedServer) {
         if let last = server.segmentReads.replay.last?.last, last <= server.applied || server.failure != nil {
             server.segmentReads.releaseReplay()
@@ -38,9 +38,9 @@ extension Kernel {
 
     // MARK: For queries
 
-    /// Reads the entries that are not in memory, and then calls `finish` for each waiting read.
+    /// Reads the requested entries that are not in memory from segments, and then calls `finish` for each read.
     ///
-    /// - Parameter reads: all of one connection, or all of the machine.
+    /// - Parameter reads: The reads, which must all come from the same connection or all from the state machine.
     func fetchEntries(for reads: [WaitingEntryRead], of server: HostedServer) {
         guard let first = reads.first else { return }
         guard let id = first.link else { return lookUp(reads, of: server) }
@@ -68,7 +68,8 @@ extension Kernel {
             .lookUp(reads.map { inMemory($0, of: server) }, places))
     }
 
-    /// Keeps the entries that are in memory now. They may be released before the others are read.
+    /// Returns a copy of `read` that retains the requested entries that are in memory now. The memory table may release
+    /// those entries before the remaining entries have been read from disk.
     private func inMemory(_ read: WaitingEntryRead, of server: HostedServer) -> WaitingEntryRead {
         var read = read
         read.entries = read.pending.indexes.map { server.table.entry(at: $0) }
@@ -76,7 +77,9 @@ extension Kernel {
         return read
     }
 
-    /// - Parameter entries: the first ones of `wanted`; `nil` for an entry that was not found.
+    /// Completes the waiting reads with the entries that a job has read from segments.
+    ///
+    /// - Parameter entries: The results for a prefix of `wanted`. An element is `nil` if the entry was not found.
     func lookedUp(
         _ entries: [ByteBuffer?], of wanted: [SegmentedEntry], for reads: [WaitingEntryRead], of server: HostedServer
     ) {
@@ -84,7 +87,7 @@ extension Kernel {
         var next = 0
         for (place, read) in reads.enumerated() {
             guard next + read.isInMemory.count(where: { !$0 }) <= entries.count else {
-                // The rest did not fit into one read.
+                // The job reached its size limit, so start another job for the remaining reads.
                 return fetchEntries(for: reads[place...].map(\.again), of: server)
             }
             var all = read.entries
@@ -97,7 +100,8 @@ extension Kernel {
                 }
                 next += 1
             }
-            // A compaction has moved an entry during the read. A query is evaluated again in that case.
+            // Repeat the read if a compaction moved an entry while the job ran. A query is instead evaluated again
+            // below.
             if hasMoved, !read.isOfQuery {
                 fetchEntries(for: [read.again], of: server)
                 continue
@@ -106,10 +110,12 @@ extension Kernel {
                 show(all.first?.flatMap { LogEntry($0) }, of: server, at: read.pending.indexes[0], to: ticket)
                 continue
             }
-            // A query fails if an entry is missing. A machine is handed `nil` for it.
+            // A missing entry makes a query fail. Other readers, such as the state machine, receive `nil` for the
+            // entry.
             if let missing, case .query(let query) = read.reader {
                 if query.attempts == 1, query.context.index < server.applied {
-                    // The value may have been overwritten, and its entry removed, during the read.
+                    // Evaluate the query once more, because a newer command may have overwritten the value, and its old
+                    // entry may have been compacted during the read.
                     evaluateAgain(query, of: server)
                 } else {
                     refuse(read, of: server, missing: missing)
@@ -120,13 +126,14 @@ extension Kernel {
         }
     }
 
-    /// Whether an entry that was not found is missing: it is not in memory, and no other segment shows it by now.
+    /// Returns whether an entry that a read did not find is really missing, meaning that the entry is not in memory and
+    /// has not moved to another segment.
     private func isNowhere(_ entry: SegmentedEntry, of server: HostedServer) -> Bool {
         !server.table.contains(entry.index)
             && server.log.segments.lookUp(entry.index)?.number == entry.segment
     }
 
-    /// Refuses a query that needs an entry which is neither in memory nor in a segment.
+    /// Rejects a query that needs an entry that is neither in memory nor in a segment.
     private func refuse(_ read: WaitingEntryRead, of server: HostedServer, missing index: LogIndex) {
         let entry = "entry \(index) of \(server.creation.id), which it needs,"
         if server.log.work.isInstalling {
@@ -138,7 +145,8 @@ extension Kernel {
         }
     }
 
-    /// Responds to a client that reads an entry. An entry that was truncated during the read is read again.
+    /// Responds to a client's request to read a log entry. If the entry was overwritten during the read, the entry is
+    /// read again.
     private func show(_ entry: LogEntry?, of server: HostedServer, at index: LogIndex, to ticket: RequestTicket) {
         if let entry, let term = server.core.logTerms.term(at: index), term != entry.term {
             return readEntry(at: index, of: server, ticket)
@@ -146,7 +154,8 @@ extension Kernel {
         respond(.entryRead(entry), from: server, to: ticket)
     }
 
-    /// Refuses clients, and fetches the entry from other members if possible.
+    /// Handles a failed segment read by rejecting or postponing the waiting reads. If possible, the unreadable entries
+    /// are fetched from other members.
     func couldNotLookUp(_ reads: [WaitingEntryRead], _ error: StorageError, of server: HostedServer) {
         if error.code == .fileSystem {
             server.counters.failedReads += 1
@@ -154,11 +163,12 @@ extension Kernel {
             let reason =
                 "an entry that it needs can't be read now\(isFetched ? ", and is fetched from the other members" : "")"
             for read in reads { postpone(read, of: server, "\(reason): \(error)") }
-            // A leader should be able to read its log.
+            // Transfer leadership if this member is leader, because a leader must be able to read its Raft log.
             handOver(server, because: .cannotServe)
         } else if error.code == .corrupt, logs.repair(server, after: error) {
             for read in reads {
-                // The job has also read for queries that do not need the damaged entry.
+                // Choose the message for each read separately, because the failed job also served queries that do not
+                // need the corrupted entry.
                 let isLost = read.pending.indexes.contains(where: server.log.repairBacklog.lostIndexes.contains)
                 let outlook =
                     isLost ? "no other member had it; write its value again" : "is being fetched from the other members"

@@ -4,9 +4,11 @@ import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
 
-/// Jobs that work on the files of servers in the background.
+/// Starts background jobs on the members' files, and handles the results of the jobs.
 extension Kernel {
-    /// - Parameter pending: what the kernel does with the outcome.
+    /// Adds a background job for the member `uid` to `output`.
+    ///
+    /// - Parameter pending: Describes how the kernel handles the job's result.
     func start(_ work: StorageJob.Work, of uid: ServerUID, _ pending: PendingJob) {
         jobNumber += 1
         jobs[jobNumber] = (uid, pending)
@@ -20,13 +22,15 @@ extension Kernel {
         guard answerBudget.isCharged(outcome.number), let server = servers[outcome.server] else {
             return finishJob(outcome)
         }
-        // Making answers from what was read is a step of the server.
+        // Building responses from the data that was read uses the member's share of event loop time, so the work may
+        // have to wait.
         guard mayRun(needing: .nothing, in: server.flow, on: nil) else {
             return queueWork(needing: .nothing, in: server.flow, on: nil) { [unowned self] in
                 finishJob(outcome)
                 return true
             } refuse: { [answerBudget] _ in
-                // The server leaves the tables, and `cancelJobs` answers the clients.
+                // The member is being stopped or removed. Only release the memory here, because `cancelJobs` responds
+                // to the clients.
                 answerBudget.releaseRead(outcome.number)
             }
         }
@@ -81,7 +85,7 @@ extension Kernel {
         }
     }
 
-    /// An unreadable file affects only its server.
+    /// Handles a failed background job. An unreadable file affects only the member that owns the file.
     private func jobFailed(_ pending: PendingJob, _ error: StorageError, for server: HostedServer) {
         switch pending {
         case .sendEntries(let request, let node): sendEntries([], answering: request, to: node)
@@ -102,7 +106,7 @@ extension Kernel {
             logs.repair(server, after: error)
             let reason = "it can't be read on \(identity.name): \(error.message)"
             respond(.error(FlotillaError(error.code == .gone ? .busy : .internalError, reason)), to: ticket)
-        // The next snapshot finds out that the machine can't be written.
+        // Ignore a failed state checksum. If the state machine cannot be encoded, the next snapshot reports the error.
         case .sumUp: server.comparison.isSumming = false
         case .log, .removal, .approvals, .roster, .directoryMark: break
         case .chore:
@@ -121,7 +125,8 @@ extension Kernel {
         logs.retryFailedJobs(of: servers)
     }
 
-    /// If a job has found no room, the data of deleted servers is removed. The log of the process says so once a minute.
+    /// Handles a job that failed for lack of disk space, and ignores other errors. Schedules the removal of the
+    /// retained files of deleted members, and logs the full disk at most once per minute.
     func noteFullDisk(_ error: StorageError, for server: ServerUID) {
         guard error.cause?.isOutOfSpace == true else { return }
         discarded.tidy(by: now)
@@ -131,10 +136,10 @@ extension Kernel {
         output.events.append(.dataDiskFull(reason: error.message))
     }
 
-    /// Whether a job has found no room within the last minute.
+    /// Whether the node has reported within the last minute that a job ran out of disk space.
     var isDataDiskFull: Bool { dataDiskFullAt.map { now < $0 + .seconds(60) } ?? false }
 
-    /// Ends the node, because its disk can't be relied upon.
+    /// Asks the kernel's owner to terminate the node, because the disk is unreliable.
     func endNode(because error: StorageError) {
         if output.failure == nil { output.failure = error }
     }

@@ -6,7 +6,7 @@ import FlotillaWire
 
 /// Connects the kernel's `LogStore` to the rest of the kernel.
 struct KernelLogHost: LogHost {
-    /// `unowned` is safe because the kernel owns the store.
+    /// The kernel that owns the `LogStore`. `unowned` is safe because the kernel outlives its store.
     unowned let kernel: Kernel
 
     // MARK: Facts
@@ -27,7 +27,8 @@ struct KernelLogHost: LogHost {
     func quarantinedServer(_ uid: ServerUID) -> LostServer? { kernel.lost[uid] }
 
     func position(of server: HostedServer) -> LogPosition {
-        // The consensus of a stopped server counts all entries as durable, although some may not be.
+        // For a stopped member, take the durable index from its pending writes, because its Raft core treats all
+        // entries as durable.
         let pending = server.isStopped ? kernel.stopped.pendingWrites[server.uid]?.entries : nil
         return LogPosition(
             terms: server.core.logTerms, epoch: server.core.logEpoch,

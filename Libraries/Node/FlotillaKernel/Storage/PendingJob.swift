@@ -3,39 +3,40 @@ import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
 
-/// What the kernel does with the outcome of a storage job.
+/// The purpose of a running storage job, which determines how the kernel handles the job's result.
 enum PendingJob {
     /// A job that `LogStore` has started.
     case log(LogJob)
-    /// A read for followers.
+    /// Reads entries from segments to send them to lagging followers.
     case fetch(SegmentedEntry)
-    /// A read for the machine.
+    /// Reads entries from segments to apply them to the state machine.
     case replay(SegmentedEntry)
-    /// A read for queries.
+    /// Reads individual entries from segments for queries and other waiting readers.
     case lookUp([WaitingEntryRead], [SegmentedEntry])
     case sumUp(MemberDigest)
-    /// The metadata is that of a snapshot from another member; `nil` for an own one.
+    /// Restores a state machine from a snapshot. The metadata is set if the snapshot came from another member, and is
+    /// `nil` for the member's own snapshot.
     case restore(MachineRestorer, SnapshotFile, SnapshotMetadata?, RestoreBudget.Claim?)
-    /// A read for another member that repairs a segment.
+    /// Reads entries for another member that is repairing a segment.
     case sendEntries(EntriesRequest, NodeID)
-    /// A read for a client.
+    /// Reads a snapshot chunk for a client that is making a backup.
     case archiveChunk(SnapshotName, ChunkSource, RequestTicket)
-    /// A read for a client.
+    /// Reads log entries for a client that is making a backup.
     case archiveLog(LogIndex, RequestTicket)
-    /// Removes all files of a deleted server.
+    /// Removes all files of a deleted member.
     case removal
-    /// Writes the approved machine versions.
+    /// Saves the approved state machine versions.
     case approvals
-    /// Writes the roster.
+    /// Saves the roster, the list of the fleet's nodes.
     case roster
     /// Marks the data directory with a format level.
     case directoryMark(FormatLevel)
-    /// Nothing follows, unless it fails.
+    /// A cleanup job whose result is ignored unless the job fails.
     case chore
 
     var logJob: LogJob? { if case .log(let job) = self { job } else { nil } }
 
-    /// Whether it reads for a client, and so takes room for answers.
+    /// Whether the job reads data for a client, and is therefore charged to the memory budget for responses.
     var isForClient: Bool {
         switch self {
         case .lookUp(let reads, _): reads.first?.link != nil
@@ -45,15 +46,16 @@ enum PendingJob {
     }
 }
 
-/// Where a chunk of a snapshot is read from: its position, and the segments with the entries that the snapshot needs.
+/// The source of a snapshot chunk: the position in the snapshot, and the segments that hold the log entries that the
+/// snapshot references.
 struct ChunkSource {
     var position: SnapshotPosition
     var segments: SegmentSet
 }
 
-/// An entry, and the segment from which it was to be read.
+/// The index of a log entry, and the segment from which a job tried to read the entry.
 struct SegmentedEntry {
     var index: LogIndex
-    /// `nil` if no segment showed the entry.
+    /// The number of the segment, or `nil` if no segment contained the entry.
     var segment: UInt64?
 }

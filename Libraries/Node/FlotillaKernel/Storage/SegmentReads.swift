@@ -2,13 +2,15 @@ import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
-/// The entries that a server has read from its segments for followers and for its state machine.
+/// The entries that a member has read from its segments for followers and for its state machine.
 ///
 /// Invariant: at most one read for each of the two purposes is running.
 package struct SegmentReads {
-    /// The entries for followers, with one element for each read. A truncation must release them.
+    /// The entries that were read for followers, with one element for each read. The entries must be released when the
+    /// Raft log is truncated.
     private(set) var fetched: [[MemoryTable.Region]] = []
-    /// The log's epoch when the running read for followers began.
+    /// The log's epoch, which changes with each truncation, when the running read for followers began. `nil` if no such
+    /// read is running.
     private var fetchEpoch: LogEpoch?
     /// The entries that the state machine applies next.
     private(set) var replay: [MemoryTable.Region] = []
@@ -23,9 +25,10 @@ package struct SegmentReads {
         fetchEpoch = epoch
     }
 
-    /// The result is dropped after a truncation, even if the log has the same length again.
+    /// Ends the running read for followers and stores its entries. The entries are discarded if the Raft log was
+    /// truncated during the read, even if the log has regained its length.
     ///
-    /// - Parameter regions: `nil` if the read has failed.
+    /// - Parameter regions: The entries that were read, or `nil` if the read failed.
     mutating func endFetch(_ regions: [MemoryTable.Region]?, in epoch: LogEpoch) {
         precondition(isFetching, "no read for followers is running")
         if fetchEpoch == epoch, let regions { fetched.append(regions) }
@@ -41,7 +44,9 @@ package struct SegmentReads {
         isReplaying = true
     }
 
-    /// - Parameter regions: `nil` if the read has failed.
+    /// Ends the running read for the state machine and stores its entries.
+    ///
+    /// - Parameter regions: The entries that were read, or `nil` if the read failed.
     mutating func endReplay(_ regions: [MemoryTable.Region]?) {
         precondition(isReplaying, "no read for the state machine is running")
         isReplaying = false

@@ -1,10 +1,11 @@
 import FlotillaConsensus
 import HeapModule
 
-/// The deadlines of all servers of the node.
+/// A min-heap of the deadlines of all members on the node.
 ///
-/// A server's deadline changes with almost every step, and mostly moves back. Only an earlier deadline is entered. An
-/// entry that comes up before the server's deadline is replaced by one for that deadline.
+/// A member's deadline changes with almost every Raft step, usually to a later time. To avoid heap operations, the
+/// kernel inserts a new deadline only if it is earlier than the member's entry in the heap. If an entry expires before
+/// the member's actual deadline, the kernel inserts an entry for the actual deadline.
 struct DeadlineHeap {
     private struct Entry: Comparable {
         var instant: Instant
@@ -19,10 +20,11 @@ struct DeadlineHeap {
 
     var earliest: Instant? { heap.min?.instant }
 
-    /// Enters a deadline of the server in `slot`.
+    /// Adds a deadline for the member in `slot`.
     mutating func insert(_ instant: Instant, slot: Int) { heap.insert(Entry(instant: instant, slot: slot)) }
 
-    /// Drops the earliest entries, up to a number of them, until one is not obsolete.
+    /// Removes up to `limit` obsolete entries from the top of the heap, and stops at the first entry that is not
+    /// obsolete.
     mutating func dropEarliest(atMost limit: Int, where isObsolete: (_ slot: Int, _ instant: Instant) -> Bool) {
         var rest = limit
         while rest > 0, let entry = heap.min, isObsolete(entry.slot, entry.instant) {

@@ -1,23 +1,25 @@
 import FlotillaConsensus
 import FlotillaWire
 
-/// Measures how busy the event loop is, and which servers use its time, in periods of ten seconds.
+/// Measures the delay of the event loop, and each member's share of its time, in periods of ten seconds.
 struct EventLoopLoad {
     private static let period = Duration.seconds(10)
 
     private var periodStart: Instant?
     private var delay = Duration.zero
     private var delayBefore = Duration.zero
-    /// The time that each slot's server had used when the period began.
+    /// For each slot, the total event loop time that the slot's member had used when the current period began, in
+    /// nanoseconds.
     private var totals: [UInt64] = []
-    /// Thousandths of the last period, for the servers that have used at least one.
+    /// Each member's share of the event loop's time in the last period, in thousandths. Members with less than one
+    /// thousandth are omitted.
     private(set) var permille: [ServerUID: UInt64] = [:]
 
-    /// How late periodic checks were at worst, in this period and the one before.
+    /// The longest delay of the periodic checks in the current and the previous period.
     var worstDelay: Duration { max(delay, delayBefore) }
 
     mutating func note(delay late: Duration, at now: Instant, servers: ServerTable) {
-        // The first check has waited for the recovery.
+        // Ignore the delay of the first check, because that delay includes the node's recovery.
         guard let start = periodStart else { return periodStart = now }
         delay = max(delay, late)
         guard start + Self.period <= now else { return }

@@ -1,10 +1,10 @@
 import HeapModule
 
-/// Shares a rate, such as bytes on a link or time on a thread, among flows. The flow that has had least goes next
-/// (start-time fair queueing: Goyal, Vin and Cheng 1996).
+/// Shares a resource, such as a connection's bandwidth or a thread's time, among competing flows. The flow that has
+/// used the least is served next (start-time fair queueing: Goyal, Vin and Cheng 1996).
 ///
-/// A flow that was idle goes first, but has saved up no more than `headStart`. A flow that has had too much keeps its
-/// debt while it is idle. Flows are small numbers, and not negative.
+/// A flow that was idle is served first, but its credit is limited to `headStart`. A flow that has used more than its
+/// share keeps that debt while it is idle. Flows are identified by small non-negative integers.
 struct FairQueue {
     private struct Place: Comparable {
         var used: Int
@@ -19,23 +19,24 @@ struct FairQueue {
     private let headStart: Int
     private var flows: [(used: Int, isWaiting: Bool)] = []
     private var waiting = Heap<Place>()
-    /// The most that any flow had used when its turn came.
+    /// The queue's virtual time: the highest usage that any flow had when `next` selected it.
     private var level = 0
-    /// How many flows wait.
+    /// The number of waiting flows.
     private(set) var count = 0
 
     init(headStart: Int) { self.headStart = headStart }
 
     var isEmpty: Bool { count == 0 }
 
-    /// The flows that wait, in no order.
+    /// The waiting flows, in no particular order.
     var all: [Int] { waiting.unordered.map(\.flow) }
 
     func contains(_ flow: Int) -> Bool { count > 0 && flow < flows.count && flows[flow].isWaiting }
 
-    /// Lets a flow wait for its turn, unless it does already.
+    /// Adds a flow to the queue, unless the flow is already waiting.
     ///
-    /// - Parameter amount: how much it will take. Of flows that begin together, the modest ones go first.
+    /// - Parameter amount: The amount that the flow expects to use. Among flows with equal usage, the flow with the
+    ///   smallest amount is served first.
     mutating func wake(_ flow: Int, expecting amount: Int = 0) {
         guard !contains(flow) else { return }
         charge(0, to: flow)
@@ -44,10 +45,11 @@ struct FairQueue {
         count += 1
     }
 
-    /// Takes out the flow whose turn it is.
+    /// Removes and returns the flow to serve next, or returns `nil` if no flow is waiting.
     mutating func next() -> Int? {
         while let first = waiting.popMin() {
-            // It was charged while it waited.
+            // If the flow was charged while it waited, its heap entry is stale, so reinsert the flow with its current
+            // usage.
             guard first.used == flows[first.flow].used else {
                 waiting.insert(Place(used: flows[first.flow].used, expected: first.expected, flow: first.flow))
                 continue
@@ -60,7 +62,7 @@ struct FairQueue {
         return nil
     }
 
-    /// Counts what a flow has had.
+    /// Adds `amount` to the usage of `flow`.
     mutating func charge(_ amount: Int, to flow: Int) {
         while flows.count <= flow { flows.append((-headStart, false)) }
         flows[flow].used = max(flows[flow].used, level - headStart) + amount

@@ -1,11 +1,12 @@
 import FlotillaConsensus
 import FlotillaWire
 
-/// Runs the steps that have waited for time on the event loop (see `TurnBudget`).
+/// Runs the work that was deferred because the event loop's time budget was used up (see `TurnBudget`).
 extension Kernel {
-    /// Counts the time of a step, which began at this value of the stopwatch.
+    /// Charges the time of a finished unit of work to the time budget, and returns that time in nanoseconds. `began` is
+    /// the value of `stopwatch` when the work began.
     ///
-    /// - Parameter server: `nil` for work of the node itself.
+    /// - Parameter server: The member that did the work, or `nil` for work of the node itself.
     @discardableResult
     func endStep(of server: HostedServer?, since began: UInt64) -> UInt64 {
         let nanoseconds = stopwatch() - began
@@ -14,11 +15,12 @@ extension Kernel {
         return nanoseconds
     }
 
-    /// Gives the rest of the turn to the flows that wait.
+    /// Runs deferred work in fair order until no work is waiting or the turn's time budget is used up.
     func runWaitingSteps() {
         while let (flow, turns) = budget.next() {
             if let server = servers[flow: flow] {
-                // Entries are applied at the end of the server's turn.
+                // If no client work ran, reserve the step for applying entries, which happens in `finishTurnOfServers`
+                // below.
                 if !runClientStep(of: server, turns: turns) { budget.grant(flow) }
                 markDirty(server)
             } else {
@@ -29,9 +31,10 @@ extension Kernel {
         }
     }
 
-    /// Within a server, applying, commands and queries take turns.
+    /// Runs one step of the member's deferred commands or queries. A member's steps rotate between applying entries,
+    /// appending commands and answering queries.
     ///
-    /// - Returns: `false` if it is the turn of applying, or nothing else waits.
+    /// - Returns: `false` if this step should apply entries instead, or if no client work is waiting.
     private func runClientStep(of server: HostedServer, turns: Int) -> Bool {
         switch turns % 3 {
         case 0 where server.applied < server.core.commitIndex: false

@@ -3,14 +3,16 @@ import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
 
-/// A server is *plain* while it only takes, replicates and applies commands: no other request waits, and no timer,
-/// snapshot or change of members needs attention. Most servers are plain most of the time. The kernel then skips the
-/// checks for such work, whose data would mostly have to be fetched from memory.
+/// Maintains the fast path for *plain* members. A member is plain while it only accepts, replicates and applies
+/// commands: no other request is waiting, and no timer, snapshot or membership change needs attention. Most members are
+/// plain most of the time. For a plain member, the kernel skips the checks for other work, which would mostly cause CPU
+/// cache misses.
 ///
-/// A change of any property that `hasOtherWork` reads clears `HostedServer.isPlain`. The end of the server's turn sets
-/// it again. Builds with assertions check that no plain server has other work.
+/// Changing any property that `hasOtherWork` reads clears `HostedServer.isPlain`, and the end of the member's turn sets
+/// the flag again if possible. Builds with assertions check that no plain member has other work.
 extension Kernel {
-    /// Called at the end of a server's turn.
+    /// Puts `server` on the fast path if the member has no work other than commands. Called at the end of the member's
+    /// turn.
     func updatePlainness(of server: HostedServer) {
         assert(!server.isPlain || isRightlyPlain(server), "\(server.creation.id) is plain, and has other work")
         guard !server.isPlain, !hasOtherWork(server) else { return }
@@ -32,14 +34,15 @@ extension Kernel {
 }
 
 extension HostedServer {
-    /// Whether a request waits that has no timeout, or none that `hasTimeouts` covers. Commands that wait for their
-    /// entries don't count.
+    /// Whether the member has a waiting request that `hasTimeouts` does not cover. Commands that only wait for their
+    /// entries to be applied are not included.
     fileprivate var hasWaitingRequests: Bool {
         !delayed.isEmpty || !displaced.isEmpty || !lateReplies.isEmpty || !sessions.waiters.isEmpty
             || !sessions.earlyKeepAlives.isEmpty
     }
 
-    /// Whether it is stopped, or its members or its machine's version are about to change.
+    /// Whether the member is stopped, has not passed the check before its first election, or expects a change of its
+    /// membership or state machine version.
     fileprivate var isInTransition: Bool {
         isStopped || isVersionUndecided || hasOpenMove || isShrinkPending || !lostMembers.isEmpty || !leftBehind.isEmpty
             || core.isGated

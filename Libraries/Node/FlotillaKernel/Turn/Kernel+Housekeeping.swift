@@ -3,14 +3,15 @@ import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
-/// Periodic checks: whatever time alone changes.
+/// Runs the periodic checks for timeouts, retries and other work that depends only on the passage of time.
 extension Kernel {
     private static let interval = Duration.milliseconds(50)
 
-    /// Runs all checks every 50 ms, some of them once a second, and visits each server once a second.
+    /// Runs the periodic checks. Called every 50 ms. Some checks run only once per second, and each active member is
+    /// visited once per second.
     func doHousekeeping() {
-        // A long pause means that this process or its computer stood still. Then the other nodes only seem to have been
-        // silent: what they sent has not been read yet.
+        // A long delay means that this process or its host was suspended. In that case the other nodes only appear
+        // unresponsive, because their messages have not been read yet.
         let pause = now - nextHousekeeping
         let wasStopped = pause > .milliseconds(400)
         nextHousekeeping = now + Self.interval
@@ -62,11 +63,12 @@ extension Kernel {
         untrackServers()
         tidyDiscards()
         if nextRecording <= now {
-            // All records at once: on an idle node each would be a write of its own.
+            // Record the applied indexes of all members together, because on an idle node each separate record would
+            // cause a separate disk write.
             nextRecording = now + .seconds(1)
             recordApplied()
-            // Servers that could not leave the oldest log file, because of another job on their files, may do so by
-            // now.
+            // Try again to release the oldest write-ahead log file. A member that could not flush its entries because
+            // of another job on its files may be able to do so now.
             logs.enforceLogFileLimit()
             logs.checkLogHolds()
             checkStateMemory()
@@ -105,7 +107,8 @@ extension Kernel {
             if isBusy { noteMemory(of: server) } else { server.releaseSpareMemory() }
             if isBusy { measureStateAndSnapshot(of: server) }
             releaseReadEntries(of: server)
-            // The reserve holds one large snapshot or compaction.
+            // Reclaim disk space for only one large member at a time, because the disk reserve has space for only one
+            // large snapshot or compaction.
             logs.checkDiskUse(of: server) { !isLargeOnDisk(server) || !isRewritingLargeState }
             retrySnapshotIfDue(of: server)
             if !server.isDirty, !isBusy, !server.needsVisits { sweep.markIdle(slot) }

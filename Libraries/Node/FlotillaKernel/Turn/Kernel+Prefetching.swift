@@ -5,12 +5,14 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Tells the `Prefetcher` where servers are in memory, and which of them come next.
+/// Tells the `Prefetcher` the memory addresses of the members' state, and which members the kernel will process next.
 extension Kernel {
-    /// Fewer servers stay in the processor's cache.
+    /// Whether the node has enough members to benefit from prefetching. The state of fewer than 32 members stays in the
+    /// CPU cache anyway.
     private var isPrefetching: Bool { servers.slotCount >= 32 }
 
-    /// Notes where the state of a busy server is. Called once a second, since it seldom moves.
+    /// Records the memory addresses of a busy member's state for prefetching. Called only once per second, because the
+    /// addresses seldom change.
     func noteMemory(of server: HostedServer) {
         guard isPrefetching else { return }
         let slot = server.slot
@@ -25,7 +27,8 @@ extension Kernel {
         prefetcher.note(state: server.machine.memory, slot: slot)
     }
 
-    /// Notes where a server's memory table ends, after so many bytes were appended.
+    /// Records the address of the end of the member's memory table for prefetching. Called after `bytes` bytes of
+    /// entries were appended.
     func noteTail(of server: HostedServer, after bytes: Int) {
         guard isPrefetching else { return }
         let (owner, freeSpace, entries) = server.table.memoryOfTail(expecting: min(bytes, 512))
@@ -34,7 +37,8 @@ extension Kernel {
         prefetcher.note(.tailEntries, entries, slot: server.slot)
     }
 
-    /// Expects the servers that the frames in a buffer are for. The frames are not verified yet.
+    /// Tells the prefetcher which members the frames in `buffer` are addressed to. The frames have not been validated
+    /// yet.
     func expectServers(ofFrames buffer: ByteBuffer) {
         guard isPrefetching else { return }
         buffer.withUnsafeReadableBytes { bytes in
@@ -51,7 +55,7 @@ extension Kernel {
         }
     }
 
-    /// Expects the servers whose entries have become durable.
+    /// Tells the prefetcher which members are about to be notified that their entries are durable.
     func expectServers(of notices: [DurableNotice]) {
         guard isPrefetching else { return }
         prefetcher.expect(by: servers.guesses) { list in
@@ -61,7 +65,8 @@ extension Kernel {
         }
     }
 
-    /// Expects the servers whose turn ends. Only those that apply entries need more than they have just needed.
+    /// Tells the prefetcher which members `finishTurnOfServers` is about to process. Only members with entries to apply
+    /// need prefetching, because the state that the other members need is already in the CPU cache.
     func expectDirtyServers() {
         guard isPrefetching else { return }
         prefetcher.expect(by: servers.guesses) { [dirtyServers] list in
@@ -79,7 +84,8 @@ extension Kernel {
 extension Prefetcher.List {
     @inline(__always)
     fileprivate mutating func add(serverOfFrame frame: UnsafeRawBufferPointer) {
-        // The server comes first in a frame of commands, and third in a `ConsensusAddress`.
+        // The target member's UID is the first field of a `commands` frame, and the third field of a
+        // `ConsensusAddress`.
         let (offset, work): (Int, Prefetcher.Work) =
             switch frame[4] {
             case FrameType.commands.rawValue: (FrameHeader.byteCount, .propose)

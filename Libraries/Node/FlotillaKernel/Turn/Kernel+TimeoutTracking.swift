@@ -4,13 +4,13 @@ import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
 
-/// Which servers periodic checks look at. A node may have tens of thousands, nearly all of them idle. An idle server is
-/// on no list and costs nothing.
+/// Maintains the lists of members that the periodic checks visit. A node may have tens of thousands of members, nearly
+/// all of them idle. An idle member is on no list, so the checks spend no time on it.
 extension Kernel {
-    /// Has periodic checks look at a server as long as it `hasTimeouts`.
+    /// Makes the periodic checks visit `server` for as long as `server.hasTimeouts` is `true`.
     ///
-    /// A dirty server is tracked at the end of its turn if it has to be. So this is only needed where something begins
-    /// to wait and the server does not become dirty.
+    /// A dirty member is tracked automatically at the end of its turn. This call is therefore needed only when a
+    /// request starts to wait and the member is not marked dirty.
     func trackTimeouts(of server: HostedServer) {
         server.isPlain = false
         guard !server.isTracked else { return }
@@ -18,7 +18,8 @@ extension Kernel {
         trackedServers.append(server)
     }
 
-    /// Puts a server on the lists for periodic checks where it belongs there; called at the end of its turn.
+    /// Adds `server` to `trackedServers` and `unrecordedServers` if the member needs the corresponding periodic checks.
+    /// Called at the end of the member's turn.
     func updateTracking(of server: HostedServer) {
         if !server.isPlain, !server.isTracked, server.hasTimeouts { trackTimeouts(of: server) }
         if !server.isUnrecorded, server.hasUnrecordedProgress {
@@ -27,7 +28,7 @@ extension Kernel {
         }
     }
 
-    /// Takes the servers off the list that have no timeouts any more.
+    /// Removes the members that are deleted or have no more timeouts from `trackedServers`.
     func untrackServers() {
         trackedServers.removeAll { server in
             guard server.isDeleted || !server.hasTimeouts else { return false }
@@ -36,10 +37,10 @@ extension Kernel {
         }
     }
 
-    // MARK: How far servers have applied
+    // MARK: Recording applied indexes
 
-    /// Writes down how far servers have applied their logs. After a restart they apply that far at once, and issue none
-    /// of those effects again.
+    /// Records the members' applied indexes in the write-ahead log. After a restart, each member immediately applies
+    /// its log through the recorded index, without executing the effects of those entries again.
     func recordApplied() {
         for server in unrecordedServers where !server.isDeleted { recordApplied(of: server) }
         unrecordedServers.removeAll { server in
@@ -49,7 +50,8 @@ extension Kernel {
         }
     }
 
-    /// The record never names an entry that is not durable here.
+    /// Records the applied index of `server` in the write-ahead log. The recorded index never exceeds the member's
+    /// durable index.
     func recordApplied(of server: HostedServer) {
         let applied = min(server.applied, server.core.durableIndex)
         guard applied > server.recordedApplied else { return }
@@ -59,7 +61,7 @@ extension Kernel {
 }
 
 extension HostedServer {
-    /// Whether a request waits here that may time out, or something is under way that may fail without notice.
+    /// Whether the member has a waiting request that may time out, or a running operation that may fail silently.
     var hasTimeouts: Bool {
         !transferWaiters.isEmpty || !locateWaiters.isEmpty || !applyWaiters.isEmpty || !logWaiters.isEmpty
             || !snapshotWaiters.isEmpty || !changeWaiters.isEmpty || !waitingChanges.isEmpty || reads.count > 0
@@ -69,12 +71,12 @@ extension HostedServer {
             || core.isAtGate || heldBack != nil
     }
 
-    /// Whether the server must be visited once a second though nothing happens to it.
+    /// Whether the once-per-second sweep must visit the member even when the member is idle.
     var needsVisits: Bool {
         core.role == .leader || !hasMachine || machine.hasAux || !sessions.links.isEmpty || !sessions.waiters.isEmpty
             || !postponedReads.isEmpty || log.reclaiming.isInRound || snapshotRetry.fault != nil
     }
 
-    /// Whether the server has applied more than the log of the node says.
+    /// Whether the member's applied index is ahead of the applied index recorded in the write-ahead log.
     var hasUnrecordedProgress: Bool { applied > recordedApplied }
 }

@@ -3,7 +3,8 @@ import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
-/// One turn: the time, records that have become durable, and the end, when each server does the work that has gathered.
+/// The entry points for one turn of the event loop: setting the time, reporting durable records, and ending the turn,
+/// which makes each member do its accumulated work.
 extension Kernel {
     // MARK: Time
 
@@ -13,18 +14,19 @@ extension Kernel {
         return min(min(nextHousekeeping, work), deadlines.earliest ?? nextHousekeeping)
     }
 
-    /// Tells the kernel the time; to be called before anything else is reported. All that is reported until the next
-    /// call happened then.
+    /// Sets the kernel's time. The owner must call this method before it reports any events of a turn. The kernel
+    /// assumes that all events reported before the next call happened at this time.
     ///
     /// - Parameters:
-    ///   - now: the steady clock, by which elections and leases go.
-    ///   - wallClock: nanoseconds since 1970, for the times of entries and for data that is kept for days.
+    ///   - now: The monotonic time, which is used for elections and leases.
+    ///   - wallClock: The time in nanoseconds since 1970, which is used for the timestamps of entries and for retention
+    ///     periods of several days.
     public func setTime(_ now: Instant, wallClock: UInt64) {
         self.now = max(self.now, now)
         updateWallClock(to: wallClock)
     }
 
-    /// Does what is due: elections, messages that are sent again, timers of state machines, periodic checks.
+    /// Runs the work whose deadline has passed: elections, retransmissions, state machine timers and periodic checks.
     public func advance() {
         while let due = deadlines.popDue(now) {
             guard let server = servers[slot: due.slot], server.armedDeadline == due.instant else { continue }
@@ -35,7 +37,7 @@ extension Kernel {
         if nextHousekeeping <= now { doHousekeeping() }
     }
 
-    /// Enters a server's deadline into the heap, unless an earlier one of the server is there.
+    /// Adds the member's deadline to the heap, unless the heap already has a deadline for the member that is no later.
     func arm(_ server: HostedServer) {
         guard let deadline = server.deadline else { return }
         if let armed = server.armedDeadline, armed <= deadline { return }
@@ -43,8 +45,9 @@ extension Kernel {
         deadlines.insert(deadline, slot: server.slot)
     }
 
-    /// Saves the owner needless wake-ups. The members of a new cluster wait for an election that one of them wins long
-    /// before the others' time has come: with thousands of clusters, each would wake the node once.
+    /// Removes obsolete deadlines from the top of the heap, to avoid needless wake-ups. For example, the election
+    /// timeouts of a new cluster's members become obsolete when one member wins the election. With thousands of
+    /// clusters, each such timeout would wake the node once.
     private func dropObsoleteDeadlines() {
         deadlines.dropEarliest(atMost: 256) { slot, instant in
             guard let server = servers[slot: slot], server.armedDeadline == instant else { return true }
@@ -56,12 +59,12 @@ extension Kernel {
 
     // MARK: Durable records
 
-    /// Tells the kernel what the write-ahead log has made durable, and how the log is.
+    /// Tells the kernel which records the write-ahead log has made durable, and reports the log's current status.
     public func walCompleted(_ notices: [DurableNotice], status: WALStatus) {
         let hasReachedLimit = status.limitReached && !walStatus.limitReached
         walStatus = status
         if hasReachedLimit { logs.enforceLogFileLimit() }
-        // Old files of deleted servers go at once where there is no room.
+        // If the disk is full, remove the retained files of deleted members within a second.
         if status.diskFull { discarded.tidy(by: now + .seconds(1)) }
         disk.completed(status, at: now, limit: configuration.diskStallLimit)
         capacity.backlog.note(status, isIdle: disk.settled >= disk.submitted)
@@ -101,15 +104,16 @@ extension Kernel {
 
     // MARK: The end of a turn
 
-    /// Ends the turn: each server to which something has happened puts into `output` what it has to write, to send and
-    /// to answer. The owner must empty `output` before it calls this again.
+    /// Ends the turn. Each member that was affected by an event adds its records, messages and responses to `output`.
+    /// The owner must empty `output` before it calls this method again.
     ///
-    /// - Returns: whether some server has more to do at once, so that another turn should follow soon.
+    /// - Returns: Whether more work is ready, so that the owner should run another turn soon.
     public func endTurn() -> Bool {
         budget.endRestIfDue(at: now)
         resumeWaitingWork()
         repeat {
-            // These may make servers dirty, and servers may cause them.
+            // These calls run in the loop because they can mark members dirty, and processing a member can create more
+            // work for them.
             if rosterBook.hasNews { publishRoster() }
             if !inquiries.unsent.isEmpty { sendInquiries() }
             if hasCatalogueBatch { sendCatalogueBatch() }
@@ -132,7 +136,7 @@ extension Kernel {
     func finishTurnOfServers() {
         expectDirtyServers()
         var position = 0
-        // The effects of a state machine may make a server dirty again, which appends to the list.
+        // Iterate by index, because a state machine's effects can mark a member dirty again, which appends to the list.
         while position < dirtyServers.count {
             prefetcher.advance()
             let server = dirtyServers[position]
@@ -148,7 +152,10 @@ extension Kernel {
         dirtyServers.removeAll(keepingCapacity: true)
     }
 
-    /// - Returns: whether the server has more to do in the next turn.
+    /// Does the work that `server` has accumulated in this turn: writing, replicating and applying entries, and
+    /// responding to requests.
+    ///
+    /// - Returns: Whether the member has more work for the next turn.
     private func finishTurn(of server: HostedServer) -> Bool {
         var more = false
         if !server.isPlain {
@@ -173,7 +180,8 @@ extension Kernel {
         return more
     }
 
-    /// Does what may have waited for the entries that have just been committed or applied.
+    /// Completes the requests and notifications that were waiting for the entries that `server` has just committed or
+    /// applied.
     private func answerWaiters(of server: HostedServer) {
         notifyRoles(of: server)
         answerDisplaced(of: server)
@@ -184,13 +192,13 @@ extension Kernel {
         if server.isShrinkPending { sendLeftBehindOnceCommitted(server) }
     }
 
-    /// Takes all of `output`, and leaves it empty.
+    /// Returns `output` and resets it to empty.
     package func drainOutput() -> Output {
         defer { output = Output() }
         return output
     }
 
-    /// Has `endTurn` look at a server.
+    /// Schedules `server` to be processed by `endTurn`.
     func markDirty(_ server: HostedServer) {
         guard !server.isDirty else { return }
         sweep.markActive(server.slot)
@@ -198,7 +206,7 @@ extension Kernel {
         dirtyServers.append(server)
     }
 
-    /// Has the owner send what waits on a connection.
+    /// Adds `link` to `output`, so that the kernel's owner sends the data that is queued on the connection.
     func markDirty(_ link: Link) {
         guard !link.isDirty else { return }
         link.isDirty = true
@@ -207,7 +215,8 @@ extension Kernel {
 
     // MARK: Memory for actions
 
-    /// Lends the memory for one list of actions. A step within a step gets a new one.
+    /// Returns the reusable buffer for the actions of one Raft step. A nested step receives a new buffer. Pass the
+    /// buffer to `returnScratch` after use.
     func acquireScratch() -> Actions {
         var actions = Actions()
         swap(&actions, &scratch)

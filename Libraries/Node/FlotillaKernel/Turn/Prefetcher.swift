@@ -1,34 +1,36 @@
 import FlotillaMemory
 import FlotillaWire
 
-/// Fetches the state of servers into the processor's cache shortly before the kernel works on them.
+/// Prefetches the state of members into the CPU cache shortly before the kernel processes them.
 ///
-/// With many servers, each is visited too seldom to stay in the cache, and its state is spread over a dozen objects.
-/// Following the references from one to the next would wait for memory each time. So the prefetcher notes where these
-/// objects are, and fetches them all at once while the kernel is still busy with the servers before.
+/// On a node with many members, each member is visited too seldom to stay in the cache, and its state is spread over
+/// about a dozen objects. Following the references between those objects would cause one cache miss after another. The
+/// prefetcher therefore records the addresses of the objects, and fetches them in parallel while the kernel is still
+/// processing the preceding members.
 ///
-/// The notes may be out of date. That only costs time.
+/// A recorded address may be stale, which affects only performance.
 struct Prefetcher {
-    /// A part of a server's state.
+    /// A separately prefetched region of a member's state.
     enum Part: Int {
         case slot
-        /// What `HostedServer` has for each step of the consensus.
+        /// The properties of `HostedServer` that every Raft step uses.
         case steps
-        /// What a leader knows of its followers.
+        /// The leader's replication progress for its followers.
         case progress
         case members
-        /// What `HostedServer` has for each command.
+        /// The properties of `HostedServer` that every command uses.
         case commands
         case table
-        /// The last batch of the memory table, the room at its end, and its newest entries.
+        /// The last batch of the memory table, the free space at the end of that batch, and the batch's newest entries.
         case tail, tailFreeSpace, tailEntries
         case pendingReplies
         case machine
-        /// The first of seven parts of the machine's state.
+        /// The first of seven regions of the state machine's state.
         case state
     }
 
-    /// What the kernel is going to do with a server, as the set of the parts that this needs.
+    /// An operation that the kernel is about to perform on a member, represented as the set of `Part` values that the
+    /// operation accesses.
     struct Work {
         fileprivate var parts: UInt32 = 0
 
@@ -37,10 +39,11 @@ struct Prefetcher {
 
         static var step: Work { Work().with(.slot).with(.steps).with(.progress) }
         static var stepAndSend: Work { step.with(.members) }
-        /// Appending entries from the leader.
+        /// The regions that a follower accesses to append entries from the leader.
         static var accept: Work { step.with(.commands).with(.table).with(.tail).with(.tailFreeSpace) }
         static var propose: Work { accept.with(.members).with(.pendingReplies).with(.machine) }
-        /// Applying entries, soon after a step.
+        /// The regions that a member accesses to apply entries, assuming that a recent Raft step has loaded the Raft
+        /// state.
         static var apply: Work {
             Work(parts: 1 << UInt32(partCount) - 1 << UInt32(Part.state.rawValue))
                 .with(.commands).with(.table).with(.tail).with(.tailEntries).with(.machine)
@@ -48,7 +51,8 @@ struct Prefetcher {
         static var applyAndReply: Work { apply.with(.members).with(.pendingReplies) }
     }
 
-    /// Collects the servers that are expected, in order. It must not outlive the call that it is passed to.
+    /// Collects the members that the kernel will process next, in order. A list must not escape the closure that
+    /// receives it.
     struct List {
         fileprivate let guesses: UnsafeBufferPointer<SIMD4<UInt32>>
         fileprivate let ranges: UnsafeBufferPointer<MemoryRange>
@@ -70,7 +74,7 @@ struct Prefetcher {
             MemoryRange(ranges.baseAddress.map { $0 + start }, bytes: bytes).prefetch()
         }
 
-        /// Adds work that needs nothing.
+        /// Adds an element that needs no prefetching, so that the list stays aligned with the calls to `advance`.
         @inline(__always)
         mutating func skip() {
             guard count < expected.count else { return }
@@ -79,23 +83,23 @@ struct Prefetcher {
         }
     }
 
-    /// The position of a server's first range, and which of its ranges are needed.
+    /// An upcoming member: the index of its first element in `ranges`, and the regions to prefetch.
     fileprivate typealias Expected = (start: UInt32, work: Work)
 
     private static var partCount: Int { Part.state.rawValue + 7 }
-    /// How many servers ahead it fetches.
+    /// The number of members by which prefetching runs ahead of processing.
     private static var distance: Int { 2 }
     private static var listLengthMax: Int { 4_096 }
 
-    /// The range of each part of each server, by slot.
+    /// The address range of each `Part` of each member, with `partCount` consecutive elements for each slot.
     private var ranges: [MemoryRange] = []
-    /// The list. Only the first `count` elements are valid.
+    /// The members that the kernel will process next. Only the first `count` elements are valid.
     private var expected: [Expected] = []
     private var count = 0
-    /// The first of them that was not fetched yet.
+    /// The index of the first element of `expected` that has not been prefetched yet.
     private var next = 0
 
-    /// Notes where a part of a server is.
+    /// Records the address range of one region of the member in `slot`.
     @inline(__always)
     mutating func note(_ part: Part, _ range: MemoryRange, slot: Int) {
         let start = slot * Self.partCount
@@ -105,7 +109,7 @@ struct Prefetcher {
         ranges[start + part.rawValue] = range
     }
 
-    /// Notes where the state of a server's machine is. Ranges beyond the seventh are ignored.
+    /// Records the address ranges of the state machine of the member in `slot`. Only the first seven ranges are used.
     mutating func note(state: [MemoryRange], slot: Int) {
         note(.state, MemoryRange(), slot: slot)
         let positions = slot * Self.partCount + Part.state.rawValue..<(slot + 1) * Self.partCount
@@ -114,7 +118,7 @@ struct Prefetcher {
         }
     }
 
-    /// Replaces the list of expected servers.
+    /// Replaces the list of upcoming members with the members that `fill` adds.
     @inline(__always)
     mutating func expect(by guesses: SlotGuesses, _ fill: (inout List) -> Void) {
         if expected.isEmpty { expected = Array(repeating: (0, Work()), count: Self.listLengthMax) }
@@ -130,7 +134,7 @@ struct Prefetcher {
         }
     }
 
-    /// Called before the work for each element of the list.
+    /// Prefetches the next upcoming member. The kernel calls this method before it processes each element of the list.
     @inline(__always)
     mutating func advance() { if next < count { fetchAhead() } }
 

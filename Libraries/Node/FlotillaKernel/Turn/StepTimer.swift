@@ -1,5 +1,7 @@
-/// Tells a step of many parts when its time is up. Reading the clock costs a tenth of a quick query, so the clock is read
-/// less often while parts are quick, but at least after every eighth.
+/// Determines when a step that processes many small items, such as queries, has used up its time.
+///
+/// Reading the clock costs a tenth as much as a fast query. While the items are fast, the timer therefore reads the
+/// clock less often, but at least after every eighth item.
 struct StepTimer {
     private static let quickNanoseconds: UInt64 = 20_000
 
@@ -10,7 +12,7 @@ struct StepTimer {
 
     init(began: UInt64) { (self.began, lastReading) = (began, began) }
 
-    /// Called after each part.
+    /// Returns whether the step has used up its time. Call this method after each item.
     mutating func isOver(by stopwatch: () -> UInt64) -> Bool {
         left -= 1
         guard left == 0 else { return false }

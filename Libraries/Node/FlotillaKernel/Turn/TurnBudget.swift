@@ -1,43 +1,46 @@
 import FlotillaConsensus
 
-/// Shares the time of the event loop among flows. Each server is a flow, and so is the node itself.
+/// Shares the event loop's time fairly among *flows*. Each member is a flow, and so is the node itself.
 ///
-/// Work comes in steps. While the turn has time, a step runs at once. Otherwise its flow waits for the end of a turn,
-/// where flows go in a fair order. A step can't be interrupted, so a turn takes 2 ms and one step at most.
+/// Work is divided into *steps*. A step runs immediately if the current turn of the event loop has time left. Otherwise
+/// the step's flow waits until the end of a turn, where the waiting flows are served in fair order. A step cannot be
+/// interrupted, so a turn lasts at most 2 ms plus one step.
 struct TurnBudget {
-    /// The flow of requests that are about no server.
+    /// The flow for requests that do not concern a particular member.
     static let nodeFlow = 0
     static let turnNanoseconds: UInt64 = 2_000_000
-    /// A step that consists of many small parts ends after this time.
+    /// The time after which a step that processes many small items yields.
     static let stepNanoseconds: UInt64 = 500_000
     private static let longestRestNanoseconds: UInt64 = 10_000_000
-    /// For how long after a short step a flow counts as active.
+    /// The time after its last short step during which a flow is considered active. Slow flows pause only while another
+    /// flow is active.
     private static let activeTime = Duration.milliseconds(200)
 
     private var queue = FairQueue(headStart: Int(stepNanoseconds))
     private var spent: UInt64 = 0
-    /// How much of this turn may go to steps that have not waited.
+    /// The time in this turn that may be spent on steps that run immediately instead of from the queue, in nanoseconds.
     private var inlineLimit = turnNanoseconds
     private var hasServedQueue = false
-    /// The flow whose next step may run whatever was spent.
+    /// The flow whose next step may run even if the turn's time is used up.
     private var granted: Int?
-    /// How often each flow has had its turn.
+    /// For each flow, the number of times that `next` has selected the flow.
     private var turnCounts: [Int] = []
-    /// The flows that go on in the next turn.
+    /// The flows whose remaining work is postponed to the next turn.
     private var postponed: [Int] = []
 
-    /// The flows whose last step was longer than a turn. A command needs several turns, and would wait for such a step in
-    /// each. So these flows rest while others are active.
+    /// The flows whose last step took longer than a whole turn. These flows pause between steps while other flows are
+    /// active, because a command needs several turns and would otherwise wait for a slow step in each turn.
     private var slow: Set<Int> = []
     private var resting: Set<Int> = []
     private(set) var restEnd: Instant?
-    /// The last short step, and the last one of any other flow.
+    /// The flow and time of the last step that was shorter than a turn. `otherShortAt` is the time of the last such
+    /// step of any other flow.
     private var lastShort: (flow: Int, at: Instant)?
     private var otherShortAt: Instant?
 
     // MARK: Steps
 
-    /// Whether a flow may run a step now. If so, it must `charge` it.
+    /// Returns whether `flow` may run a step now. After running the step, the caller must call `charge`.
     @inline(__always)
     func allowsStep(of flow: Int) -> Bool {
         spent < inlineLimit && !queue.contains(flow) && !mustRest(flow) || granted == flow
@@ -46,9 +49,9 @@ struct TurnBudget {
     @inline(__always)
     private func mustRest(_ flow: Int) -> Bool { restEnd != nil && slow.contains(flow) }
 
-    /// Counts a step.
+    /// Charges the duration of a finished step to the current turn and to `flow`.
     ///
-    /// - Parameter now: the time before the step.
+    /// - Parameter now: The time before the step began.
     @inline(__always)
     mutating func charge(_ nanoseconds: UInt64, to flow: Int, now: Instant) {
         spent += nanoseconds
@@ -60,7 +63,8 @@ struct TurnBudget {
         lastShort = (flow, now)
     }
 
-    /// Counts the time that the socket will take for an answer: about a millisecond for each megabyte.
+    /// Charges the current turn for the time that the socket will need to send a response, estimated at one millisecond
+    /// per megabyte.
     mutating func reserve(forSending bytes: Int) { spent += UInt64(bytes) }
 
     private mutating func rest(_ flow: Int, after nanoseconds: UInt64, now: Instant) {
@@ -73,15 +77,16 @@ struct TurnBudget {
 
     // MARK: Waiting
 
-    /// Lets a flow wait for its turn.
+    /// Queues `flow` to be served at the end of a turn. A slow flow is queued only after its pause has ended.
     mutating func wake(_ flow: Int) {
         if mustRest(flow) { resting.insert(flow) } else { queue.wake(flow) }
     }
 
-    /// Has a flow go on in the next turn, even if this one has time left.
+    /// Postpones the remaining work of `flow` to the next turn, even if the current turn has time left.
     mutating func postpone(_ flow: Int) { postponed.append(flow) }
 
-    /// The flow whose turn it is, and how many turns it has had; `nil` if none waits, or the time is up.
+    /// Returns the waiting flow to serve next, and the number of times that the flow has been selected. Returns `nil`
+    /// if no flow is waiting or the turn's time is used up.
     mutating func next() -> (flow: Int, turns: Int)? {
         granted = nil
         while hasTime, !queue.isEmpty, let flow = queue.next() {
@@ -97,14 +102,14 @@ struct TurnBudget {
         return nil
     }
 
-    /// Allows one step to the flow that `next` has returned.
+    /// Allows the flow that `next` has returned to run one step.
     mutating func grant(_ flow: Int) { granted = flow }
 
     // MARK: Turns
 
     var hasTime: Bool { spent < Self.turnNanoseconds }
 
-    /// Whether some flow waits that does not rest.
+    /// Whether any flow is waiting for time, not counting the slow flows that are paused.
     var hasWaitingFlows: Bool { !queue.isEmpty }
 
     mutating func endRestIfDue(at now: Instant) {
@@ -114,9 +119,10 @@ struct TurnBudget {
         resting.removeAll()
     }
 
-    /// Begins the next turn. Flows that wait get half of it, or all of it if they got nothing of this one.
+    /// Resets the budget for the next turn. Half of the next turn is reserved for the waiting flows, or the whole turn
+    /// if no waiting flow was served in the current turn.
     ///
-    /// - Returns: the flows that were postponed.
+    /// - Returns: The flows that were postponed to the next turn.
     mutating func beginNextTurn() -> [Int] {
         inlineLimit = queue.isEmpty ? Self.turnNanoseconds : hasServedQueue ? Self.turnNanoseconds / 2 : 0
         (spent, hasServedQueue) = (0, false)
@@ -125,13 +131,13 @@ struct TurnBudget {
 }
 
 extension HostedServer {
-    /// Its number in the kernel's queues and shares.
+    /// The number that identifies this member in the kernel's fair queues and resource budgets.
     var flow: Int { Self.flow(ofSlot: slot) }
 
     static func flow(ofSlot slot: Int) -> Int { slot + 1 }
 }
 
 extension ServerTable {
-    /// The server that has this number now; `nil` for the flow of the node itself.
+    /// The member that currently has the given flow number, or `nil` for the node's own flow or a free slot.
     subscript(flow flow: Int) -> HostedServer? { flow == TurnBudget.nodeFlow ? nil : self[slot: flow - 1] }
 }

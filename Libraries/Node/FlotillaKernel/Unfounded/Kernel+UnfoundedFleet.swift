@@ -2,12 +2,14 @@ import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
-/// The procedures of release 0.3, which a fleet uses until its first census. `FoundingState` decides when they apply.
+/// The procedures of release 0.3, which a fleet uses until its first census has created the catalogue. `FoundingState`
+/// decides when the procedures apply.
 extension Kernel {
-    /// Why the fleet may not start a cluster on nodes of its own choice; `nil` if it may.
+    /// Returns the reason why a fleet without a catalogue may not create the cluster `name` on automatically chosen
+    /// nodes, or `nil` if the creation is safe.
     ///
-    /// An earlier start of the same size has a majority of its members on disk. So one of them answers, as long as fewer
-    /// nodes are silent than that.
+    /// An existing cluster with the same name and size has a majority of its members on disk. At least one of those
+    /// members is therefore found, provided that the unreachable nodes are fewer than that majority.
     func obstacle(toChosen name: ClusterName, size: Int, silent: [Roster.Node]) -> String? {
         let unknown = "can't determine whether cluster \(name) already exists"
         guard unmetPeers.isEmpty else {
@@ -23,10 +25,12 @@ extension Kernel {
             """
     }
 
-    /// Why a new cluster waits for the first census; `nil` if it does not.
+    /// Returns the reason why a new cluster must wait for the fleet's first census, or `nil` if the cluster need not
+    /// wait.
     ///
-    /// This node may have reported its names already, so the new catalogue would lack this name. The wait is limited,
-    /// because a census that can't finish must not prevent new clusters.
+    /// The census collects all cluster names for the new catalogue. This node may already have reported its names, so
+    /// the catalogue would lack the new name. The wait is limited, because a census that cannot finish must not prevent
+    /// new clusters.
     func awaitFirstCensus(_ server: HostedServer) -> String? {
         guard ownRow.facts.promised > .zero, obstacleToCensus == nil else { return nil }
         let deadline = server.nameCheck?.censusDeadline ?? now + cataloguePatience * 2
@@ -34,20 +38,23 @@ extension Kernel {
         return now < deadline ? "the fleet is creating its catalogue of names; try again" : nil
     }
 
-    /// The node that a name means in a fleet without generations of disks; `nil` if no such node was met.
+    /// Returns the peer to which `name` most likely refers, or `nil` if no node with that name has connected. Used
+    /// while the fleet does not yet track which data directory of a node name is current.
     func guessPeer(named name: NodeName) throws(FlotillaError) -> Peer? {
         let known = peers.filter { $0.name == name && $0.id != nil && ($0.isUp || mark(of: $0.id) != .replaced) }
         guard known.count > 1 else { return known.first }
         if let peer = lastHeard(of: known) { return peer }
-        // Any choice could be a node that no longer exists, and its member would never start.
+        // Fail instead of guessing. Any of these peers may no longer exist, and a member that is placed there would
+        // never start.
         throw FlotillaError(
             .unreachable,
             "node \(identity.name) knows \(known.count) nodes that were named \(name) one after the other, and is "
                 + "connected to none of them")
     }
 
-    /// Notes the nodes whose name another one has that has never had a server. Only that is a node which came back empty: a
-    /// used namesake may be of another fleet.
+    /// Sets `hasEmptySuccessor` for each disconnected peer whose name is now used by a node that has never hosted a
+    /// member. Only such a node has restarted with an empty data directory. A node with the same name that has hosted
+    /// members may belong to another fleet.
     func noteEmptySuccessors() {
         let unused = Dictionary(
             grouping: roster.nodes.filter { !$0.isUsed && $0.zone != nil && $0.mark == .active }, by: \.name)
