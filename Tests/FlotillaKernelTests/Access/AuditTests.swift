@@ -6,10 +6,10 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Whoever changes clusters or nodes stands in the log of the process.
+/// Tests that administrative requests are written to the node's log output, together with their caller.
 @Suite struct AuditTests {
-    @Test func `each request that needs the right to administer is logged`() throws {
-        // They belong to a restore, which was logged when it began, and there are thousands of them.
+    @Test func `every request that needs the admin permission is logged`() throws {
+        // These frames are not audited, because a restore sends thousands of them and is already logged when it begins.
         let parts: Set<FrameType> = [.restorePart, .restoreEntries]
         for vector in FrameVector.all {
             guard let type = FrameType(rawValue: vector.bytes[4]), case .clients(let right) = type.admission,
@@ -28,7 +28,7 @@ import Testing
         }
     }
 
-    @Test func `the log has who it was, from where, and which cluster`() throws {
+    @Test func `the audit event contains the caller's identity and address, and the cluster`() throws {
         let fleet = try KernelFleet(1)
         try fleet.start("kv", on: [1])
         let client = TestClient(fleet: fleet, node: fleet[1])
@@ -43,7 +43,7 @@ import Testing
         #expect("\(caller)" == "client/ops at 10.0.0.7:5")
     }
 
-    @Test func `a record has the target and the outcome`() throws {
+    @Test func `an audit record contains the request's target and outcome`() throws {
         let fleet = try KernelFleet(1)
         let client = fleet.client(of: fleet[1])
         client.ask(.fleet(.drainNode(false)))
@@ -55,7 +55,7 @@ import Testing
             ])
     }
 
-    @Test func `a late outcome is recorded, even if the client has disconnected`() throws {
+    @Test func `the outcome of a slow request is audited even if the client has disconnected`() throws {
         let fleet = try KernelFleet(1)
         try fleet.start("c", on: [1])
         let client = fleet.client(of: fleet[1])
@@ -69,7 +69,7 @@ import Testing
     }
 
     @Test(arguments: ["write *", "admin other"])
-    func `a resize, a forget and a forced shrink need the right to administer their cluster`(right: String) throws {
+    func `resize, forget and forced shrink need the admin permission for the cluster`(right: String) throws {
         let (fleet, name) = (try KernelFleet(1), try ClusterName("c"))
         try fleet.start("c", on: [1])
         fleet[1].kernel.setAccess(

@@ -7,14 +7,15 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Whoever may administer some clusters gets no hold on others by giving a new server their identity.
+/// Tests that a client that may administer only some clusters cannot affect another cluster by creating a member with
+/// that cluster's ID.
 @Suite struct BorrowedIdentityTests {
     private static let uid = ServerUID(high: 50, low: 50)
 
     private let fleet: KernelFleet
-    /// The identity of a cluster on the first three nodes, which the client may only observe.
+    /// The ID of a cluster on nodes 1 to 3, which the client may only observe.
     private let orders: ClusterID
-    /// At the fourth node.
+    /// A client that is connected to node 4, and may administer only the cluster `mine`.
     private let client: TestClient
 
     init() throws {
@@ -49,7 +50,7 @@ import Testing
             FlotillaError(.forbidden, "client/team may not administer all clusters: for all clusters it has observe"))
     }
 
-    @Test func `a restore takes the right to administer all clusters`() throws {
+    @Test func `a restore requires the admin permission for all clusters`() throws {
         let request = ArchiveRequest.RestoreServer(
             cluster: orders, name: try ClusterName("mine"), uid: Self.uid, machine: "counter",
             machineConfiguration: ByteBuffer(), timeoutMilliseconds: 1_000)
@@ -58,7 +59,7 @@ import Testing
         #expect(fleet.server("mine", on: 4) == nil)
     }
 
-    @Test func `the start of a single server takes the right to administer all clusters`() throws {
+    @Test func `starting a single member requires the admin permission for all clusters`() throws {
         let others = try #require(fleet.server("orders", on: 1)).core.configuration.members
         var members = others.map { ClientRequest.StartServer.Member(node: $0.id.node, uid: $0.uid) }
         members.append(ClientRequest.StartServer.Member(node: fleet[4].name, uid: Self.uid))
@@ -70,10 +71,10 @@ import Testing
         #expect(fleet.server("mine", on: 4) == nil)
     }
 
-    @Test func `a new cluster does not tell the members of another that they were removed`() throws {
+    @Test func `a new cluster that requests another cluster's ID cannot remove that cluster's members`() throws {
         _ = try client.start("mine", machine: "counter", on: ["n4"], id: orders)
         let mine = try #require(fleet.server("mine", on: 4))
-        // Members believe only those whose logs are longer than their own.
+        // Lengthen the new cluster's log, because a member accepts its removal only from a sender with a longer log.
         for _ in 0..<20 { _ = client.add(1, to: mine.uid) }
         for number in 1...3 {
             let change = MemberChange.add(on: fleet[number].name, .nonVoter)

@@ -3,7 +3,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Whoever has a certificate may speak in its name only.
+/// Tests that a node can connect only under the name in its certificate.
 @Suite struct CallerIdentityTests {
     private func areConnected(_ second: String) throws -> (Bool, [KernelEvent]) {
         let fleet = try KernelFleet(2)
@@ -18,13 +18,13 @@ import Testing
     }
 
     @Test(arguments: ["node/n3", "node/n1", "client/n2"])
-    func `a node with the certificate of somebody else is refused, whoever dials`(name: String) throws {
+    func `a node that presents a certificate for a different name is rejected`(name: String) throws {
         let (isUp, events) = try areConnected(name)
         #expect(!isUp)
         #expect(events.contains(.peerRefused(reason: "node n2 shows the certificate of \(name)")))
     }
 
-    @Test func `a client may have any certificate`() throws {
+    @Test func `a client may connect with either a client certificate or a node certificate`() throws {
         let fleet = try KernelFleet(1)
         for name in ["client/app", "node/n7"] {
             let client = try fleet.client(of: fleet[1], as: Speaker(name))

@@ -7,7 +7,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// What the access file does to clients with certificates.
+/// Tests how the access file restricts clients that authenticate with certificates.
 @Suite struct ClientRightsTests {
     private func fleet(_ file: String, isEnforced: Bool = true) throws -> KernelFleet {
         let fleet = try KernelFleet(1)
@@ -21,7 +21,7 @@ import Testing
         fleet[1].events.compactMap { if case .requestForbidden(_, let reason, _) = $0 { reason } else { nil } }
     }
 
-    @Test func `a client does what it has the right to, and nothing else`() throws {
+    @Test func `a client can perform only the operations that the access file permits`() throws {
         let fleet = try fleet("client/app write kv")
         let client = try fleet.client(of: fleet[1], as: Speaker("client/app"))
         let (kv, other) = (try #require(fleet.server("kv", on: 1)), try #require(fleet.server("other", on: 1)))
@@ -39,7 +39,8 @@ import Testing
         #expect(kv.core.endIndex == nil && other.applied < kv.applied)
     }
 
-    /// A vector, to this node's member if it is to one of another node.
+    /// Returns the bytes of a sample frame. A frame that addresses a member on another node is redirected to the member
+    /// on node 1.
     private func frame(of vector: FrameVector, in rig: FrameRig) -> [UInt8] {
         let members = (1...3).compactMap { rig.fleet.server("kv", on: $0)?.uid }.map { uid in
             var buffer = ByteBuffer()
@@ -53,7 +54,7 @@ import Testing
         return frame
     }
 
-    @Test func `every frame that needs a right is refused to whoever lacks it`() throws {
+    @Test func `every frame type that needs a permission is rejected if the client lacks it`() throws {
         let rig = try FrameRig()
         rig.kernel.setAccess(AccessRules(file: try AccessFile("client/app observe nothing"), isEnforced: true))
         var refused: Set<FrameType> = []
@@ -72,7 +73,7 @@ import Testing
     }
 
     @Test(arguments: Right.allCases)
-    func `a right allows what needs it or a lesser one, and nothing else`(right: Right) throws {
+    func `a permission allows only frames that need that or a lesser permission`(right: Right) throws {
         let rig = try FrameRig()
         rig.kernel.setAccess(AccessRules(file: try AccessFile("client/app \(right.rawValue) *"), isEnforced: true))
         for vector in FrameVector.all {
@@ -82,7 +83,7 @@ import Testing
             let client = try rig.fleet.client(of: rig.fleet[1], as: Speaker("client/app"))
             let before = rig.kernel.forbidden.count
             var frame = ByteBuffer(bytes: frame(of: vector, in: rig))
-            // What is allowed may still make no sense here.
+            // Ignore protocol errors, because a permitted frame may still be invalid in this context.
             if let link = client.link { _ = try? rig.kernel.receive(&frame, on: link) }
             let isRefused = rig.kernel.forbidden.count > before
             #expect(isRefused == !right.withIncluded.include(wanted), "\(vector)")
@@ -90,7 +91,7 @@ import Testing
         }
     }
 
-    @Test func `a right to one cluster is none to the whole node`() throws {
+    @Test func `a permission for one cluster does not allow requests about the whole node`() throws {
         let fleet = try fleet("client/app admin kv")
         let client = try fleet.client(of: fleet[1], as: Speaker("client/app"))
         for request in [ClientRequest.listClusters(after: nil), .overview(after: nil, limit: 0), .listVersions] {
@@ -98,7 +99,7 @@ import Testing
             let asked = client.ask(request)
             #expect(client.response(asked) == .error(FlotillaError(.forbidden, reason)))
         }
-        // By these, clients find the cluster.
+        // Listing the nodes is always allowed, because clients need the list to find their cluster.
         let asked = client.ask(.listNodes(after: nil))
         guard case .nodes? = client.response(asked) else {
             Issue.record("the nodes are secret")
@@ -106,7 +107,7 @@ import Testing
         }
     }
 
-    @Test func `whoever may not write any more gets no messages either`() throws {
+    @Test func `a client that loses its write permission stops receiving session messages`() throws {
         let rig = try ScriptedRig(1)
         let session = try rig.session(at: 1)
         func allow(_ right: Right) throws {
@@ -129,12 +130,12 @@ import Testing
         try allow(.write)
         let second = client.ask(keepAlive)
         #expect(client.response(second) == .done)
-        // The client is told that it may have missed others.
+        // The third event is `deposed`, which tells the client that it may have missed messages.
         #expect(client.events[SessionID(session)]?.count == 3)
         #expect(client.events[SessionID(session)]?.last == .deposed)
     }
 
-    @Test func `nothing is looked up for clients that may do everything`() throws {
+    @Test func `connections of clients with all permissions skip the permission checks`() throws {
         let fleet = try fleet("client/app admin *\nclient/b read *")
         for (name, isLimited) in [("client/app", false), ("node/n7", false), ("client/b", true)] {
             let client = try fleet.client(of: fleet[1], as: Speaker(name))
@@ -144,7 +145,7 @@ import Testing
         }
     }
 
-    @Test func `a file that is only tried refuses nothing, and tells what it would refuse`() throws {
+    @Test func `an access file that is not enforced rejects nothing, but logs the violations`() throws {
         let fleet = try fleet("client/b read kv", isEnforced: false)
         let client = try fleet.client(of: fleet[1], as: Speaker("client/app"))
         let kv = try #require(fleet.server("kv", on: 1))
@@ -158,7 +159,7 @@ import Testing
         #expect(fleet[1].kernel.forbidden.count == 2)
     }
 
-    @Test func `a changed file holds for open connections`() throws {
+    @Test func `a changed access file applies to connections that are already open`() throws {
         let fleet = try fleet("client/app write *")
         let client = try fleet.client(of: fleet[1], as: Speaker("client/app"))
         let kv = try #require(fleet.server("kv", on: 1))
@@ -173,7 +174,7 @@ import Testing
         #expect(client.responses[0] == .error(FlotillaError(.forbidden, reason)))
     }
 
-    @Test func `a node without any right is disconnected, and stays out`() throws {
+    @Test func `a node without any permission is disconnected and cannot reconnect`() throws {
         let fleet = try KernelFleet(3)
         for node in fleet.nodes { fleet.speakers[node.name] = .certified(.node(node.name)) }
         fleet.run(milliseconds: 500)
@@ -186,7 +187,7 @@ import Testing
         }
     }
 
-    @Test func `of many refusals in a second ten are logged, then their number`() throws {
+    @Test func `only ten forbidden requests per second are logged, followed by a count of the rest`() throws {
         let fleet = try fleet("client/app read kv")
         let client = try fleet.client(of: fleet[1], as: Speaker("client/app"))
         let kv = try #require(fleet.server("kv", on: 1))

@@ -6,10 +6,10 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Whoever may read one cluster can't fill the memory of the node with long queries that wait.
+/// Tests that a client with read permission cannot fill the node's memory with large waiting queries.
 @Suite struct WaitingQueryBytesTests {
     @Test(arguments: [QueryConsistency.local, .consistent])
-    func `long queries for an entry that never comes wait only up to a limit`(consistency: QueryConsistency) throws {
+    func `the memory of large queries that wait for an entry is limited`(consistency: QueryConsistency) throws {
         var configuration = KernelConfiguration()
         configuration.readPatience = .seconds(1)
         let fleet = try KernelFleet(1, configuration: configuration)
@@ -32,7 +32,7 @@ import Testing
             }
             fleet.settle()
         }
-        // The second round finds the room that the first has left.
+        // Run two rounds, to check that the first round's queries release their memory.
         for first: UInt64 in [1_000, 2_000] {
             for number in first..<first + 6 { ask(number) }
             fleet.run(milliseconds: 3_000)

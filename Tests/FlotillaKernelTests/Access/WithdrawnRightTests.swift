@@ -7,14 +7,15 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A client loses the right to write while a member has its request, and does not know its session yet.
+/// Tests a client that loses its write permission after a member has received its request, but before the member has
+/// applied its session.
 @Suite struct WithdrawnRightTests {
     private func allow(_ right: Right, in rig: ScriptedRig) throws {
         let rules = AccessRules(file: try AccessFile("client/app \(right.rawValue) *"), isEnforced: true)
         for node in rig.fleet.nodes { node.kernel.setAccess(rules) }
     }
 
-    @Test func `a keep-alive that a lagging member got before brings no messages`() throws {
+    @Test func `a keep-alive queued on a lagging member delivers no messages after write is revoked`() throws {
         let rig = try ScriptedRig()
         try allow(.write, in: rig)
         let leader = try rig.leader
@@ -38,7 +39,7 @@ import Testing
         #expect(client.events[SessionID(id)] == [.deposed])
     }
 
-    @Test func `a session that was still to begin is refused, and brings no messages`() throws {
+    @Test func `a pending request to open a session is rejected when the write permission is revoked`() throws {
         let rig = try ScriptedRig()
         try allow(.write, in: rig)
         let leader = try rig.leader

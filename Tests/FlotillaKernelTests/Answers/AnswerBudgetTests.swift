@@ -8,7 +8,7 @@ import Testing
 @testable import FlotillaLog
 @testable import FlotillaStorage
 
-/// Clients ask for more than they read, or than the node has time for.
+/// Tests backpressure on clients that request more results than they read, or more work than the node has time for.
 @Suite struct AnswerBudgetTests {
     private static let get = KeyValue.Query.get(KeyValue.Key("k"))
     private let fleet: KernelFleet
@@ -32,7 +32,7 @@ import Testing
         return client
     }
 
-    @Test func `a client that does not read holds about a megabyte, and gets all answers later`() {
+    @Test func `a client that stops reading uses about a megabyte, and receives all results later`() {
         let client = stalledClient(asking: 50)
         fleet.run(milliseconds: 3_500)
         #expect((1 << 20..<3 << 19).contains(kernel.bytesForAnswers))
@@ -40,7 +40,7 @@ import Testing
         #expect(client.results.count == 50 && kernel.bytesForAnswers == 0)
     }
 
-    @Test func `many such clients leave room for other clusters and for commands, and are disconnected`() {
+    @Test func `many clients that stop reading are disconnected and block no other cluster or command`() {
         let stalled = (0..<80).map { _ in stalledClient(asking: 5) }
         #expect(kernel.bytesForAnswers < 64 << 20)
         let client = fleet.client(of: fleet[1])
@@ -59,7 +59,7 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `the queries of a frame are answered from one state, unless the client does without that`(areSeparate: Bool) {
+    func `a frame's queries see one state unless the client allows separate states`(areSeparate: Bool) {
         let client = stalledClient(asking: 5)
         if areSeparate {
             client.link.flatMap { kernel.links[$0] }?.features = RemoteCapabilities(
@@ -73,7 +73,7 @@ import Testing
         #expect(client.rejections.values.count { $0.code == .busy } == 5 - expected.count)
     }
 
-    @Test func `queries that wait are refused when their server stops`() {
+    @Test func `queued queries are rejected when their cluster is deleted`() {
         let client = stalledClient(asking: 10)
         fleet.client(of: fleet[1]).ask(.deleteCluster(busy.uid, timeoutMilliseconds: 1_000))
         #expect(fleet.run { busy.isDeleted })
@@ -81,7 +81,7 @@ import Testing
         #expect(client.results.count == 3 && client.rejections.count == 7 && kernel.bytesForAnswers == 0)
     }
 
-    @Test func `reads from segments wait for each other`() async throws {
+    @Test func `the number of concurrent reads from segments is limited`() async throws {
         let files = try await FleetFiles(fleet)
         kernel.logs.flush(busy, through: busy.core.durableIndex)
         #expect(await files.run { busy.table.byteCount == 0 })
@@ -93,7 +93,7 @@ import Testing
         #expect(kernel.bytesForAnswers == 0)
     }
 
-    @Test func `a frame of slow queries takes many turns, and so do requests for overviews`() {
+    @Test func `slow queries and overview requests are spread over many event loop turns`() {
         var time: UInt64 = 0
         kernel.stopwatch = {
             time += 300_000
@@ -114,7 +114,7 @@ import Testing
             kernel.overview().servers.map { $0.values.contains { $0.name == "event_loop_permille" } } == [true, false])
     }
 
-    @Test func `a client whose connection is full can still hold a log, and gets no entries for that`() {
+    @Test func `a client with a full send buffer can still retain the log without receiving entries`() {
         let client = stalledClient(asking: 5)
         client.send { buffer in
             buffer.writeFrame(.readLog, correlation: 9) { body in

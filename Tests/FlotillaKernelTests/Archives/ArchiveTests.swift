@@ -7,7 +7,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Requests of clients that archive clusters.
+/// Tests the requests with which backup clients read snapshots and log entries.
 @Suite struct ArchiveTests {
     private func started() throws -> (KernelFleet, HostedServer, TestClient) {
         let fleet = try KernelFleet(1)
@@ -45,7 +45,7 @@ import Testing
         #expect(none.entries.readableBytes == 0 && none.committed == server.applied)
     }
 
-    @Test func `a client that was told to wait gets that snapshot though newer ones have come`() async throws {
+    @Test func `a client that retries after busy gets the same snapshot even if a newer one exists`() async throws {
         let fleet = try KernelFleet(1)
         try fleet.start("c", machine: "kv", on: [1])
         let files = try await FleetFiles(fleet)
@@ -86,8 +86,8 @@ import Testing
         #expect(log(client, gone)?.first == server.applied.next && log(client, gone)?.entries.readableBytes == 0)
     }
 
-    /// A client takes entries for lost if the log is said to begin behind them.
-    @Test func `the log begins no later than the entries in the response`() throws {
+    /// A client would conclude that the entries are unavailable if the reported start of the log were after them.
+    @Test func `the reported start of the log is not after the entries in the response`() throws {
         let (fleet, server, client) = try started()
         _ = client.add(3, 4, to: server.uid)
         let last = server.applied
@@ -96,7 +96,7 @@ import Testing
         server.table.release(through: last)
         let asked = client.ask(.archive(.readLog(server.uid, from: 1, timeoutMilliseconds: 1_000)))
         let job = try #require(fleet[1].jobs.first)
-        // A snapshot replaces the log while the entries are read.
+        // Compact the log while the read from segments is in progress.
         fleet[1].kernel.step(server, .compacted(through: last))
         fleet[1].kernel.jobEnded(
             StorageOutcome(number: job.number, server: server.uid, result: .success(.read(regions))))
@@ -126,7 +126,7 @@ import Testing
         #expect(news(client, none)?.snapshots == [])
     }
 
-    /// Reads a chunk of a snapshot. The disk returns these bytes.
+    /// Requests a snapshot chunk as `client`, and completes the resulting disk read with `bytes`.
     private func read(
         _ name: SnapshotName?, at offset: UInt64, _ bytes: String, of server: HostedServer, _ fleet: KernelFleet,
         _ client: TestClient
@@ -143,7 +143,7 @@ import Testing
         return part
     }
 
-    @Test func `a snapshot is kept until a client has all of it, or has stopped reading`() throws {
+    @Test func `a snapshot is retained until the client has read all of it or has stopped reading`() throws {
         let (fleet, server, client) = try started()
         func takeSnapshot() -> SnapshotFile {
             _ = client.add(3, to: server.uid)
@@ -172,7 +172,7 @@ import Testing
         #expect(!isThere(second), "it is given up when nobody reads it any more")
     }
 
-    @Test func `a snapshot is kept while the disk takes long to read a chunk of it for a client`() throws {
+    @Test func `a snapshot is retained while a slow disk reads one of its chunks for a client`() throws {
         let (fleet, server, client) = try started()
         _ = client.add(3, to: server.uid)
         let file = Samples.snapshot(of: server.uid, server.applied)
@@ -193,7 +193,7 @@ import Testing
         #expect(server.log.snapshots.snapshots.contains(file), "the client has not asked for the next chunk yet")
     }
 
-    @Test func `clients that read get an error when the server is deleted`() throws {
+    @Test func `pending snapshot and log reads fail when the member is deleted`() throws {
         let (fleet, server, client) = try started()
         fleet[1].kernel.simulateSnapshot(Samples.snapshot(of: server.uid, server.applied), of: server)
         fleet.settle()
@@ -211,7 +211,7 @@ import Testing
         }
     }
 
-    @Test func `an overview has pages, and the latency of commands`() throws {
+    @Test func `a node overview is paginated and includes the commit latency histogram`() throws {
         let fleet = try KernelFleet(1)
         for number in 1...5 { try fleet.start("c\(number)", on: [1]) }
         let client = fleet.client(of: fleet[1])

@@ -8,7 +8,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Servers that start with the archived data of another cluster.
+/// Tests members that are created from the backup of another cluster.
 @Suite struct ClusterRestoreTests {
     private static let uid = ServerUID(high: 50, low: 50)
 
@@ -56,7 +56,7 @@ import Testing
         if case .error(let error)? = response { error.code } else { nil }
     }
 
-    @Test func `a server stores a log, leads when it has a vote, and takes other members`() throws {
+    @Test func `a restored member becomes leader once it is a voter, and can then add members`() throws {
         let fleet = try KernelFleet(2)
         fleet.run(milliseconds: 50)
         let client = try begun(on: fleet)
@@ -84,7 +84,7 @@ import Testing
         #expect(fleet.run { fleet.server("r", on: 2)?.core.configuration.voters.count == 2 })
     }
 
-    @Test func `a server whose node was killed during the restore never leads`() throws {
+    @Test func `a member whose node was killed during the restore never becomes leader`() throws {
         let fleet = try KernelFleet(1)
         let client = try begun(on: fleet)
         let sent = client.ask(
@@ -115,7 +115,7 @@ import Testing
             #expect(code(client.response(sent)) == .invalidArgument)
             #expect(server.core.lastIndex == .zero)
         }
-        // An ordinary server takes no archived data.
+        // A member that was not created for a restore rejects archived entries and snapshots.
         try fleet.start("c", on: [1])
         let other = try #require(fleet.server("c", on: 1))
         let sent = client.ask(
@@ -129,7 +129,7 @@ import Testing
         #expect(code(client.response(part)) == .clusterExists)
     }
 
-    @Test func `a server takes a snapshot chunk by chunk, and responds when it is installed`() throws {
+    @Test func `a member receives a snapshot in chunks, and responds once the snapshot is installed`() throws {
         let fleet = try KernelFleet(1)
         let client = try begun(on: fleet)
         let server = try #require(fleet.server("r", on: 1))
@@ -206,8 +206,8 @@ import Testing
         #expect(error.message.contains("block 7") && fleet.server("r", on: 1)?.log.incoming == nil)
     }
 
-    /// The last chunk of the file takes longest: all of the file is synced and checked with it.
-    @Test func `a client goes on with the next chunk though writing the last one took long`() throws {
+    /// Writing the last chunk of the snapshot file is slowest, because the whole file is then synced and verified.
+    @Test func `a restore continues even if writing the previous chunk took a long time`() throws {
         let fleet = try KernelFleet(1)
         let client = try begun(on: fleet)
         let name = SnapshotName(index: 90, term: 3)
@@ -221,7 +221,7 @@ import Testing
         fleet[1].kernel.jobEnded(
             StorageOutcome(
                 number: job.number, server: job.server, result: .success(.progress(.entries(after: .zero)))))
-        // The response and the next chunk are on their way for a while.
+        // Simulate the network delay of the response and the next chunk.
         fleet.run(milliseconds: 200)
         #expect(client.response(file) == .archive(.restored(next: .entries(after: .zero))))
         fleet[1].jobs = []
@@ -237,7 +237,7 @@ import Testing
         #expect(order.position == .entries(after: .zero))
     }
 
-    @Test func `a client gets an error if another one sends a newer snapshot`() throws {
+    @Test func `a restoring client gets an error if another client sends a newer snapshot`() throws {
         let fleet = try KernelFleet(1)
         let clients = [try begun(on: fleet), fleet.client(of: fleet[1])]
         fleet[1].jobs = []
@@ -260,8 +260,9 @@ import Testing
         fleet.settle()
         #expect(clients[1].response(asked[1]) == .archive(.restored(next: .file(offset: 5))))
     }
-    /// With the last entry the server gets its vote. A snapshot that was complete by then would replace a leader's log.
-    @Test func `a server takes no entries while a client sends it a snapshot`() throws {
+    /// The last restored entry makes the member a voter. A snapshot that completed afterwards would replace a leader's
+    /// log.
+    @Test func `a member rejects restored entries while it is receiving a snapshot`() throws {
         let fleet = try KernelFleet(1)
         let client = try begun(on: fleet)
         let server = try #require(fleet.server("r", on: 1))

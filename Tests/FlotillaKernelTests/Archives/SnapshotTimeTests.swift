@@ -5,16 +5,17 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// An archive uses the times of snapshots to choose one for a restore, and to notice missing entries after it.
+/// Tests the timestamps of snapshots, which the archiver uses to choose a snapshot for a restore and to detect missing
+/// entries after the snapshot.
 @Suite struct SnapshotTimeTests {
-    @Test func `a snapshot has the time of its last entry, though the log has later entries`() throws {
+    @Test func `a snapshot has the timestamp of its last entry, even if the log has later entries`() throws {
         let fleet = try KernelFleet(1)
         try fleet.start("c", on: [1])
         _ = try #require(try fleet.add(1, at: 1))
         let server = try #require(fleet.server("c", on: 1))
         fleet.run(milliseconds: 5_000)
         let time = server.logClock.newestEntry
-        // This command is in the log, and can't be applied yet.
+        // Stall the disk, so that the next command is appended but cannot be applied.
         fleet[1].hasPromptDisk = false
         let client = fleet.client(of: fleet[1])
         _ = client.add(2, to: server.uid)

@@ -8,7 +8,7 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// Three nodes with files, whose clusters are led by the first.
+/// A test fixture of three nodes with simulated files, in which node 1 hosts the initial leader of every cluster.
 struct CapacityRig {
     let files: FleetFiles
     var fleet: KernelFleet { files.fleet }
@@ -41,7 +41,9 @@ struct CapacityRig {
         await files.run(milliseconds: 1_000)
     }
 
-    /// - Returns: the refusal, if there is one.
+    /// Sends a command to the leader of the cluster `name`, and waits for the outcome.
+    ///
+    /// - Returns: the error if the command was rejected, or `nil` if it succeeded.
     @discardableResult
     func send(
         _ command: some WireCodable, to name: String, features: UInt64 = Hello.noRoomFeature,

@@ -29,7 +29,7 @@ import Testing
         #expect(await rig.files.run { follower.applied == leader.applied })
     }
 
-    @Test func `files are freed before the records of a snapshot and of a deletion are durable`() async throws {
+    @Test func `files are removed before snapshot and deletion records are durable if the disk is full`() async throws {
         let rig = try await CapacityRig(["kept": "queue", "deleted": "queue"])
         let (node, kept, deleted) = (rig.fleet[3], try rig.server("kept", on: 3), try rig.server("deleted", on: 3))
         for name in ["kept", "deleted"] { try await rig.enqueue(1, to: name) }

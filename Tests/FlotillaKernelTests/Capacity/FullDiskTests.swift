@@ -9,9 +9,9 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// Which members are replaced because the disk of their node is full.
+/// Tests which members are replaced when their node's disk is full.
 @Suite struct FullDiskTests {
-    /// Stores 2 MB in a queue, and lets all further writes to the data disk of a node fail.
+    /// Stores 2 MB in a queue, and then makes all writes to the data disk of `node` fail.
     private func fill(_ node: Int, of rig: CapacityRig) async throws -> HostedServer {
         try await rig.enqueue(20, to: "c")
         await rig.setFreeDisk(8 << 20, on: 1, 2, 3)
@@ -27,7 +27,7 @@ import Testing
     }
 
     @Test(arguments: [1, 3])
-    func `a current member is replaced if it has no space to reclaim deleted data`(node: Int) async throws {
+    func `an up-to-date member is replaced if it has no space to reclaim deleted data`(node: Int) async throws {
         let rig = try await CapacityRig(["c": "queue"])
         let (old, other) = (try await fill(node, of: rig), try rig.server("c", on: 2))
         rig.fleet[node].kernel.takeSnapshotSoon(of: old)
@@ -52,7 +52,7 @@ import Testing
         #expect(await rig.files.run(atMost: 30_000) { full.contains { $0.isDeleted } })
     }
 
-    @Test func `a shortage is reported until disk space is free again`() async throws {
+    @Test func `low disk space is reported until space is free again`() async throws {
         let rig = try await CapacityRig([:])
         for (free, isShort) in [(1 << 20, true), (0, true), (6 << 20, false), (0, true)] {
             await rig.setFreeDisk(free, on: 3)

@@ -9,9 +9,9 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// Near a limit, leaders refuse the commands that need room, and take all others.
+/// Tests that a leader near a memory or disk limit rejects commands that add data, and accepts all other commands.
 @Suite struct StateGrowthLimitTests {
-    @Test func `the smallest running voter sets the limit, and deleting makes room`() async throws {
+    @Test func `the running voter with the least memory limits growth, and deleting frees memory`() async throws {
         let rig = try await CapacityRig(["large": "queue", "small": "kv"])
         try await rig.restart(3, memory: 2 << 20)
         try await rig.enqueue(10, to: "large")
@@ -32,7 +32,7 @@ import Testing
         #expect(await rig.files.put("a", "b", of: "small"))
     }
 
-    @Test func `the copy of an applied command gets its reply`() async throws {
+    @Test func `a retry of an applied command gets its reply even at the memory limit`() async throws {
         let rig = try await CapacityRig(["c": "queue"], memory: 2 << 20)
         let client = rig.fleet.client(of: rig.fleet[1])
         client.ask(.openSession(try rig.server("c", on: 1).uid, home: nil, timeoutMilliseconds: 1_000))
@@ -46,7 +46,7 @@ import Testing
         #expect(try await send(10) == nil)
     }
 
-    @Test func `resident memory stops growth whatever the machines estimate`() async throws {
+    @Test func `high resident memory stops growth regardless of the state machines' estimates`() async throws {
         let rig = try await CapacityRig(["c": "queue"], memory: 2 << 20)
         rig.fleet[2].kernel.measured(SystemReading(residentBytes: 1_900_000))
         await rig.files.run(milliseconds: 250)
@@ -56,20 +56,20 @@ import Testing
         try await rig.enqueue(1, to: "c")
     }
 
-    @Test func `a refusal is not final while a snapshot holds memory`() async throws {
+    @Test func `a rejection for lack of memory is retryable while a snapshot is being written`() async throws {
         let rig = try await CapacityRig(["c": "queue"], memory: 2 << 20)
         try await rig.enqueue(1, to: "c")
         let kernel = rig.fleet[2].kernel
         kernel.measured(SystemReading(residentBytes: 1_900_000))
         kernel.takeSnapshotSoon(of: try rig.server("c", on: 2))
-        // The fleet alone runs no jobs.
+        // `fleet.run` executes no background jobs, so the snapshot stays in progress.
         rig.fleet.run(milliseconds: 31_000)
         #expect(try await rig.send(CapacityRig.message, to: "c")?.code == .busy)
         rig.fleet.run(milliseconds: 31_000)
         #expect(try await rig.send(CapacityRig.message, to: "c")?.code == .noRoom)
     }
 
-    @Test func `commands that wait for a majority count as growth`() async throws {
+    @Test func `uncommitted commands count towards the memory limit`() async throws {
         let rig = try await CapacityRig(["c": "queue"], memory: 8 << 20)
         try await rig.enqueue(39, to: "c")
         for node in [2, 3] { rig.fleet[node].hasPromptDisk = false }
@@ -84,7 +84,7 @@ import Testing
         #expect(refusals.map { $0?.code } == [nil, .busy, .busy])
     }
 
-    @Test func `a command right after a delete is not refused for good`() async throws {
+    @Test func `a command right after a deletion is rejected with busy rather than noRoom`() async throws {
         let rig = try await CapacityRig(["c": "queue"], memory: 2 << 20)
         try await rig.enqueue(10, to: "c")
         rig.fleet.client(of: rig.fleet[1]).submit(
@@ -93,7 +93,7 @@ import Testing
         try await rig.enqueue(1, to: "c")
     }
 
-    @Test func `a tree with few keys counts as small on a full node, whatever history it had`() async throws {
+    @Test func `a tree with few keys drops its history when the node is at its memory limit`() async throws {
         let rig = try await CapacityRig(["c": "queue", "t": "tree"], memory: 2 << 20)
         for bytes in [25_000, 1] {
             try await rig.send(
@@ -107,7 +107,7 @@ import Testing
         #expect(await rig.files.run { tree.machine.historyBytes < 2_000 })
     }
 
-    @Test func `a tree drops history rather than be refused`() async throws {
+    @Test func `a tree drops history instead of rejecting commands with noRoom`() async throws {
         let rig = try await CapacityRig(["c": "tree"], memory: 8 << 20)
         for _ in 0..<60 {
             #expect(
@@ -141,7 +141,7 @@ import Testing
         #expect(await rig.files.run(atMost: 15_000) { server.log.storedBytes < 700_000 })
     }
 
-    @Test func `the disk keeps room for a whole snapshot, however small it is`() async throws {
+    @Test func `growth is rejected if the disk would have no space for a full snapshot`() async throws {
         let rig = try await CapacityRig(["c": "queue"])
         try await rig.enqueue(30, to: "c")
         await rig.setFreeDisk(3_000_000, on: 1, 2, 3)

@@ -9,10 +9,10 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// States that don't fit halt their servers, and not the node.
+/// Tests that a state machine that does not fit into memory halts only its member, and not the node.
 @Suite struct StateMemoryTests {
     @Test(arguments: [false, true])
-    func `a node above its limit starts, and a halted server goes on once it fits`(hasSnapshots: Bool) async throws {
+    func `a node over its memory limit starts, and a halted member resumes later`(hasSnapshots: Bool) async throws {
         let rig = try await CapacityRig(["a": "queue", "b": "queue"])
         try await rig.enqueue(9, to: "a")
         try await rig.enqueue(8, to: "b")
@@ -33,7 +33,7 @@ import Testing
         #expect(resumed.failure == nil && resumed.applied == last && resumed.liveBytes > 800_000)
     }
 
-    @Test func `a halted member is replaced from the snapshot of its shrunk cluster`() async throws {
+    @Test func `a member halted for lack of memory is replaced once the cluster's data shrinks`() async throws {
         let rig = try await CapacityRig(["c": "queue"], memory: 64 << 20, logTail: 1_000)
         try await rig.enqueue(15, to: "c")
         try await rig.restart(3, memory: 2 << 20)
@@ -57,7 +57,7 @@ import Testing
         #expect(try rig.server("t", on: 3).machine.historyBytes < 400_000)
     }
 
-    @Test func `a tree drops history when resident memory is short`() async throws {
+    @Test func `a tree drops history when the resident memory is near the limit`() async throws {
         let rig = try await CapacityRig(["t": "tree"], memory: 4 << 20)
         for _ in 0..<7 {
             try await rig.send(Tree.Command.perform(.put(Tree.Put(Tree.Key("/a"), CapacityRig.value))), to: "t")
@@ -68,7 +68,7 @@ import Testing
         #expect(await rig.files.run { tree.machine.historyBytes < 200_000 })
     }
 
-    @Test func `deleting allows growth, although the heap stays resident`() async throws {
+    @Test func `deleting data allows growth again, although the freed heap stays resident`() async throws {
         let rig = try await CapacityRig(["c": "queue"], memory: 8 << 20)
         try await rig.enqueue(30, to: "c")
         rig.fleet[1].kernel.measured(SystemReading(residentBytes: 7_300_000))
@@ -78,7 +78,7 @@ import Testing
         try await rig.enqueue(1, to: "c")
     }
 
-    @Test func `a restart fits after the data has moved to another cluster`() async throws {
+    @Test func `a restart fits into memory after one cluster has shrunk and another has grown`() async throws {
         let rig = try await CapacityRig(["a": "queue", "b": "queue"], memory: 2 << 20)
         try await rig.enqueue(10, to: "a")
         await rig.files.snapshot(on: 3, of: "a")
@@ -89,7 +89,7 @@ import Testing
         #expect(try rig.server("a", on: 3).failure == nil && rig.server("b", on: 3).liveBytes > 1_000_000)
     }
 
-    @Test func `a snapshot replaces a state beside which it would not fit`() async throws {
+    @Test func `a snapshot is installed even if it would not fit into memory next to the old state`() async throws {
         let rig = try await CapacityRig(["c": "queue"], memory: 2 << 20)
         try await rig.enqueue(9, to: "c")
         for other in [1, 2] { rig.fleet.cut(rig.fleet[other], rig.fleet[3]) }
@@ -104,7 +104,7 @@ import Testing
             rig.fleet[3].kernel.capacity.states.bytes == 0 && rig.fleet[3].kernel.capacity.restores?.claimedBytes == 0)
     }
 
-    @Test func `a cluster gets no member on a node where it does not fit`() async throws {
+    @Test func `a node is not eligible for a member that would not fit into its memory`() async throws {
         let rig = try await CapacityRig([:])
         try await rig.restart(3, memory: 1 << 20)
         try rig.fleet.start("c", machine: "queue", on: [1, 2])

@@ -8,7 +8,7 @@ import Testing
 
 @Suite("The catalogue of names")
 struct CatalogueTests {
-    /// `c` has one member, on node 3, which is down.
+    /// Returns a fleet in which the only member of the cluster `c` is on node 3, which is down.
     private func fleetWithSilentCluster() throws -> KernelFleet {
         let fleet = try KernelFleet.healing("aaa")
         try fleet.create(size: 1, on: [3])
@@ -17,14 +17,14 @@ struct CatalogueTests {
     }
 
     @Test(arguments: [ClientRequest.StartCluster.Mode.chosen, .named])
-    func `keeps the name of a cluster whose node is silent`(mode: ClientRequest.StartCluster.Mode) throws {
+    func `an unreachable cluster keeps its name`(mode: ClientRequest.StartCluster.Mode) throws {
         let fleet = try fleetWithSilentCluster()
         #expect(try fleet.search(at: 1).obstacle.hasPrefix("cluster c exists, but is unreachable"))
         #expect(try fleet.tryStart(id: 2, on: [1, 2], mode)?.failure?.code == .clusterExists)
         #expect(try fleet.run { fleet.hosts == [] } && fleet.search(at: 2).isRegistered)
     }
 
-    @Test func `keeps it through a census after most disks are lost, until it is forgotten`() throws {
+    @Test func `a name survives a rebuild of the catalogue until an operator forgets the cluster`() throws {
         let fleet = try fleetWithSilentCluster()
         let name = try ClusterName("c")
         #expect(fleet.ask(.forgetCluster(name, isForced: false), at: 1)?.failure?.code == .refused)
@@ -37,7 +37,7 @@ struct CatalogueTests {
         #expect(fleet.ask(.forgetCluster(name, isForced: true), at: 1)?.failure?.code == .refused)
     }
 
-    @Test func `lists the name of a cluster that no node has, on its leader only`() throws {
+    @Test func `only the catalogue's leader lists names, including a cluster that no node hosts`() throws {
         let fleet = try fleetWithSilentCluster()
         try fleet.replaceDisk(3)
         try #require(fleet.run { fleet.hasCatalogue(at: 1) })
@@ -48,7 +48,7 @@ struct CatalogueTests {
         #expect(lists == [["c"]])
     }
 
-    @Test func `lets clusters be created while a zone is down`() throws {
+    @Test func `clusters can be created while a zone is down`() throws {
         let fleet = try KernelFleet.healing("aabbcc")
         try fleet.create()
         for number in [1, 2] { fleet.kill(fleet[number]) }
@@ -57,7 +57,7 @@ struct CatalogueTests {
         #expect(fleet.run { fleet.voters(of: "d").map { ($0 + 1) / 2 } == [1, 2, 3] })
     }
 
-    @Test func `is not needed for a named start, and learns of it later`() throws {
+    @Test func `a start in named mode works without the catalogue, and is registered later`() throws {
         let fleet = try KernelFleet.healing("aaa")
         try fleet.create("d")
         for number in [1, 2] { fleet.kill(fleet[number]) }
@@ -71,7 +71,7 @@ struct CatalogueTests {
             })
     }
 
-    @Test func `frees the name of a cluster that was deleted while it had no leader`() throws {
+    @Test func `the name of a cluster that was deleted while the catalogue had no leader is released`() throws {
         let fleet = try KernelFleet.healing("aaa")
         try fleet.create(size: 1, on: [3])
         for number in [1, 2] { fleet.kill(fleet[number]) }
@@ -82,7 +82,7 @@ struct CatalogueTests {
         try fleet.create(at: 3)
     }
 
-    @Test func `frees that name even if the node has had to forget the deletion meanwhile`() throws {
+    @Test func `a deleted cluster's name is released even if the node has discarded the tombstone`() throws {
         let fleet = try KernelFleet.healing("aaa") { $0.deletionsMax = 1 }
         try fleet.create(size: 1, on: [3])
         for number in [1, 2] { fleet.kill(fleet[number]) }
@@ -98,7 +98,7 @@ struct CatalogueTests {
     }
 
     @Test(arguments: [false, true])
-    func `frees a name with its last server, unless a node is silent`(isSilent: Bool) throws {
+    func `deleting the last member releases the name, unless a node is unreachable`(isSilent: Bool) throws {
         let fleet = try KernelFleet.healing("aaa")
         try fleet.create()
         if isSilent { fleet.kill(fleet[3]) }
@@ -112,7 +112,7 @@ struct CatalogueTests {
         #expect(try fleet.search(at: 1).isRegistered == isSilent)
     }
 
-    @Test func `is out of the sight and reach of clients`() throws {
+    @Test func `clients can neither list nor address the catalogue's members`() throws {
         let fleet = try KernelFleet.healing("a")
         try fleet.create()
         let (kernel, client) = (fleet[1].kernel, fleet.client(of: fleet[1]))
@@ -123,7 +123,7 @@ struct CatalogueTests {
         #expect(client.rejection(client.add(1, to: uid)[0])?.code == .unknownServer)
     }
 
-    @Test func `leaves the node that has founded it`() throws {
+    @Test func `the catalogue moves off its founding node when that node is decommissioned`() throws {
         let fleet = try KernelFleet.healing("aa")
         try fleet.create(size: 1, on: [2])
         fleet.mark(1, .leaving, at: 1)
@@ -132,7 +132,7 @@ struct CatalogueTests {
         try fleet.create("d", at: 2)
     }
 
-    @Test func `is not founded by a lone private store`() throws {
+    @Test func `a single node with only a private store creates no catalogue`() throws {
         let fleet = try KernelFleet.healing("a")
         #expect(try fleet.search(at: 1).isFromBlankNode && fleet.tryStart(id: 1, on: [1], .private)?.started != nil)
         fleet.run(milliseconds: 3_000)

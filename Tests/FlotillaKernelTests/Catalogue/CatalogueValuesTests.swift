@@ -15,7 +15,9 @@ private func row(_ number: UInt64, _ name: String = "c", by claimant: UInt64? = 
 }
 
 extension Catalogue {
-    /// - Returns: the clusters named `c` afterwards.
+    /// Applies one change as batch `number` from the node `sender`.
+    ///
+    /// - Returns: the numbers of the clusters that have the name `c` afterwards.
     fileprivate mutating func apply(
         _ change: CatalogueBatch.Change, by sender: UInt64, number: UInt64
     ) throws -> [UInt64] {
@@ -26,7 +28,7 @@ extension Catalogue {
 
 @Suite("The rules of the catalogue, without a kernel")
 struct CatalogueValuesTests {
-    @Test func `the first claim wins, and holds until all its claimants have withdrawn`() throws {
+    @Test func `the first claim to a name wins, and lasts until all its claimants have withdrawn`() throws {
         var catalogue = Catalogue()
         let steps: [(CatalogueBatch.Change, UInt64)] = try [
             (.claim(row(1, by: 1)), 1), (.claim(row(2, by: 3)), 3), (.claim(row(1, by: 2)), 2),
@@ -38,7 +40,7 @@ struct CatalogueValuesTests {
         #expect(states == [[1], [1], [1], [1], [], [3], [3, 4], [3, 4], [5]])
     }
 
-    @Test func `its pages have each name once, in order`() throws {
+    @Test func `the catalogue's pages list each name once, in sorted order`() throws {
         var catalogue = Catalogue()
         for (number, name) in zip(UInt64(1)..., ["c", "a", "b", "a"]) {
             _ = try catalogue.apply(.add(row(number, name)), by: 1, number: number)
@@ -48,7 +50,7 @@ struct CatalogueValuesTests {
         #expect(pages.map(\.more) == [true, false])
     }
 
-    @Test func `a late claim revives nothing, even after a snapshot`() throws {
+    @Test func `a delayed claim does not restore a released name, even after a snapshot`() throws {
         var (catalogue, copy) = (Catalogue(), Catalogue())
         for number: UInt64 in 10...2_500 {
             _ = try catalogue.apply(.add(row(number, "d\(number)")), by: 2, number: number)
@@ -60,7 +62,7 @@ struct CatalogueValuesTests {
         #expect(named == [] && copy.registrations == catalogue.registrations)
     }
 
-    @Test func `a census waits for each page of each node, and takes the latest copy`() throws {
+    @Test func `a census waits for all pages of all nodes, and uses the latest copy of a catalogue`() throws {
         let ballot = Ballot(number: 1, catalogue: cluster(9))
         var census = Census(ballot, electorate: [node(1), node(2)], fleets: [], now: start)
         let hosted = try (10...1_500).map { try row($0, "d\($0)") }
@@ -76,7 +78,7 @@ struct CatalogueValuesTests {
         #expect(try census.progress == .found([row(2)] + hosted))
     }
 
-    @Test func `a registrar repeats its batch for a new leader, and ignores the old one's reply`() throws {
+    @Test func `a registrar resends its batch to a new leader, and ignores the old leader's reply`() throws {
         var registrar = Registrar<Int>(incarnation: Incarnation(1), now: start)
         registrar.add(.init(question: .init(name: try ClusterName("c"), purpose: 7, deadline: start + .seconds(9))))
         let stamps = [1, 2].map { (number: UInt64) in
@@ -87,7 +89,7 @@ struct CatalogueValuesTests {
         #expect(answered == [[], [7]] && registrar.nextDeletion == 4)
     }
 
-    @Test func `a registrar without a leader gives up questions, and keeps other changes`() throws {
+    @Test func `without a catalogue leader, a registrar fails lookups but keeps other changes`() throws {
         var registrar = Registrar<Int>(incarnation: Incarnation(1), now: start)
         registrar.add(
             .init(

@@ -4,7 +4,7 @@ import Testing
 @testable import FlotillaKernel
 
 @Suite struct FirstCensusTests {
-    @Test func `a cluster that is created after its node has reported its names is registered before the reply`() throws
+    @Test func `a cluster created during the first census is registered before the client gets its reply`() throws
     {
         let fleet = try KernelFleet.healing("a")
         _ = try fleet.beginStart(id: 1, on: [1], .named)

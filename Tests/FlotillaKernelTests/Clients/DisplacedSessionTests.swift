@@ -4,8 +4,8 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A client asks for a session while the leader is cut off. Another leader's entries then replace the one that was to
-/// begin the session.
+/// Tests a request to open a session on a partitioned leader, whose `sessionRegister` entry is then overwritten by
+/// another leader.
 @Suite struct DisplacedSessionTests {
     private let fleet: KernelFleet
     private let old: Int
@@ -20,9 +20,9 @@ import Testing
         client = fleet.client(of: fleet[old])
     }
 
-    /// Asks for a session that can't begin.
+    /// Asks a partitioned leader to open a session, and waits until the session's entry has been overwritten.
     ///
-    /// - Returns: the request.
+    /// - Returns: the request's correlation ID.
     private func askInVain() -> UInt64 {
         for other in 1...3 where other != old { fleet.cut(fleet[old], fleet[other]) }
         _ = client.add(1, 1, 1, 1, 1, to: server.uid)
@@ -34,7 +34,7 @@ import Testing
         return asked
     }
 
-    @Test func `the client is told as soon as its session can't begin any more`() {
+    @Test func `the client gets notLeader as soon as its session's entry is overwritten`() {
         let asked = askInVain()
         #expect(fleet.run(atMost: 1_000) { client.response(asked) != nil })
         guard case .error(let error)? = client.response(asked) else {
@@ -44,7 +44,7 @@ import Testing
         #expect(error.code == .notLeader)
     }
 
-    @Test func `a later session begins at once when the same server leads again`() throws {
+    @Test func `a new session opens promptly when the same member becomes leader again`() throws {
         _ = askInVain()
         let next = try #require(fleet.leader(of: "c"))
         let leader = try #require(fleet.server("c", on: next))

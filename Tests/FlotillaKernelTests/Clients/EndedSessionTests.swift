@@ -5,7 +5,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A client wants to keep a session that has ended, or is ending.
+/// Tests keep-alives for a session that has been closed, or is being closed.
 @Suite struct EndedSessionTests {
     private let fleet: KernelFleet
     private let server: HostedServer
@@ -29,15 +29,15 @@ import Testing
         return if case .error(let error)? = response { error.code } else { nil }
     }
 
-    @Test func `a session whose end is in the log gets no new lease`() {
+    @Test func `a keep-alive is rejected once the entry that closes the session is in the log`() {
         fleet[1].hasPromptDisk = false
         #expect(client.response(client.ask(.endSessions(server.uid, [session]))) == .done)
         #expect(server.machine.sessions.contains(session))
         #expect(errorOfKeepAlive() == .busy)
     }
 
-    /// The leader has just committed a command and not applied it yet. That is how a busy leader nearly always is.
-    @Test func `a busy leader says that a session has ended`() {
+    /// The leader has a committed command that is not applied yet, which is the normal state of a busy leader.
+    @Test func `a leader with unapplied entries still reports a closed session as expired`() {
         #expect(client.response(client.ask(.endSessions(server.uid, [session]))) == .done)
         #expect(fleet.run { server.machine.sessions.count == 0 })
         fleet[1].hasPromptDisk = false

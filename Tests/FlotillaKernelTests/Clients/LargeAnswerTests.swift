@@ -5,9 +5,9 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Frames limit answers and replies, however much is requested at once.
+/// Tests that query results respect the frame size limit, however much data is requested.
 @Suite struct LargeAnswerTests {
-    @Test func `many large answers come in frames that a client accepts`() throws {
+    @Test func `many large query results are split into frames within the size limit`() throws {
         let fleet = try KernelFleet(1)
         try fleet.start("c", machine: "kv", on: [1])
         let server = try #require(fleet.server("c", on: 1))
@@ -24,7 +24,7 @@ import Testing
         #expect(client.longestFrame < 1 << 20)
     }
 
-    @Test func `the longest value that a command can put is read again`() throws {
+    @Test func `the largest value that a command can store can be read back`() throws {
         var configuration = KernelConfiguration()
         configuration.commandBytes = Limits.commandBytesMax
         let fleet = try KernelFleet(1, configuration: configuration)
@@ -32,7 +32,7 @@ import Testing
         let server = try #require(fleet.server("c", on: 1))
         let client = fleet.client(of: fleet[1])
         let key = KeyValue.Key("k")
-        // Beside the value, the command has a byte for its kind, the key, and two lengths.
+        // Subtract the command's overhead: one byte for its kind, the key, and two length fields.
         let count = Limits.commandBytesMax - CommandPrefix.shortByteCount - 10
         var put = ByteBuffer()
         KeyValue.Command.put(key, ByteBuffer(repeating: 7, count: count), ifIndex: nil).encode(into: &put)

@@ -5,7 +5,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Clients that ask for a transfer of leadership, while something else changes the leader too.
+/// Tests leadership transfers that a client requests while another event also changes the leader.
 @Suite struct LeadershipTransferTests {
     private let fleet: KernelFleet
     private let old: Int
@@ -29,16 +29,16 @@ import Testing
         client.ask(.transferLeadership(server.uid, to: member.creation.id.node, timeoutMilliseconds: 5_000))
     }
 
-    /// Has frames from the leader to the target arrive late, or never.
+    /// Delays frames from the leader to the transfer's target by `time`, or drops them if `time` is `nil`.
     private func delay(by time: Duration?) {
         let (from, to) = (fleet[old], fleet[old % 3 + 1])
         fleet.delay = { $0 === from && $1 === to ? time : .zero }
     }
 
-    @Test func `a client is told when another member leads than the one that it has named`() throws {
+    @Test func `a transfer fails with notLeader if a member other than the target becomes leader`() throws {
         delay(by: nil)
         let asked = ask(for: target)
-        // The target is never asked to campaign. An earlier request to the other member arrives now.
+        // The target never receives TimeoutNow. Instead, deliver a delayed TimeoutNow to the third member.
         fleet[(old + 1) % 3 + 1].kernel.step(
             other, .message(.timeoutNow(TimeoutNow(term: server.core.term)), from: server.uid))
         #expect(fleet.run(atMost: 400) { client.response(asked) != nil })
@@ -47,7 +47,7 @@ import Testing
             Issue.record("no error: \(String(describing: client.response(asked)))")
             return
         }
-        // Clients ask the next leader then.
+        // The error names the new leader, so that the client can retry there.
         #expect(error.code == .notLeader && error.leader == other.creation.id)
     }
 
@@ -55,7 +55,7 @@ import Testing
         fleet.kill(fleet[old % 3 + 1])
         #expect(try fleet.add(1, at: old) == 1)
         fleet[old].kernel.transferLeadership(of: server, to: target.uid)
-        // The target lacks an entry, so the transfer gives way after a while.
+        // The target is down and lacks an entry, so the first transfer times out.
         fleet.run(milliseconds: 1_200)
         #expect(server.core.role == .leader)
         let asked = ask(for: other)
@@ -64,7 +64,7 @@ import Testing
         #expect(other.core.role == .leader)
     }
 
-    @Test func `a client's transfer goes on when the leader has to halt`() throws {
+    @Test func `a client's transfer completes even if the leader must halt because it diverged`() throws {
         delay(by: .milliseconds(100))
         let asked = ask(for: target)
         let ids = [target, other, server].map(\.creation.id)
@@ -78,7 +78,7 @@ import Testing
         #expect(fleet.run { server.failure != nil })
     }
 
-    @Test func `a deposed leader does not call a member unknown`() throws {
+    @Test func `a deposed leader does not report a newly added transfer target as unknown`() throws {
         let fleet = try KernelFleet(4)
         try fleet.start("c", on: [1, 2, 3])
         fleet.run(milliseconds: 1_000)

@@ -4,9 +4,9 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// What a node tells clients about other nodes.
+/// Tests the information about nodes that a node gives to clients.
 @Suite struct NodeListTests {
-    @Test func `a node names itself and the others, each with its address`() throws {
+    @Test func `a node lists itself and the other nodes with their addresses`() throws {
         let fleet = try KernelFleet(3)
         fleet.run(milliseconds: 50)
         let client = fleet.client(of: fleet[2])
@@ -24,14 +24,14 @@ import Testing
     }
 
     @Test(arguments: [NodeID(high: 0, low: 1), NodeID(high: .max, low: 1)])
-    func `a node that got an empty disk and then went down is listed with its last address`(new: NodeID) throws {
+    func `a wiped node that then goes down is listed with its newest address`(new: NodeID) throws {
         let fleet = try KernelFleet(2)
         fleet.run(milliseconds: 50)
         fleet.kill(fleet[2])
         fleet[2].address = NodeAddress(host: "elsewhere", port: 2)
         try fleet.wipe(fleet[2], as: new)
         fleet.run(milliseconds: 1_000)
-        // Its own records name both identities of node 2, in no particular order.
+        // Restart node 1, which then recovers both IDs of node 2 in no particular order.
         fleet.kill(fleet[1])
         try fleet.restart(fleet[1])
         fleet.run(milliseconds: 1_000)
@@ -46,7 +46,7 @@ import Testing
         #expect(page.nodes.map(\.address) == (1...2).map { fleet[$0].address })
     }
 
-    @Test func `the leader says whose node is down`() throws {
+    @Test func `the leader's member list shows which members are down`() throws {
         let fleet = try KernelFleet(3)
         fleet.run(milliseconds: 50)
         try fleet.start("c", on: [1, 2, 3])

@@ -7,9 +7,9 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Sessions and connections when a node is paused, or a client gives up.
+/// Tests sessions and connections when a node is paused, or when a client abandons its commands.
 @Suite struct PausedNodeTests {
-    @Test func `a session outlives a pause of its node, and ends when its client is silent`() throws {
+    @Test func `a session survives a pause of its node, and expires when keep-alives stop`() throws {
         var configuration = KernelConfiguration()
         configuration.sessionLease = .seconds(10)
         let fleet = try KernelFleet(1, configuration: configuration)
@@ -21,7 +21,7 @@ import Testing
             Issue.record("no session: \(String(describing: response))")
             return
         }
-        // The kernel reads what the client has sent meanwhile only after the timers have run.
+        // Pause the node for longer than the lease. Its timers then run before it reads the client's next keep-alive.
         fleet.now = fleet.now + .seconds(12)
         fleet.run(milliseconds: 100)
         #expect(client.response(client.ask(.keepSessions(server, [session.id]))) == .done)
@@ -31,8 +31,8 @@ import Testing
         #expect(client.response(client.ask(.keepSessions(server, [session.id]))) != .done)
     }
 
-    /// The node is paused for half a second once in each lease.
-    @Test func `a silent session ends though its node pauses now and then`() throws {
+    /// The node is paused for half a second about once per session lease.
+    @Test func `a session without keep-alives expires even if its node pauses repeatedly`() throws {
         var configuration = KernelConfiguration()
         configuration.sessionLease = .seconds(10)
         let fleet = try KernelFleet(1, configuration: configuration)
@@ -51,9 +51,9 @@ import Testing
         #expect(!server.machine.sessions.contains(session.id))
     }
 
-    /// A client asks for a lock every few seconds, and gives up each time.
+    /// Simulates a client that repeatedly requests a lock and abandons each request.
     @Test(arguments: [false, true])
-    func `late replies that a client has given up on take no room on the connection`(isAtOnce: Bool) throws {
+    func `abandoned deferred replies don't count towards the connection's limit`(isAtOnce: Bool) throws {
         let rig = try ScriptedRig(1)
         let client = rig.client(1)
         let session = try rig.session(at: 1)
@@ -64,7 +64,7 @@ import Testing
             let place = CommandPrefix.Session(id: session, serial: serial, lowestOpenSerial: lowestOpen ?? serial)
             return client.submit([bytes], prefix: CommandPrefix(session: place), to: server)[0]
         }
-        // The commands are applied one by one, or all together.
+        // If `isAtOnce` is set, stall the disk so that the commands are applied in one batch instead of one by one.
         rig.fleet[1].hasPromptDisk = !isAtOnce
         for serial in 1...100 { _ = send("later lock\(serial)", UInt64(serial)) }
         rig.fleet[1].hasPromptDisk = true
@@ -79,7 +79,7 @@ import Testing
         #expect(client.results[last] != nil && link.openCommands == 0)
     }
 
-    @Test func `a consumer gets what the queue gives it, however short commands must be`() throws {
+    @Test func `a consumer receives a delivery that is larger than the command size limit`() throws {
         var configuration = KernelConfiguration()
         configuration.commandBytes = 4_096
         let fleet = try KernelFleet(1, configuration: configuration)

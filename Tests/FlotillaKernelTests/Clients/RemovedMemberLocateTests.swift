@@ -4,9 +4,9 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Clients that ask a node whose member was removed from the cluster.
+/// Tests locate requests to a node whose member was removed from the cluster.
 @Suite struct RemovedMemberLocateTests {
-    @Test func `they get the list of members at once, though the node knows no leader`() throws {
+    @Test func `a removed member that knows no leader immediately returns the other members`() throws {
         let fleet = try KernelFleet(3)
         fleet.run(milliseconds: 50)
         try fleet.start("c", on: [1, 2, 3])
@@ -16,7 +16,7 @@ import Testing
         let id = ServerID(cluster: name, node: fleet[removed].name)
         _ = try fleet[leader].kernel.removeMember(id, from: name).get()
         #expect(fleet.run { fleet.server("c", on: removed)?.core.isRemoved == true })
-        // The removed member must not take the earlier leader for the current one.
+        // Restart the node, so that the removed member forgets the previous leader.
         fleet.kill(fleet[removed])
         try fleet.restart(fleet[removed])
         #expect(fleet.run { fleet.server("c", on: removed)?.core.isRemoved == true })

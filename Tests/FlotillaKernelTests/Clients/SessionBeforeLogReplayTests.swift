@@ -6,11 +6,13 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A restarted leader hears from a session's client before it has applied the entry that registers the session.
+/// Tests requests that a restarted leader receives from a session's client before it has applied the entry that opens
+/// the session.
 @Suite struct SessionBeforeLogReplayTests {
     private typealias Rig = (rig: ScriptedRig, session: UInt64, client: TestClient, server: HostedServer)
 
-    /// The session, its client and the server, which leads again.
+    /// Opens a session and restarts the node. Returns when the member is the leader again, but has not replayed the
+    /// session's entry.
     private func restarted() throws -> Rig {
         let rig = try ScriptedRig(1)
         let fleet = rig.fleet
@@ -30,8 +32,8 @@ import Testing
         return (rig, session, client, server)
     }
 
-    /// The same, after the server has got the client's keep-alive and then applied its log. It answers only then: the log
-    /// might have ended the session.
+    /// Like `restarted()`, but also sends a keep-alive and then lets the leader replay its log. The leader responds
+    /// only after the replay, because the log might have closed the session.
     private func heardEarly() throws -> Rig {
         let (rig, session, client, server) = try restarted()
         let asked = client.ask(.keepSessions(server.uid, [session]))
@@ -55,21 +57,21 @@ import Testing
         client.submit([command], prefix: CommandPrefix(session: place), to: uid)
     }
 
-    @Test func `a client that was heard early gets the machine's messages at once`() throws {
+    @Test func `a client whose keep-alive precedes the log replay receives messages immediately`() throws {
         let (rig, session, client, server) = try heardEarly()
         say("hello", 1, of: session, by: client, to: server.uid)
         rig.fleet.run(milliseconds: 1_000)
         #expect(client.events[SessionID(session)]?.count == 1)
     }
 
-    @Test func `a client can end a session that the leader does not know yet`() throws {
+    @Test func `a client can close a session that the leader has not applied yet`() throws {
         let (rig, session, client, server) = try restarted()
         #expect(client.response(client.ask(.endSessions(server.uid, [session]))) == .done)
         replayLog(of: server, in: rig.fleet)
         #expect(!server.machine.sessions.contains(session))
     }
 
-    @Test func `a client that was heard early learns that the server leads no more`() throws {
+    @Test func `a client whose keep-alive precedes the log replay is notified when the leader stops`() throws {
         let (rig, session, client, server) = try restarted()
         let asked = client.ask(.keepSessions(server.uid, [session]))
         #expect(rig.fleet[1].kernel.stopServer(of: try ClusterName("c")) == nil)
@@ -78,12 +80,12 @@ import Testing
         #expect(client.events[SessionID(session)] == [.deposed])
     }
 
-    @Test func `a client that was heard early learns when it has missed messages`() throws {
+    @Test func `a client whose keep-alive precedes the log replay never misses messages silently`() throws {
         let (rig, session, client, server) = try heardEarly()
         let text = String(repeating: "x", count: 1_000)
         for serial in 1...100 as ClosedRange<UInt64> { say(text, serial, of: session, by: client, to: server.uid) }
         rig.fleet.run(milliseconds: 1_000)
-        // The next keep-alive, a third of the lease later.
+        // Send the client's next periodic keep-alive, which reports any gap in the messages.
         #expect(client.response(client.ask(.keepSessions(server.uid, [session]))) == .done)
         let events = client.events[SessionID(session)] ?? []
         #expect(

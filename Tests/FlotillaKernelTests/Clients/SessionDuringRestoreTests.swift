@@ -7,11 +7,13 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// A restarted leader hears from a session's client while it still reads its state, with the session, from a snapshot.
+/// Tests requests that a restarted leader receives from a session's client while it is still loading the snapshot that
+/// contains the session.
 @Suite struct SessionDuringRestoreTests {
     private typealias Scene = (files: FleetFiles, server: HostedServer, session: UInt64, client: TestClient)
 
-    /// The server leads again, and reads its state for two seconds. The snapshot covers the whole log.
+    /// Restarts the node, and returns when the member is the leader again but is still loading its snapshot, which
+    /// takes two seconds. The snapshot covers the whole log.
     private func restarted() async throws -> Scene {
         let rig = try ScriptedRig(1)
         let fleet = rig.fleet
@@ -29,11 +31,11 @@ import Testing
         return (files, server, session, fleet.client(of: fleet[1]))
     }
 
-    /// The leader learns of the session, and applies the first commands after the restart, in the same turn.
-    @Test func `a client that was heard during the restore misses no messages without being told`() async throws {
+    /// The leader loads the session and applies the first new commands in the same event loop turn.
+    @Test func `a client whose keep-alive arrives during the restore never misses messages silently`() async throws {
         let (files, server, session, client) = try await restarted()
         let asked = client.ask(.keepSessions(server.uid, [session]))
-        // Together they are longer than what waits for a session whose client is not connected.
+        // The commands produce more message bytes than the leader queues for a session without a connection.
         var command = ByteBuffer()
         Text("send \(String(repeating: "x", count: 200))").encode(into: &command)
         for serial in 1...400 as ClosedRange<UInt64> {
@@ -49,7 +51,7 @@ import Testing
             events.count == 400 || events.contains(.deposed), "\(events.count) of 400 have come, and no word of others")
     }
 
-    @Test func `a client can end its session during the restore`() async throws {
+    @Test func `a client can close its session while the leader is loading its snapshot`() async throws {
         let (files, server, session, client) = try await restarted()
         #expect(client.response(client.ask(.endSessions(server.uid, [session]))) == .done)
         await files.run(milliseconds: 3_000)

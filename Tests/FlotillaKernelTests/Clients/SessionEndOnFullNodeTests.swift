@@ -6,7 +6,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Sessions that end while the leader's node has no room for commands.
+/// Tests sessions that are closed or expire while the leader's node has no memory or disk space for commands.
 @Suite struct SessionEndOnFullNodeTests {
     enum Shortage: CaseIterable {
         case logLimit
@@ -50,7 +50,7 @@ import Testing
         node.kernel.walCompleted([], status: node.status)
     }
 
-    /// Sends three additions of low priority, which the kernel accepts and does not append yet.
+    /// Sends three low-priority commands, which the kernel queues without appending them yet.
     private func sendLowPriorityCommands(of session: UInt64) {
         client.send { buffer in
             buffer.writeFrame(.commands) { buffer in
@@ -69,7 +69,7 @@ import Testing
     }
 
     @Test(arguments: Shortage.allCases)
-    func `a session ends when its client says so`(shortage: Shortage) throws {
+    func `a client can close its session while the node is out of capacity`(shortage: Shortage) throws {
         let session = try openSession()
         setCapacity(false, shortage)
         #expect(end(session) == .done)
@@ -77,7 +77,7 @@ import Testing
     }
 
     @Test(arguments: Shortage.allCases)
-    func `commands of low priority are appended before their client ends the session`(shortage: Shortage) throws {
+    func `queued low-priority commands are appended before the session is closed`(shortage: Shortage) throws {
         let (session, other) = (try openSession(), try openSession())
         sendLowPriorityCommands(of: session)
         setCapacity(false, shortage)
@@ -95,7 +95,7 @@ import Testing
     }
 
     @Test(arguments: Shortage.allCases)
-    func `commands of low priority are appended before the session's lease ends`(shortage: Shortage) throws {
+    func `queued low-priority commands are appended before the session expires`(shortage: Shortage) throws {
         let session = try openSession()
         sendLowPriorityCommands(of: session)
         setCapacity(false, shortage)

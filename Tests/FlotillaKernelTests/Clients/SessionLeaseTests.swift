@@ -7,7 +7,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// How long a client can count on its session.
+/// Tests how long a session lease lasts, and when a leader renews it.
 @Suite struct SessionLeaseTests {
     private let fleet: KernelFleet
 
@@ -37,7 +37,7 @@ import Testing
         try fleet.servingLeader().server.machine.sessions.contains(session.id)
     }
 
-    @Test func `a leader that is cut off never confirms a keep-alive`() throws {
+    @Test func `a partitioned leader never confirms a keep-alive`() throws {
         try fleet.start("c", on: [1, 2, 3])
         let opened = try session()
         let (server, node) = try fleet.servingLeader()
@@ -47,7 +47,7 @@ import Testing
         #expect(fleet.ask(.keepSessions(server.uid, [opened.id]), at: node)?.failure?.code == .notLeader)
     }
 
-    @Test func `a session ends after the lease that its client has chosen`() throws {
+    @Test func `a session expires after the lease that its client has chosen`() throws {
         try fleet.start("c", on: [1, 2, 3])
         let (short, usual, long) = (try session(lease: 2_000), try session(), try session(lease: 60_000))
         #expect([short, usual, long].map(\.leaseMilliseconds) == [2_000, 30_000, 60_000])
@@ -64,7 +64,7 @@ import Testing
         #expect(try open(lease: lease)?.failure?.code == .invalidArgument)
     }
 
-    @Test func `a session keeps its lease when the nodes get a shorter one`() throws {
+    @Test func `an existing session keeps its lease when the nodes' default lease is shortened`() throws {
         try fleet.start("c", on: [1, 2, 3])
         let opened = try session()
         for number in 1...3 { try fleet.restart(number) { $0.sessionLease = .seconds(2) } }
@@ -73,7 +73,7 @@ import Testing
         #expect(try session().leaseMilliseconds == 2_000)
     }
 
-    @Test func `with members of an earlier release, a session has the leader's lease and its entry names none`() throws
+    @Test func `with members of an earlier release, no lease is stored and the leader's default applies`() throws
     {
         fleet.olderNodes = Set(fleet.nodes.map(\.name))
         try fleet.start("c", on: [1, 2, 3])

@@ -6,16 +6,16 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A value that is longer than any message may be.
+/// A value whose encoding exceeds the maximum size of a message.
 private struct Long: WireCodable {
     init() {}
     init(from reader: inout WireReader) throws(WireError) {}
     func encode(into buffer: inout ByteBuffer) { buffer.writeRepeatingByte(1, count: Limits.commandBytesMax + 1) }
 }
 
-/// Messages from machines to the clients of sessions.
+/// Tests the messages that state machines send to the clients of sessions.
 @Suite struct SessionMessageTests {
-    @Test func `a message goes to the session's client, over the connection that it was last heard on`() throws {
+    @Test func `a message is sent over the connection that the session's client used most recently`() throws {
         let rig = try ScriptedRig()
         let leader = try rig.leader
         let id = try rig.session(at: leader)
@@ -24,7 +24,7 @@ private struct Long: WireCodable {
         var hello = ByteBuffer()
         Text("hello").encode(into: &hello)
         #expect(rig.client(leader).events[SessionID(id)] == [.message(hello, .event)])
-        // A command that is repeated issues its effects only once.
+        // A retried command does not send its message again.
         try rig.run("send hello", place)
         #expect(rig.client(leader).events[SessionID(id)]?.count == 1)
         let second = rig.fleet.client(of: rig.fleet[leader])
@@ -34,7 +34,7 @@ private struct Long: WireCodable {
         #expect(rig.client(leader).events[SessionID(id)]?.count == 1)
     }
 
-    @Test func `a new leader's messages wait for the session's client, which is told that the old one was deposed`()
+    @Test func `the old leader sends deposed, and the new leader queues messages until the client connects`()
         throws
     {
         let rig = try ScriptedRig()
@@ -53,7 +53,7 @@ private struct Long: WireCodable {
         #expect(next.events[SessionID(id)]?.count == 1)
     }
 
-    @Test func `the messages that wait for a session are bounded`() throws {
+    @Test func `the queue of messages for a session without a connection is bounded`() throws {
         let rig = try ScriptedRig(1)
         let id = try rig.session(at: 1)
         rig.fleet.server("c", on: 1)?.sessions.links.removeAll()
@@ -67,7 +67,7 @@ private struct Long: WireCodable {
         #expect(UInt64(kept.count) + server.counters.droppedSessionEvents == 1_000)
     }
 
-    @Test func `a local message is sent by the voter on the session's own node, else by the leader`() throws {
+    @Test func `a local message is sent by the voter on the session's home node, or else by the leader`() throws {
         let rig = try ScriptedRig()
         let leader = try rig.leader
         let home = leader % 3 + 1
@@ -82,7 +82,7 @@ private struct Long: WireCodable {
         #expect(rig.client(leader).events[SessionID(stranger)]?.count == 1)
     }
 
-    @Test func `a client that does not read its messages is disconnected, and they leave memory`() throws {
+    @Test func `a client that does not read its messages is disconnected, and new messages are dropped`() throws {
         let rig = try ScriptedRig(1)
         let session = try rig.session(at: 1)
         let client = rig.client(1)
@@ -117,7 +117,7 @@ private struct Long: WireCodable {
         #expect(rig.fleet[1].events.contains { if case .effectDropped = $0 { true } else { false } })
     }
 
-    @Test func `a client that gets more than it can take is disconnected, and so learns of the gap`() throws {
+    @Test func `a client is disconnected if a burst of messages exceeds its send buffer limit`() throws {
         let rig = try ScriptedRig(1)
         let id = try rig.session(at: 1)
         let server = try #require(rig.fleet.server("c", on: 1))

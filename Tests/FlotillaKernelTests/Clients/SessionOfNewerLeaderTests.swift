@@ -4,7 +4,8 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A client names a session that is later than all that the leader has applied. A newer leader may have opened it.
+/// Tests requests for a session whose ID is above the leader's applied index, and which a newer leader may therefore
+/// have opened.
 @Suite struct SessionOfNewerLeaderTests {
     private let fleet: KernelFleet
     private let leader: Int
@@ -19,7 +20,7 @@ import Testing
         leader = try #require(fleet.leader(of: "c"))
         server = try #require(fleet.server("c", on: leader))
         client = fleet.client(of: fleet[leader])
-        // The first entry of the next term comes before it.
+        // Choose the first ID that a newer leader could assign, which follows that leader's no-op entry.
         session = server.applied.rawValue + 2
     }
 
@@ -34,16 +35,16 @@ import Testing
         return if case .error(let error)? = client.response(asked) { error.code } else { nil }
     }
 
-    @Test func `a leader that is cut off does not say that it has expired`() throws {
+    @Test func `a partitioned leader does not report the unknown session as expired`() throws {
         try cutOffLeader()
         #expect(errorOfKeepAlive() == .notLeader)
     }
 
-    @Test func `a leader that a majority confirms says that it has expired`() {
+    @Test func `a leader confirmed by a majority reports the unknown session as expired`() {
         #expect(errorOfKeepAlive() == .sessionExpired)
     }
 
-    @Test func `the outcome of a command that is appended in it is unknown`() throws {
+    @Test func `an afterAppend command in the unknown session fails with outcomeUnknown`() throws {
         try cutOffLeader()
         let place = CommandPrefix.Session(id: session, serial: 1, lowestOpenSerial: 1)
         let prefix = CommandPrefix(replyMode: .afterAppend, session: place)

@@ -6,7 +6,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Client sessions while leaders change and clients come and go.
+/// Tests the opening, renewal and expiry of client sessions, including across leader changes.
 @Suite struct SessionTests {
     private func started(
         _ count: Int = 3, _ change: (inout KernelConfiguration) -> Void = { _ in }
@@ -45,7 +45,7 @@ import Testing
         return client.submit([command], prefix: CommandPrefix(session: place), to: server)[0]
     }
 
-    @Test func `a command takes effect once, whoever leads when it comes again`() throws {
+    @Test func `a retried command takes effect only once, even after a leader change`() throws {
         let (fleet, leader) = try started()
         let client = fleet.client(of: fleet[leader])
         let id = try session(client, at: try uid(leader, fleet))
@@ -60,7 +60,7 @@ import Testing
         #expect(other.number(add(1, as: 3, open: 3, of: id, other, to: try uid(next, fleet))) == 8)
         let gone = add(5, as: 1, of: id, other, to: try uid(next, fleet))
         #expect(other.rejection(gone)?.code == .replyGone)
-        // The same after a restart of the whole node, from its log.
+        // Retries are also detected after the nodes have restarted and replayed their logs.
         fleet.kill(fleet[next])
         try fleet.restart(fleet[leader])
         try fleet.restart(fleet[next])
@@ -70,7 +70,7 @@ import Testing
         #expect(third.number(add(1, as: 3, open: 3, of: id, third, to: try uid(last, fleet))) == 8)
     }
 
-    @Test func `a session whose client is silent ends, and one that is kept alive does not`() throws {
+    @Test func `a session expires without keep-alives, and survives with them`() throws {
         let (fleet, leader) = try started()
         let server = try uid(leader, fleet)
         let client = fleet.client(of: fleet[leader])
@@ -96,7 +96,7 @@ import Testing
         #expect(fleet.server("c", on: leader)?.core.lastIndex == before, "an end is written once")
     }
 
-    @Test func `a client ends its session, once`() throws {
+    @Test func `closing a session twice appends only one entry`() throws {
         let (fleet, leader) = try started()
         let server = try uid(leader, fleet)
         let client = fleet.client(of: fleet[leader])
@@ -108,7 +108,7 @@ import Testing
         #expect(fleet.server("c", on: leader)?.core.lastIndex == before)
     }
 
-    @Test func `another leader grants a whole lease`() throws {
+    @Test func `a new leader grants every session a full lease`() throws {
         let (fleet, leader) = try started()
         let client = fleet.client(of: fleet[leader])
         let id = try session(client, at: try uid(leader, fleet))
@@ -123,7 +123,7 @@ import Testing
         #expect(!next.machine.sessions.contains(id))
     }
 
-    @Test func `the number of sessions is limited, and only a leader opens or keeps them`() throws {
+    @Test func `the number of sessions is limited, and only a leader handles session requests`() throws {
         let (fleet, leader) = try started { $0.sessionsPerCluster = 2 }
         let server = try uid(leader, fleet)
         let client = fleet.client(of: fleet[leader])
@@ -147,7 +147,7 @@ import Testing
         }
     }
 
-    @Test func `a session that can't begin in time is refused`() throws {
+    @Test func `opening a session times out if its entry cannot be committed`() throws {
         let (fleet, leader) = try started()
         let server = try uid(leader, fleet)
         let client = fleet.client(of: fleet[leader])

@@ -3,9 +3,10 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// One log of the node is ahead, because its clock was wrong once. Its other logs are right.
+/// Tests a node on which one cluster's log has future timestamps, because the node's clock was once wrong. The other
+/// logs have correct timestamps.
 @Suite struct ClockJumpWithLogAheadTests {
-    @Test func `a jump for a moment leaves no trace though another log of the node is ahead`() throws {
+    @Test func `a brief clock jump is ignored even if another log on the node has future timestamps`() throws {
         let hour = Duration.seconds(3_600)
         let fleet = try KernelFleet(1)
         fleet.clockLeads[fleet[1].name] = hour * 3

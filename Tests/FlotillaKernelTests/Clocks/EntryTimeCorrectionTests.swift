@@ -4,12 +4,12 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// How logs that are behind or ahead get back to the true time.
+/// Tests how a log's timestamps return to the true time after they were too early or too late.
 @Suite struct EntryTimeCorrectionTests {
     private static let hour = Duration.seconds(3_600)
 
-    /// One node waits for another, and is elected as soon as the other is connected.
-    @Test func `the first command after a day carries the time of today`() throws {
+    /// Node 1 restarts alone, and a leader is elected as soon as node 2 connects.
+    @Test func `the first command after a day of downtime has the current time`() throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         _ = try fleet.leadOfNewEntry()
@@ -23,9 +23,10 @@ import Testing
         #expect(try fleet.leadOfNewEntry().isNear(.seconds(86_400)))
     }
 
-    /// The other nodes are of the last release, and one of them may have been down since this one was started.
+    /// The other nodes run a release that reports no clock. If `isDown` is set, one of them has been down since the
+    /// leader's node started.
     @Test(arguments: [false, true])
-    func `a node that is down does not keep a log in the past if no other sends its clock`(isDown: Bool) throws {
+    func `a down node does not block a clock correction if no peer reports its clock`(isDown: Bool) throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         _ = try fleet.leadOfNewEntry()
@@ -36,7 +37,7 @@ import Testing
         fleet.clockLeads[fleet[leader].name] = Self.hour
         fleet.run(milliseconds: 12_000)
         #expect(fleet.leader(of: "c") == leader)
-        // As after a ping without a clock.
+        // Simulate pings from an earlier release, which contain no wall clock.
         for peer in fleet[leader].kernel.peers where peer.isUp {
             peer.wallClock = nil
             peer.features.notePing(PeerMessage.Ping(sequence: 0, digest: 0, count: 0, lastBatch: 0))
@@ -44,8 +45,9 @@ import Testing
         #expect(try fleet.leadOfNewEntry().isNear(Self.hour))
     }
 
-    /// A computer without a clock battery: its clock is behind its own log until it is set.
-    @Test func `a clock that was behind the log is believed as soon as it is set`() throws {
+    /// Simulates a host without a clock battery, whose clock is earlier than its log's timestamps until the clock is
+    /// set.
+    @Test func `a clock that was earlier than the log is trusted as soon as it is corrected`() throws {
         let fleet = try KernelFleet(1)
         fleet.clockLeads[fleet[1].name] = Self.hour * 2
         fleet.run(milliseconds: 11_000)
@@ -60,7 +62,7 @@ import Testing
         #expect(try fleet.leadOfNewEntry().isNear(Self.hour * 3))
     }
 
-    @Test func `a log that a clock has put ahead at the start is right again after twice that time`() throws {
+    @Test func `a log clock that is ahead becomes correct after twice its error`() throws {
         let fleet = try KernelFleet(1)
         try fleet.start("c", on: [1])
         fleet.kill(fleet[1])
@@ -70,16 +72,18 @@ import Testing
         #expect(try fleet.leadOfNewEntry().isNear(.seconds(20)))
         fleet.run(milliseconds: 10_000)
         fleet.clockLeads = [:]
-        // The jump back is believed after 10 s. In the other 20 s half of the lead goes.
+        // The backward jump is accepted after 10 s. In the remaining 20 s, the log clock's error shrinks from 20 s to
+        // 10 s.
         fleet.run(milliseconds: 30_000)
         #expect(try fleet.leadOfNewEntry().isNear(.seconds(10)))
         fleet.run(milliseconds: 21_000)
         #expect(try fleet.leadOfNewEntry() == .zero)
     }
 
-    /// If two clocks disagree, the log begins with the earlier time: a log that is behind is soon corrected.
+    /// If two clocks disagree, a new log starts at the earlier time, because a log clock can be corrected forwards
+    /// immediately.
     @Test(arguments: [1, 2])
-    func `one clock that is ahead does not put a new log ahead`(wrong: Int) throws {
+    func `one clock that is ahead does not give a new log future timestamps`(wrong: Int) throws {
         let fleet = try KernelFleet(2)
         fleet.clockLeads[fleet[wrong].name] = Self.hour
         fleet.run(milliseconds: 11_000)

@@ -6,11 +6,11 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// The times in entries when the wall clocks of nodes are wrong.
+/// Tests the timestamps of log entries when the wall clocks of nodes are wrong.
 @Suite struct EntryTimeTests {
     private static let hour = Duration.seconds(3_600)
 
-    /// The times in a server's log.
+    /// Returns the timestamps of the entries in the member's memory table.
     private func times(of server: HostedServer) throws -> [UInt64] {
         try server.table.slices(from: server.table.firstIndex, through: server.core.lastIndex).flatMap {
             slice -> [UInt64] in
@@ -25,7 +25,7 @@ import Testing
     }
 
     @Test(arguments: [1, 3])
-    func `a clock that jumps ahead for a moment leaves no trace`(count: Int) throws {
+    func `a brief forward jump of the clock does not affect entry timestamps`(count: Int) throws {
         let fleet = try KernelFleet(count)
         try fleet.start("c", on: Array(1...count))
         let leader = try #require(fleet.leader(of: "c"))
@@ -44,7 +44,7 @@ import Testing
         #expect(values.first { $0.name == "clock_jumps_total" }?.value == 2)
     }
 
-    @Test func `a leader whose clock stays wrong puts its log a second ahead at most`() throws {
+    @Test func `a leader whose clock stays wrong writes timestamps at most a second too late`() throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         let leader = try #require(fleet.leader(of: "c"))
@@ -56,7 +56,7 @@ import Testing
         #expect(fleet.leader(of: "c") == leader)
     }
 
-    @Test func `a correction of most clocks is followed, even by a leader whose own clock is not corrected`() throws {
+    @Test func `a leader follows a majority's clock correction even if its own clock is unchanged`() throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         let leader = try #require(fleet.leader(of: "c"))
@@ -68,19 +68,20 @@ import Testing
     }
 
     @Test(arguments: [1, 3])
-    func `a fleet that was down for a day goes on with the time of today`(count: Int) throws {
+    func `a fleet that was down for a day resumes with the current time`(count: Int) throws {
         let fleet = try KernelFleet(count)
         try fleet.start("c", on: Array(1...count))
         _ = try fleet.leadOfNewEntry()
         for node in fleet.nodes { fleet.kill(node) }
-        // The steady clock of a computer does not show for how long it was off.
+        // Advance only the wall clocks, because a host's monotonic clock does not count the time for which the host was
+        // off.
         for node in fleet.nodes { fleet.clockLeads[node.name] = .seconds(86_400) }
         for node in fleet.nodes { try fleet.restart(node) }
         #expect(fleet.waitForLeader())
         #expect(try fleet.leadOfNewEntry().isNear(.seconds(86_400)))
     }
 
-    @Test func `the time never goes back, whichever node leads and whatever clocks show`() throws {
+    @Test func `entry timestamps never decrease, regardless of leader changes and wrong clocks`() throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         for round in 0..<9 {
@@ -101,7 +102,7 @@ import Testing
         }
     }
 
-    @Test func `a timer for a certain time fires when the log reaches it, even by a step`() throws {
+    @Test func `a timer with an absolute deadline fires when the log clock jumps past the deadline`() throws {
         let rig = try ScriptedRig()
         try rig.run("alarm t \(rig.fleet.trueTime + Self.hour.wholeNanoseconds)")
         rig.fleet.run(milliseconds: 2_000)

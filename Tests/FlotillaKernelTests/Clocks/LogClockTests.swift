@@ -10,14 +10,14 @@ import Testing
 
     private func seconds(_ count: UInt64) -> Instant { Instant(nanoseconds: count * Self.second) }
 
-    /// A clock that shows `start` at the instant zero.
+    /// Returns a log clock whose time is `start` at the instant zero.
     private func begun() -> LogClock {
         var clock = LogClock()
         clock.follow(Self.start, at: .zero)
         return clock
     }
 
-    @Test func `it goes as the steady clock does where the wall clock agrees`() {
+    @Test func `the log clock advances at normal speed while the wall clock agrees`() {
         var clock = begun()
         clock.advance(to: seconds(100), towards: Self.start + 100 * Self.second)
         #expect(clock.time == Self.start + 100 * Self.second)
@@ -25,7 +25,7 @@ import Testing
         #expect(clock.stamp() == clock.time && clock.newestEntry == clock.time)
     }
 
-    @Test func `it goes at half speed where it is ahead, and forward at once`() {
+    @Test func `the log clock runs at half speed when ahead, and jumps forward when behind`() {
         var clock = begun()
         clock.advance(to: seconds(1), towards: Self.start - 3_600 * Self.second)
         #expect(clock.time == Self.start + Self.second / 2)
@@ -36,7 +36,7 @@ import Testing
     }
 
     @Test(arguments: [1, 60, 7_200, 14_400] as [UInt64])
-    func `after twice the time by which it was ahead it is right, however often it is read`(pause: UInt64) {
+    func `a log clock is correct after twice its error, however often it is read`(pause: UInt64) {
         var clock = begun()
         for second in stride(from: pause, through: 14_400, by: Int(pause)) {
             clock.advance(to: seconds(second), towards: Self.start + second * Self.second - 7_200 * Self.second)
@@ -45,7 +45,7 @@ import Testing
         #expect(clock.time == Self.start + 7_200 * Self.second)
     }
 
-    @Test func `it rises with every nanosecond, however far it is ahead`() {
+    @Test func `the log clock advances with every nanosecond, however far ahead it is`() {
         var clock = begun()
         for nanosecond in 1...1_000 as ClosedRange<UInt64> {
             let before = clock.time
@@ -54,7 +54,7 @@ import Testing
         }
     }
 
-    @Test func `it takes a step forward to what a majority shows, and none back`() {
+    @Test func `the log clock jumps forward to the majority's time, but never backwards`() {
         var clock = begun()
         let later = Self.start + 86_400 * Self.second
         clock.advance(to: seconds(2), within: (later - 5)...later)
@@ -63,21 +63,21 @@ import Testing
         #expect(clock.time == later - 5 + Self.second / 2)
     }
 
-    @Test func `it goes as the steady clock does where a majority may be earlier or later`() {
+    @Test func `the log clock advances at normal speed while it is within the majority's range`() {
         var clock = begun()
         let apart = (Self.start - 3_600 * Self.second)...(Self.start + 3_600 * Self.second)
         for second in 1...100 as ClosedRange<UInt64> { clock.advance(to: seconds(second), within: apart) }
         #expect(clock.time == Self.start + 100 * Self.second)
     }
 
-    @Test func `a new log begins with the earliest time that may be right`() {
+    @Test func `a new log clock starts at the lower bound of the majority's range`() {
         var clock = LogClock()
         #expect(!clock.agrees(with: Self.start, at: seconds(1)))
         clock.advance(to: seconds(1), within: Self.start...(Self.start + 3_600 * Self.second))
         #expect(clock.time == Self.start)
     }
 
-    @Test func `at the highest possible time it stands still`() {
+    @Test func `the log clock stops at the highest possible time`() {
         var clock = LogClock()
         clock.follow(.max, at: .zero)
         clock.advance(to: Instant(nanoseconds: .max), towards: 0)

@@ -6,10 +6,12 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A client asks two nodes, one after the other, to start the same cluster, and the first one gives up.
+/// Tests cluster starts that their coordinator abandons, including when the client retries the same start on another
+/// node.
 @Suite struct AbandonedClusterStartTests {
-    /// The order of the nodes gives the members other identities, as a node does that only one of the two has met.
-    @Test func `a server of an attempt with other members gives way to the attempt that has a leader`() throws {
+    /// Listing the nodes in a different order yields different member IDs, as happens when only one coordinator knows
+    /// one of the nodes.
+    @Test func `a member of a competing start attempt is replaced by the attempt that has a leader`() throws {
         let fleet = try KernelFleet(3)
         fleet.run(milliseconds: 500)
         for number in [1, 3] { fleet.cut(fleet[2], fleet[number]) }
@@ -33,10 +35,10 @@ import Testing
         return client.response(number)
     }
 
-    /// Node 1 can reach none or one of the others. The client asks it first, loses its connection, and asks node 3 with
-    /// what is left of its five seconds, as `FlotillaClient.startCluster` does.
+    /// Node 1 cannot reach a majority. The client asks node 1 first, loses its connection, and then asks node 3 with
+    /// the rest of its five-second timeout, as `FlotillaClient.startCluster` does.
     @Test(arguments: [(3, [Int]()), (5, [2])])
-    func `a node that gives up a start deletes nothing that another node has started`(
+    func `a node that abandons a start does not delete the cluster that another node has started`(
         count: Int, reached: [Int]
     ) throws {
         let fleet = try KernelFleet(count)
@@ -47,15 +49,15 @@ import Testing
             Issue.record("a majority runs, and elects nobody in a second")
             return
         }
-        // Node 1 gives up.
+        // Wait until node 1 abandons its attempt.
         fleet.run(milliseconds: 3_500)
         fleet.heal()
         fleet.run(milliseconds: 30_000)
         #expect((1...count).allSatisfy { fleet.server("c", on: $0)?.core.leader != nil })
     }
 
-    /// In the second case the record is of an earlier release, which does not say that a start was given up. One member
-    /// was down meanwhile.
+    /// If `isOldRecord` is set, the tombstone has the format of an earlier release, which does not record that a start
+    /// was abandoned. One member is down while the start is abandoned.
     @Test(arguments: [false, true])
     func `members left by an abandoned start are deleted`(isOldRecord: Bool) throws {
         let fleet = try KernelFleet(3)
@@ -70,7 +72,7 @@ import Testing
                     cluster: ClusterID(high: 1, low: 1), name: try ClusterName("c"), machine: "counter",
                     machineConfiguration: ByteBuffer(), nodes: fleet.nodes.map(\.name), timeoutMilliseconds: 2_000)))
         fleet.run(milliseconds: 300)
-        // The server's record is on disk, and the answer is never sent.
+        // Make the member's creation record durable, but kill node 2 before it replies.
         fleet[2].log += fleet[2].unsynced
         fleet.kill(fleet[2])
         fleet.run(milliseconds: 3_000)
@@ -94,8 +96,9 @@ import Testing
         #expect(left == [], "its client was told that it was not formed")
     }
 
-    /// One member gives another its pre-vote, and hears that the start was given up before it is asked for its vote.
-    @Test func `a member that has campaigned goes once a majority has given the start up`() throws {
+    /// One member grants another member its pre-vote, and learns that the start was abandoned before the vote request
+    /// arrives.
+    @Test func `a member that has campaigned is deleted once a majority has abandoned the start`() throws {
         let fleet = try KernelFleet(3)
         fleet.run(milliseconds: 500)
         for number in 2...3 { fleet[number].hasPromptDisk = false }

@@ -19,7 +19,7 @@ import Testing
         numbers.allSatisfy { fleet.server("c", on: $0) == nil }
     }
 
-    /// Asks the leader to delete the cluster. The number leads to its answer.
+    /// Asks the member on node `leader` to delete the cluster. Returns the client and the request's correlation ID.
     private func delete(_ fleet: KernelFleet, _ leader: Int, timeout: UInt32 = 5_000) throws -> (TestClient, UInt64) {
         let client = fleet.client(of: fleet[leader])
         let uid = try #require(fleet.server("c", on: leader)).uid
@@ -34,7 +34,7 @@ import Testing
         node.log.compactMap { if case .serverDeleted(_, _, let index, let term) = $0 { (index, term) } else { nil } }
     }
 
-    @Test func `all members are deleted at once, and each node keeps a tombstone`() throws {
+    @Test func `all members are deleted immediately, and each node keeps a tombstone`() throws {
         let (fleet, leader) = try fleet()
         let server = try #require(fleet.server("c", on: leader))
         let client = fleet.client(of: fleet[leader])
@@ -53,7 +53,7 @@ import Testing
         #expect(client.rejection(after)?.code == .unknownServer)
     }
 
-    @Test func `the name is free at once, and the identity is never used again`() throws {
+    @Test func `a deleted cluster's name can be reused immediately, but its ID cannot`() throws {
         let (fleet, leader) = try fleet()
         let old = try #require(fleet.server("c", on: leader)).creation.clusterID
         let (client, number) = try delete(fleet, leader)
@@ -75,7 +75,7 @@ import Testing
         #expect(code(try other.start("d", machine: "counter", on: ["n1", "n2", "n3"], id: old)) == .deleted)
     }
 
-    @Test func `after the end, commands and member changes are refused, and a second deletion waits for the first`()
+    @Test func `during a deletion, commands and member changes are rejected, and a second deletion waits`()
         throws
     {
         let (fleet, leader) = try fleet(4)
@@ -139,7 +139,7 @@ import Testing
         #expect(tombstones(fleet[absent]).count == 1 && tombstones(fleet[absent])[0].index > .zero)
     }
 
-    @Test func `one other node is enough to tell a member that was down`() throws {
+    @Test func `any one node can tell a returning member that its cluster was deleted`() throws {
         let (fleet, leader) = try fleet()
         let absent = leader % 3 + 1
         fleet.kill(fleet[absent])
@@ -150,7 +150,7 @@ import Testing
         #expect(fleet.run(atMost: 2_000) { isGone(fleet, on: [1, 2, 3].filter { $0 != leader }) })
     }
 
-    @Test func `a leader in a minority deletes nothing, and the cluster goes on`() throws {
+    @Test func `a leader in a minority cannot delete the cluster, which keeps running`() throws {
         let (fleet, leader) = try fleet()
         let others = [1, 2, 3].filter { $0 != leader }
         for number in others { fleet.cut(fleet[leader], fleet[number]) }
@@ -182,7 +182,7 @@ import Testing
         #expect(!isGone(fleet))
     }
 
-    @Test func `the others finish the deletion if the leader dies after the commit`() throws {
+    @Test func `the followers finish the deletion if the leader crashes after the commit`() throws {
         let (fleet, leader) = try fleet()
         let others = [1, 2, 3].filter { $0 != leader }
         for number in others { fleet[number].hasPromptDisk = false }
@@ -196,7 +196,7 @@ import Testing
         #expect(fleet.run(atMost: 2_000) { isGone(fleet) })
     }
 
-    @Test func `a leader waits for a slow member, but not forever`() throws {
+    @Test func `the leader waits only a limited time for a slow member to be deleted`() throws {
         let (fleet, leader) = try fleet()
         let slow = leader % 3 + 1
         fleet[slow].hasPromptDisk = false
@@ -212,7 +212,7 @@ import Testing
         #expect(fleet.run(atMost: 2_000) { isGone(fleet) })
     }
 
-    @Test func `a cluster of one member can be deleted, and so can one whose machine has failed`() throws {
+    @Test func `a single-member cluster can be deleted even if its state machine has failed`() throws {
         let fleet = try KernelFleet(1)
         try fleet.start("c", on: [1])
         let server = try #require(fleet.server("c", on: 1))
@@ -221,7 +221,7 @@ import Testing
         #expect(client.response(number) == .done && isGone(fleet, on: [1]))
     }
 
-    @Test func `a restart finds an uncommitted end again`() throws {
+    @Test func `an uncommitted endOfLife entry is recovered after a restart`() throws {
         let (fleet, leader) = try fleet()
         let others = [1, 2, 3].filter { $0 != leader }
         for number in others { fleet.cut(fleet[leader], fleet[number]) }
@@ -238,7 +238,7 @@ import Testing
         #expect(fleet.server("c", on: leader)?.core.endIndex == end)
     }
 
-    @Test func `a server believes only nodes of members that its cluster was deleted`() throws {
+    @Test func `a member trusts a report of its cluster's deletion only from another member's node`() throws {
         let (fleet, leader) = try fleet(4)
         let server = try #require(fleet.server("c", on: leader))
         let kernel = fleet[leader].kernel
@@ -257,7 +257,7 @@ import Testing
         #expect(fleet.server("c", on: leader) == nil)
     }
 
-    @Test func `a stopped server is deleted once if a message names its cluster twice`() throws {
+    @Test func `a stopped member is deleted only once if a message lists its cluster twice`() throws {
         let (fleet, leader) = try fleet(3)
         let creation = try #require(fleet.server("c", on: leader)).creation
         let kernel = fleet[leader].kernel
@@ -269,7 +269,7 @@ import Testing
         #expect(kernel.bytesInMemory == kernel.recountedBytesInMemory)
     }
 
-    @Test func `deleting a single server does not record that its cluster was deleted`() throws {
+    @Test func `the tombstone of an abandoned start contains no deletion entry, even after a restart`() throws {
         let fleet = try KernelFleet(3)
         fleet.run(milliseconds: 50)
         fleet.kill(fleet[2])

@@ -6,12 +6,13 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A node came back with an empty disk, and so has a new identity under its old name.
+/// Tests starting a cluster on a node that has returned with an empty data directory, and so has a new ID under its old
+/// name.
 @Suite struct ClusterStartReplacedNodeTests {
     private let fleet: KernelFleet
     private let gone: NodeID
 
-    /// n1 was restarted. It remembers both identities of n3 and has heard from neither since.
+    /// Restarts n1 so that it knows both the old and the new ID of n3, and has heard from neither since the restart.
     init() throws {
         fleet = try KernelFleet(3)
         fleet.run(milliseconds: 500)
@@ -35,7 +36,7 @@ import Testing
         return client.response(asked)
     }
 
-    @Test func `no member is created on a node that no longer exists`() throws {
+    @Test func `no member is assigned to the obsolete ID of a replaced node`() throws {
         let client = fleet.client(of: fleet[1])
         guard case .error(let error)? = try start(client) else {
             Issue.record("one of the three members is on a node that never comes")

@@ -7,7 +7,7 @@ import Testing
 @testable import FlotillaKernel
 
 @Suite struct ClusterStartTests {
-    @Test func `a cluster starts on three nodes and names its leader`() throws {
+    @Test func `a cluster starts on three nodes, and the response names its leader`() throws {
         let fleet = try KernelFleet(3)
         fleet.run(milliseconds: 50)
         let started = try fleet.start("c", on: [1, 2, 3])
@@ -17,7 +17,7 @@ import Testing
         #expect(fleet.leader(of: "c") == 1)
     }
 
-    @Test func `a majority is enough, and who missed the start is started later`() throws {
+    @Test func `a majority is enough to start a cluster, and the missing member is started later`() throws {
         let fleet = try KernelFleet(3)
         fleet.run(milliseconds: 50)
         fleet.cut(fleet[1], fleet[3])
@@ -29,7 +29,7 @@ import Testing
         #expect(fleet.run { fleet.server("c", on: 3)?.applied == fleet.server("c", on: 1)?.applied })
     }
 
-    @Test func `a node with a slow disk is not asked for the same start again and again`() throws {
+    @Test func `start requests to a node with a slow disk are resent only a few times`() throws {
         let fleet = try KernelFleet(3)
         fleet.run(milliseconds: 50)
         fleet[3].hasPromptDisk = false
@@ -39,13 +39,13 @@ import Testing
         #expect((3...6).contains(asked), "\(asked)")
     }
 
-    @Test func `a late member that meets the leader first gets the log`() throws {
+    @Test func `a member that starts late receives the log even if it can reach only the leader`() throws {
         let fleet = try KernelFleet(3)
         fleet.run(milliseconds: 50)
         for other in [1, 2] { fleet.cut(fleet[other], fleet[3]) }
         try fleet.start("c", on: [1, 2, 3])
         let leader = try #require(fleet.leader(of: "c"))
-        // Only the leader can reach the late member, so no other node can tell it anything.
+        // Let only the leader reach the late member, so that the member cannot learn anything from the other follower.
         fleet.heal()
         fleet.cut(fleet[leader == 1 ? 2 : 1], fleet[3])
         let server = try #require(fleet.server("c", on: leader))
@@ -72,7 +72,7 @@ import Testing
         #expect(fleet.run { fleet.server("c", on: 1)?.core.leader != nil })
     }
 
-    @Test func `a member that missed a failed start does not bring the cluster to life`() throws {
+    @Test func `a member that missed the abandonment of a start does not revive the cluster`() throws {
         let fleet = try KernelFleet(3)
         fleet.run(milliseconds: 50)
         fleet.cut(fleet[1], fleet[3])
@@ -96,7 +96,7 @@ import Testing
         for node in 1...3 { #expect(fleet.server("c", on: node) == nil) }
     }
 
-    @Test func `a client gets the coordinator's own reason for a refusal`() throws {
+    @Test func `a client gets the coordinator's own error if the coordinator cannot host its member`() throws {
         let fleet = try KernelFleet(2)
         fleet.run(milliseconds: 50)
         guard case .error(let error)? = try fleet.client(of: fleet[1]).start("c", machine: "x", on: ["n1", "n2"]) else {
@@ -107,7 +107,7 @@ import Testing
         #expect(fleet.server("c", on: 2) == nil)
     }
 
-    @Test func `without a majority nothing stays`() throws {
+    @Test func `a start without a majority fails and leaves no members`() throws {
         let fleet = try KernelFleet(3)
         fleet.run(milliseconds: 50)
         for other in [2, 3] { fleet.cut(fleet[1], fleet[other]) }
@@ -149,7 +149,7 @@ import Testing
         #expect(fleet.leader(of: "c") != nil)
     }
 
-    @Test func `the same start sent again is answered and changes nothing`() throws {
+    @Test func `a repeated start request returns the same cluster and leader`() throws {
         let fleet = try KernelFleet(3)
         fleet.run(milliseconds: 50)
         let started = try fleet.start("c", on: [1, 2, 3])
@@ -162,9 +162,10 @@ import Testing
         #expect(second.cluster == started.cluster && second.leader == started.leader)
     }
 
-    /// Otherwise a member that the first attempt has started could never join.
-    @Test func `any node starts the same cluster for the same request`() throws {
-        // Two fleets of the same nodes stand for two attempts. The first attempt may have failed halfway.
+    /// The member IDs must not depend on the coordinator, or a member that the first attempt has started could never
+    /// join.
+    @Test func `every coordinator derives the same members from the same request`() throws {
+        // Use two identical fleets to represent two attempts, of which the first might have failed halfway.
         let members = try [1, 2].map { coordinator in
             let fleet = try KernelFleet(3)
             fleet.run(milliseconds: 50)
@@ -177,7 +178,7 @@ import Testing
         #expect(Set(members[0].map(\.uid)).count == 3)
     }
 
-    @Test func `two hundred clusters start, elect and take commands`() throws {
+    @Test func `two hundred clusters start, elect leaders and accept commands`() throws {
         let fleet = try KernelFleet(3)
         fleet.run(milliseconds: 50)
         for number in 1...200 { try fleet.start("c\(number)", on: [1, 2, 3]) }

@@ -6,14 +6,15 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A majority of a new cluster's members starts so late that there is no leader when the client's time is over.
+/// Tests a cluster start that times out after a majority of the members has started, but before a leader is elected.
 @Suite struct ClusterStartTimeoutTests {
     private func startTooLate() throws -> (KernelFleet, TestClient) {
         var configuration = KernelConfiguration()
         configuration.startGrace = .seconds(30)
         let fleet = try KernelFleet(3, configuration: configuration)
         fleet.run(milliseconds: 50)
-        // The third node is up and never answers, so the coordinator waits for it as long as it may.
+        // Stall the disk of node 3, so that the node is up but never replies and the coordinator waits until the
+        // request times out.
         fleet[3].hasPromptDisk = false
         let client = fleet.client(of: fleet[1])
         guard case .error(let error)? = try client.start("c", machine: "counter", on: ["n1", "n2", "n3"]) else {
@@ -25,12 +26,12 @@ import Testing
         return (fleet, client)
     }
 
-    @Test func `the cluster has a leader within a second`() throws {
+    @Test func `the cluster elects a leader within a second after the timeout`() throws {
         let (fleet, _) = try startTooLate()
         #expect(fleet.run(atMost: 1_000) { fleet.leader(of: "c") != nil })
     }
 
-    @Test func `the same start succeeds when it is repeated, and other starts don't`() throws {
+    @Test func `a retry of the timed-out start succeeds, but a different start of that name fails`() throws {
         let (fleet, client) = try startTooLate()
         #expect(fleet.run { fleet.leader(of: "c") != nil })
         let id = try #require(fleet.server("c", on: 1)).creation.clusterID
@@ -56,9 +57,9 @@ import Testing
                 timeoutMilliseconds: 20_000))
     }
 
-    @Test func `all clients that repeat the start get an answer`() throws {
+    @Test func `all clients that retry the start concurrently get a response`() throws {
         let (fleet, first) = try startTooLate()
-        // No leader is known at the moment.
+        // Partition the two running members, so that the cluster has no leader.
         fleet.cut(fleet[1], fleet[2])
         fleet.run(milliseconds: 5_000)
         #expect(fleet.server("c", on: 1)?.core.leader == nil)
@@ -73,9 +74,9 @@ import Testing
         #expect(first.response(one) != nil, "the first is never answered, not even with an error")
     }
 
-    /// The first client has gone on with the cluster that it found. Much later another one wants a new cluster of that
-    /// name.
-    @Test func `a cluster that is in use is not returned as a new one`() throws {
+    /// A client uses the cluster despite the timeout. Much later, another request tries to create a cluster with the
+    /// same name.
+    @Test func `a cluster that is in use is not reported as newly started`() throws {
         let (fleet, client) = try startTooLate()
         #expect(fleet.run { fleet.leader(of: "c") != nil })
         let leader = try #require(fleet.leader(of: "c"))

@@ -6,10 +6,11 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Two nodes have coordinated the same request and planned different members, which happens if only one of the two
-/// nodes has met all members' nodes. Neither coordinator has finished.
+/// Tests two unfinished attempts to start the same cluster with different member IDs. The IDs differ if only one of the
+/// two coordinators has been connected to all members' nodes.
 @Suite struct CompetingAttemptTests {
-    /// Four nodes, where each group of nodes hosts the members of a separate attempt.
+    /// Returns a fleet of four nodes, in which each group of nodes hosts the members of a separate attempt to start the
+    /// same cluster.
     private func fleet(withAttemptsOn groups: [[Int]], unmetByFirst: Int? = nil) throws -> KernelFleet {
         let fleet = try KernelFleet(4)
         fleet.run(milliseconds: 50)
@@ -39,7 +40,7 @@ import Testing
         #expect(try fleet.tryStart(id: 2, on: [1, 2, 3, 4], .named)?.started?.notStarted == [])
     }
 
-    @Test func `a stand-in does not count towards the majority of an attempt`() throws {
+    @Test func `a placeholder for an unknown node does not count towards an attempt's majority`() throws {
         let fleet = try fleet(withAttemptsOn: [[1, 2], [3, 4]], unmetByFirst: 4)
         #expect(try fleet.tryStart(id: 1, on: [1, 2, 3, 4], .named)?.failure?.code == .clusterNotFormed)
         #expect(try fleet.tryStart(id: 2, on: [1, 2, 3, 4], .named)?.started != nil)
@@ -57,7 +58,7 @@ import Testing
         #expect(fleet.run { fleet.isWhole(on: [1, 2, 3, 4]) })
     }
 
-    @Test func `the refusal has the text that earlier releases send`() {
+    @Test func `the error for a competing attempt has the same text as in earlier releases`() {
         let cluster = ClusterID(high: 1, low: 1)
         let released = FlotillaError(.clusterExists, "cluster \(cluster) was started with other members")
         #expect(ClusterStart.refusalForOtherAttempt(at: cluster) == released)

@@ -5,12 +5,12 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A client asks two nodes to start the same cluster, and one of them gives up.
+/// Tests a client that asks two nodes to start the same cluster, where one of the nodes abandons its attempt.
 @Suite struct ConcurrentClusterStartTests {
     /// Node 2 answers node 1 late, and nodes 1 and 3 can't reach each other. The client asks node 1 first, loses its
     /// connection and asks node 3.
     @Test(arguments: [UInt32(2_450), 2_550, 2_650, 2_750, 2_850])
-    func `a cluster with a leader is not deleted`(patience: UInt32) throws {
+    func `an abandoned attempt does not delete a cluster that has a leader`(patience: UInt32) throws {
         let fleet = try KernelFleet(3)
         fleet.run(milliseconds: 200)
         fleet.cut(fleet[1], fleet[3])
@@ -31,10 +31,11 @@ import Testing
         let second = try ask(3, 4_000)
         fleet.run(milliseconds: 3_000)
         guard case .clusterStarted? = second.client.response(second.number) else {
-            // The start was given up before there was a leader, and the client was told so.
+            // There is nothing to check, because the start was abandoned before a leader was elected and the client got
+            // no success.
             return
         }
-        // All connections are fast again.
+        // Remove the network delays and the partition.
         fleet.delay = { _, _ in Duration.zero }
         fleet.heal()
         fleet.run(milliseconds: 30_000)

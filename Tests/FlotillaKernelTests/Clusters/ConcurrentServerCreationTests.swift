@@ -6,9 +6,10 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A client asks for a single server that another member's node has just begun to start. Its record is not durable yet.
+/// Tests a client's request to start a member that another member's node has just started, and whose creation record is
+/// not durable yet.
 @Suite struct ConcurrentServerCreationTests {
-    @Test func `a client learns that a server was started only once that is durable`() throws {
+    @Test func `a member's start is acknowledged only after its creation record is durable`() throws {
         let fleet = try KernelFleet(2)
         fleet.run(milliseconds: 50)
         let request = ClientRequest.startServer(
@@ -25,7 +26,7 @@ import Testing
         #expect(fleet.run { fleet.server("c", on: 2) != nil }, "the first member starts the second")
         let asked = clients[1].ask(request)
         #expect(clients[1].response(asked) == nil, "it is acknowledged before its record is on disk")
-        // Then a crash undoes what was acknowledged.
+        // If the start was acknowledged too early, show that a crash loses the acknowledged member.
         if clients[1].response(asked) == .done {
             fleet.cut(fleet[1], fleet[2])
             fleet.kill(fleet[2])

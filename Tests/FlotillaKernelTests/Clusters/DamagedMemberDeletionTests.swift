@@ -7,9 +7,10 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// A member can't read its entries when its cluster is deleted, and no other member is left to send them.
+/// Tests the deletion of a cluster in which one member cannot read its entries, and no other member remains to resend
+/// them.
 @Suite struct DamagedMemberDeletionTests {
-    @Test func `a member with a damaged entry is deleted with its cluster`() async throws {
+    @Test func `a member with a corrupted entry is deleted with its cluster`() async throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", machine: "kv", on: [1, 2, 3])
         let files = try await FleetFiles(fleet)
@@ -23,7 +24,7 @@ import Testing
         files.forgetEntries(through: server.core.lastIndex, of: server.uid, on: 3)
         try await files.restart(3)
 
-        // The disk of node 3 hangs until the other members are deleted.
+        // `fleet.run` executes no storage jobs, so node 3 reads nothing from disk until the other members are deleted.
         #expect(fleet.run { fleet.server("c", on: 3)?.core.leader != nil })
         let leader = try #require(fleet.leader(of: "c"))
         guard case .success = fleet[leader].kernel.deleteCluster(named: try ClusterName("c")) else {

@@ -4,8 +4,8 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A node was down while its cluster moved to other nodes and was deleted there. The members that it knows no longer
-/// exist.
+/// Tests a node that was down while its cluster moved to other nodes and was then deleted. None of the members that the
+/// node knows still exist.
 @Suite struct DeletionAfterClusterMovedTests {
     private let fleet: KernelFleet
     private let name: ClusterName
@@ -43,7 +43,7 @@ import Testing
         }
     }
 
-    @Test func `its member is deleted, and the name is free`() throws {
+    @Test func `the returning node's member is deleted, and the cluster's name can be reused`() throws {
         try fleet.start("c", on: [1, 2, 3])
         let first = try #require(fleet.leader(of: "c"))
         let away = first % 3 + 1

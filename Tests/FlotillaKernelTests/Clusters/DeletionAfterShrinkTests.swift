@@ -9,7 +9,7 @@ import Testing
 @testable import FlotillaKernel
 
 @Suite struct DeletionAfterShrinkTests {
-    @Test func `reaches a member that was down, even after all other nodes have restarted`() throws {
+    @Test func `a deletion after a shrink reaches a member that was down, even after all nodes restart`() throws {
         let fleet = try KernelFleet.healing("aaa")
         let name = try ClusterName("c")
         try fleet.create(size: 1, on: [1])

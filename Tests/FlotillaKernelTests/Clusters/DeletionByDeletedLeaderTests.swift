@@ -4,9 +4,9 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A client deletes a cluster. Before that is committed, an operator deletes the leader's server alone.
+/// Tests a cluster deletion during which an operator deletes the leader's member before the deletion is committed.
 @Suite struct DeletionByDeletedLeaderTests {
-    @Test func `the client is not told that nothing was deleted`() throws {
+    @Test func `the client gets outcomeUnknown, because the other members may finish the deletion`() throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         fleet.run(milliseconds: 1_000)

@@ -4,10 +4,12 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// The entry that ends a cluster was only on its leader's disk when that node died. Another member led for a moment,
-/// and died after its first entry. Then the first leader came back, and the end was committed after all.
+/// Tests a cluster deletion that is committed only after an intermediate leader.
+///
+/// The `endOfLife` entry is only on the leader's disk when the leader crashes. A second leader crashes after writing
+/// its first entry. The first leader then returns and commits the deletion.
 @Suite struct DeletionCommittedLateTests {
-    @Test func `the member that led in between is deleted too, and the name is free`() throws {
+    @Test func `the intermediate leader is deleted too, and the cluster's name can be reused`() throws {
         let fleet = try KernelFleet(3)
         let name = try ClusterName("c")
         try fleet.start("c", on: [1, 2, 3])

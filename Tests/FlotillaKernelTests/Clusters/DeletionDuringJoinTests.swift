@@ -5,8 +5,8 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A node is asked to host a new member of a cluster whose first members no longer exist. It dies as soon as it has
-/// recorded the member, and the cluster is deleted meanwhile.
+/// Tests a node that crashes right after creating a new member, and is down while the cluster is deleted. The member
+/// knows only the cluster's initial members, which no longer exist.
 @Suite struct DeletionDuringJoinTests {
     @Test func `a member that has not joined yet is deleted with its cluster`() throws {
         let fleet = try KernelFleet(3)

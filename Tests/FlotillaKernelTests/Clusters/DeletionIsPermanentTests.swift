@@ -5,7 +5,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A deleted cluster never comes back, even after nodes have forgotten the deletion.
+/// Tests that a deleted cluster never reappears, even after nodes have discarded their tombstones.
 @Suite struct DeletionIsPermanentTests {
     private let cluster: ClusterName
     private let configuration: KernelConfiguration
@@ -18,8 +18,9 @@ import Testing
         self.configuration = configuration
     }
 
-    /// Node 3 was down when its cluster was deleted. An operator has said that it never returns, and it does.
-    @Test func `a member that returns after all nodes have forgotten its cluster gets no leader`() async throws {
+    /// Node 3 is down when its cluster is deleted. An operator removes the node with `node forget`, but the node
+    /// returns anyway.
+    @Test func `a member that returns after all tombstones are discarded gets no leader`() async throws {
         let fleet = try KernelFleet(3, configuration: configuration)
         let files = try await FleetFiles(fleet)
         fleet.run(milliseconds: 50)
@@ -49,8 +50,9 @@ import Testing
         #expect(fleet.leader(of: "c") == nil, "it leads with 1, and 11 was acknowledged")
     }
 
-    /// One member moves to node 4 while another one is down. No operator forgets a node here.
-    @Test func `a node whose member was deleted before the cluster does not create a new one for a late member`() throws
+    /// One member is replaced by a member on node 4 while another member is down, and then the cluster is deleted. No
+    /// node is removed with `node forget`.
+    @Test func `a returning member of a deleted cluster cannot recreate a previously deleted member`() throws
     {
         let fleet = try KernelFleet(4)
         try fleet.start("c", on: [1, 2, 3])
@@ -77,8 +79,8 @@ import Testing
         #expect(fleet.leader(of: "c") == nil)
     }
 
-    /// Clients that start single servers choose the cluster's identity, and so does this test.
-    @Test func `a cluster that reuses a forgotten identity survives a restart, or is refused`() async throws {
+    /// The test chooses the cluster ID, as clients do when they start members individually.
+    @Test func `a cluster that reuses a deleted cluster's ID is rejected or survives a restart`() async throws {
         let fleet = try KernelFleet(3, configuration: configuration)
         let files = try await FleetFiles(fleet)
         fleet.run(milliseconds: 50)

@@ -4,9 +4,9 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Nodes that are down and hear of no deletions.
+/// Tests the limit on tombstones while a node is down and cannot acknowledge deletions.
 @Suite struct DeletionRecordLimitTests {
-    @Test func `the limit of remembered deletions holds while a node is down`() async throws {
+    @Test func `the number of tombstones stays within its limit while a node is down`() async throws {
         var configuration = KernelConfiguration()
         configuration.deletionMemory = .seconds(2)
         configuration.deletionsMax = 4

@@ -5,7 +5,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Which deletions nodes remember, and for how long. Three of the four nodes have a member.
+/// Tests how long nodes keep the tombstones of deleted clusters. Three of the four nodes host a member of the cluster.
 @Suite struct DeletionRecordTests {
     private let fleet: KernelFleet
     private let files: FleetFiles
@@ -28,14 +28,14 @@ import Testing
 
     private func records(_ number: Int) -> Int { fleet[number].kernel.deletions.count }
 
-    @Test func `a deletion is forgotten once every node has confirmed it`() async throws {
+    @Test func `a tombstone is discarded once every node has acknowledged the deletion`() async throws {
         try await delete()
         #expect(records(1) == 1 && records(4) == 0)
         #expect(await files.run { (1...4).allSatisfy { records($0) == 0 } })
         #expect(fleet[1].settledDeletions.count == 1, "the write-ahead log drops it")
     }
 
-    @Test func `a deletion is remembered while a node is down, even after restarts`() async throws {
+    @Test func `a tombstone is kept while a node is down, even across restarts`() async throws {
         fleet.kill(fleet[4])
         try await delete()
         fleet.kill(fleet[1])
@@ -46,7 +46,7 @@ import Testing
         #expect(await files.run { (1...3).allSatisfy { records($0) == 0 } })
     }
 
-    @Test func `a confirmed deletion is remembered while there is room`() async throws {
+    @Test func `a node keeps at least deletionsMin tombstones even after they are acknowledged`() async throws {
         fleet.configuration.deletionsMin = 1
         fleet.kill(fleet[1])
         try await files.restart(1)
@@ -77,7 +77,7 @@ import Testing
         #expect(started.notStarted.isEmpty)
     }
 
-    @Test func `a stopped server is deleted with its cluster`() async throws {
+    @Test func `a stopped member is deleted with its cluster`() async throws {
         let stopped = try #require(fleet.leader(of: "c")) % 3 + 1
         #expect(fleet[stopped].kernel.stopServer(of: try ClusterName("c")) == nil)
         await files.run(milliseconds: 100)
@@ -86,7 +86,7 @@ import Testing
         #expect(fleet[stopped].kernel.startServer(of: try ClusterName("c"))?.code == .unknownServer)
     }
 
-    @Test func `with too many deletions the oldest are forgotten, after a warning`() async throws {
+    @Test func `above the limit, the oldest tombstones are discarded and a warning is logged`() async throws {
         fleet.configuration.deletionsMax = 4
         fleet.kill(fleet[1])
         try await files.restart(1)

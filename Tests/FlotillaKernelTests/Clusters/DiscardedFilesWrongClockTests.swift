@@ -5,12 +5,12 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// A node keeps the data of deleted servers for some days. The fleet's clocks decide together how many have passed.
+/// Tests that the retention period for the data of deleted members is measured by the majority of the fleet's clocks.
 @Suite struct DiscardedFilesWrongClockTests {
     private static let weeks = Duration.seconds(14 * 86_400)
 
-    /// With the time of its own clock, the data would be removed as soon as the clock is set.
-    @Test func `the data of a late member is kept from today on, although its node's clock is behind`() throws {
+    /// If the data were stamped with the node's own clock, it would be removed as soon as that clock is corrected.
+    @Test func `retention starts at the fleet's time even if the node's own clock is behind`() throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         fleet.kill(fleet[3])
@@ -28,7 +28,7 @@ import Testing
         #expect(times.allSatisfy { $0 > fleet.trueTime - 20_000_000_000 })
     }
 
-    @Test func `a clock that is ahead does not shorten the time`() throws {
+    @Test func `a clock that is ahead does not shorten the retention period`() throws {
         let fleet = try KernelFleet(3)
         fleet.clockLeads[fleet[1].name] = Self.weeks
         fleet.run(milliseconds: 12_000)

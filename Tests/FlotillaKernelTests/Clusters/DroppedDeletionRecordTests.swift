@@ -5,7 +5,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A node had to forget deletions that not all nodes had confirmed.
+/// Tests nodes that had to discard tombstones before all nodes had acknowledged the deletions.
 @Suite struct DroppedDeletionRecordTests {
     private func delete(_ name: String, _ fleet: KernelFleet, _ files: FleetFiles) async throws {
         let leader = try #require(fleet.leader(of: name))
@@ -13,15 +13,16 @@ import Testing
         await files.run(milliseconds: 100)
     }
 
-    /// One node is down. The clocks of two others are ahead by more than the time between two deletions.
-    @Test func `a node that had to drop deletions hosts new clusters`() async throws {
+    /// One node is down, so tombstones are discarded unacknowledged. The clocks of nodes 2 and 3 are ahead by more than
+    /// the interval between two deletions.
+    @Test func `a node that discarded unacknowledged tombstones still hosts new clusters`() async throws {
         var configuration = KernelConfiguration()
         configuration.deletionsMax = 4
         configuration.deletionMemory = .seconds(2)
         let fleet = try KernelFleet(4, configuration: configuration)
         let files = try await FleetFiles(fleet)
         for number in 2...3 { fleet.clockLeads[fleet[number].name] = .seconds(5) }
-        // The nodes believe the clocks by now.
+        // Wait until the nodes have accepted their clock jumps.
         fleet.run(milliseconds: 12_000)
         fleet.kill(fleet[4])
         for number in 1...8 {
@@ -33,7 +34,7 @@ import Testing
         #expect(try fleet.start("c", on: [1, 2, 3]).notStarted.isEmpty)
     }
 
-    @Test func `a member that returns too late is refused, and keeps its name until it is deleted`() async throws {
+    @Test func `a member that outlives its tombstones is rejected, and blocks its name until deleted`() async throws {
         var configuration = KernelConfiguration()
         configuration.deletionsMax = 4
         let fleet = try KernelFleet(3, configuration: configuration)

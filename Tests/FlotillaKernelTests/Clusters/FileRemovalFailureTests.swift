@@ -5,9 +5,9 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// The files of a deleted server can't be removed: there is a directory among them, or the disk refuses.
+/// Tests tombstones of deleted members whose files cannot be removed, for example because of a disk error.
 @Suite struct FileRemovalFailureTests {
-    @Test func `files that can't be removed don't keep later deletions from being forgotten`() {
+    @Test func `files that cannot be removed do not prevent discarding later tombstones`() {
         var tombstones = Tombstones(Tombstones.Limits(all: 100, least: 0, time: .seconds(10)))
         var now = Instant(nanoseconds: 1_000_000_000)
         for number in 1...5 as ClosedRange<UInt64> {
@@ -17,7 +17,7 @@ import Testing
         }
         for _ in 1...60 {
             now = now + .seconds(1)
-            // Every node has confirmed all ends.
+            // Simulate that every node has acknowledged all deletions.
             _ = tombstones.advance(to: now, heard: tombstones.nextNumber, told: tombstones.nextNumber)
         }
         #expect(tombstones.endCount == 1)

@@ -4,10 +4,12 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Two of three members were deleted with their cluster. The third has gone on alone and gets new members.
+/// Tests a cluster that was deleted on two of its three nodes, and whose third member continues alone after a shrink
+/// and then adds members.
 @Suite struct JoinAfterDeletionTests {
-    /// Node 3 remembers the end. It comes back when the new member on node 2 has nothing yet but its leader's term.
-    @Test func `a member that joins is not deleted because of an old end`() throws {
+    /// Node 3 has a tombstone for the cluster. It returns when the new member on node 2 knows its leader's term but has
+    /// no entries yet.
+    @Test func `a joining member is not deleted by a deletion that its cluster has survived`() throws {
         let fleet = try KernelFleet(3)
         let name = try ClusterName("c")
         try fleet.start("c", on: [1, 2, 3])

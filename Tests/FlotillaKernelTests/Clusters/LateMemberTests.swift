@@ -4,16 +4,16 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A member that was down during the start asks the others for its cluster. That one of them has lost its server does
-/// not mean that the cluster was deleted.
+/// Tests that the loss or deletion of one member is not mistaken for the deletion of the cluster, in particular by a
+/// member that was down when the cluster started.
 @Suite struct LateMemberTests {
     enum Fault: CaseIterable { case damaged, deleted }
 
-    /// A cluster is started while its third node is down. Another member is lost, and then the third node comes up for
-    /// the first time. In some cases its connection with the intact member is cut for a while, so that it asks the
-    /// other one.
+    /// A cluster starts while its third node is down. Another member is then lost, and the third node starts its member
+    /// for the first time. If `isCut` is set, the third node is partitioned from the intact member for a while, so that
+    /// it contacts only the lost member's node.
     @Test(arguments: Fault.allCases, [false, true])
-    func `a late member makes up for one that is lost`(fault: Fault, isCut: Bool) throws {
+    func `a member that starts late restores the majority after a loss`(fault: Fault, isCut: Bool) throws {
         let fleet = try KernelFleet(3)
         fleet.run(milliseconds: 500)
         fleet.kill(fleet[3])
@@ -48,7 +48,7 @@ import Testing
         #expect(other.number(other.add(1, to: try #require(fleet.server("c", on: next)).uid)[0]) == 8)
     }
 
-    @Test func `an unused cluster survives the deletion of one server`() throws {
+    @Test func `an unused cluster survives the deletion of one member`() throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         fleet.run(milliseconds: 100)
@@ -59,9 +59,9 @@ import Testing
         #expect(fleet.run(atMost: 30_000) { fleet.leader(of: "c") != nil })
     }
 
-    /// In the second case the leader was not connected when the server was deleted, and hears of it later.
+    /// If `isCut` is set, the leader is partitioned from the member's node when the member is deleted.
     @Test(arguments: [false, true])
-    func `a deleted member is replaced, even if the leader hears of it late`(isCut: Bool) throws {
+    func `a deleted member is replaced even if the leader learns of the deletion late`(isCut: Bool) throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         let leader = try #require(fleet.leader(of: "c"))

@@ -6,9 +6,10 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A cluster is deleted while the disk of one member is slow, and a client uses its name again.
+/// Tests reusing the name of a cluster right after its deletion, for example while a member with a slow disk is still
+/// being deleted.
 @Suite struct NameOfDeletedClusterTests {
-    @Test func `a node that is still deleting the old cluster asks for another attempt`() throws {
+    @Test func `a node that is still deleting the old cluster rejects the new cluster with busy`() throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         fleet.run(milliseconds: 1_000)
@@ -72,7 +73,7 @@ import Testing
     }
 
     @Test(arguments: [true, false])
-    func `the name is free at once on the node of a removed or a stopped member`(isRemoved: Bool) throws {
+    func `the name is immediately free on nodes with removed or stopped members`(isRemoved: Bool) throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         if isRemoved {

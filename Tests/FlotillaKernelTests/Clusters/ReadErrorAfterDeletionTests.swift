@@ -4,11 +4,11 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Two of three members were deleted with their cluster, and their nodes died before the third heard of it. It was made
-/// the only member.
+/// Tests a cluster that was deleted on two of its three nodes, both of which crash before the third node learns of the
+/// deletion. The third member then continues alone after a shrink.
 @Suite struct ReadErrorAfterDeletionTests {
-    /// A server that can't be read when its node starts is lost until the next start.
-    @Test func `a survivor that can't be read at one start is not deleted`() throws {
+    /// A member whose files cannot be read at startup is in the `lost` state until the node's next start.
+    @Test func `the surviving member is not deleted while its files are temporarily unreadable`() throws {
         let fleet = try KernelFleet(3)
         let name = try ClusterName("c")
         try fleet.start("c", on: [1, 2, 3])

@@ -4,8 +4,8 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Two of three members were deleted with their cluster, and their nodes died before the third heard of it. It was made
-/// the only member, and the other nodes are back.
+/// Tests a cluster that was deleted on two of its three nodes, both of which crash before the third node learns of the
+/// deletion. The third member continues alone after a shrink, and the other nodes then return.
 @Suite struct RegrowthAfterDeletionTests {
     private let fleet: KernelFleet
     private let files: FleetFiles
@@ -40,14 +40,14 @@ import Testing
         #expect(fleet.leader(of: "c") == 1)
     }
 
-    /// After a shrink, operators add members again.
-    @Test func `adding a member on a node that remembers the end loses nothing`() async throws {
+    /// Operators normally add members again after a shrink, possibly on the nodes that have recorded the deletion.
+    @Test func `adding a member on a node with a tombstone does not delete the surviving member`() async throws {
         _ = try fleet[1].kernel.addMember(to: name, on: fleet[2].name, role: .nonVoter).get()
         await files.run(milliseconds: 3_000)
         #expect(fleet.server("c", on: 1) != nil, "100 was acknowledged, and nobody has deleted this cluster")
     }
 
-    @Test func `an end that one node never confirms does not keep later ones from being forgotten`() async throws {
+    @Test func `a deletion that a node never acknowledges does not block discarding later tombstones`() async throws {
         try fleet.start("d", on: [2, 3])
         let leader = try #require(fleet.leader(of: "d"))
         _ = try fleet[leader].kernel.deleteCluster(named: ClusterName("d")).get()

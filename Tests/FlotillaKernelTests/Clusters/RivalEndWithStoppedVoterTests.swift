@@ -5,8 +5,8 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Two members have gone on alone, on nodes 1 and 2. The one on node 1 has got another voter, on node 3. It is also to
-/// have a member on node 2, which refuses that while its rival is there.
+/// Tests two rival copies of a cluster, created by separate shrinks on nodes 1 and 2. The copy on node 1 has added a
+/// voter on node 3. It has also added a member on node 2, which node 2 refuses to host while the rival copy exists.
 @Suite struct RivalEndWithStoppedVoterTests {
     private let fleet: KernelFleet
     private let name: ClusterName
@@ -18,7 +18,7 @@ import Testing
         fleet.run(milliseconds: 2_000)
         for number in [1, 3] { fleet.kill(fleet[number]) }
         try goOnAlone(on: 2)
-        // The rival's log is the longer one.
+        // Make the log of the rival copy on node 2 the longer log.
         for _ in 1...20 { _ = try fleet.add(1, at: 2) }
         fleet.kill(fleet[2])
         try fleet.restart(fleet[1])
@@ -43,10 +43,11 @@ import Testing
         fleet.run(milliseconds: 2_000)
     }
 
-    /// The nodes of both voters are up, and yet no leader can be elected, which would prove that the cluster lives.
+    /// Both voters' nodes are up, but one voter is stopped, so the cluster cannot elect a leader to prove that it still
+    /// exists.
     ///
     /// - Parameter stopped: the node whose voter is stopped.
-    @Test(arguments: [1, 3]) func `the end of the rival deletes no voter`(stopped: Int) throws {
+    @Test(arguments: [1, 3]) func `deleting the rival copy deletes no other voter`(stopped: Int) throws {
         let running = try #require(fleet.server("c", on: stopped == 1 ? 3 : 1))
         #expect(fleet[stopped].kernel.stopServer(of: name) == nil)
         fleet.run(milliseconds: 1_000)

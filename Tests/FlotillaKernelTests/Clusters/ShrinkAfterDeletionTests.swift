@@ -4,12 +4,12 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Two of three members were deleted with their cluster, and their nodes died before the third heard of it. It is made
-/// the only member.
+/// Tests a cluster that was deleted on two of its three nodes, both of which crash before the third node learns of the
+/// deletion. The third member then continues alone after a shrink.
 @Suite struct ShrinkAfterDeletionTests {
-    /// When the others return, the server is either stopped, or its node is just being started on a slow disk.
+    /// When the other nodes return, the surviving member is either stopped, or its node is restarting with a slow disk.
     @Test(arguments: [true, false])
-    func `a server that went on alone keeps all acknowledged writes`(isStopped: Bool) throws {
+    func `the surviving member keeps all acknowledged writes`(isStopped: Bool) throws {
         let fleet = try KernelFleet(3)
         let name = try ClusterName("c")
         try fleet.start("c", on: [1, 2, 3])

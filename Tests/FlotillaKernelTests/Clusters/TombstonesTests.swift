@@ -5,7 +5,8 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Which deletions a node remembers. After a start they come in the order of the servers' identities.
+/// Tests which deletions `Tombstones` retains. Recovery adds tombstones in the order of their member IDs, not in the
+/// order of deletion.
 @Suite struct TombstonesTests {
     private let cluster = ClusterID(high: 1, low: 2)
     private let now = Instant(nanoseconds: 1_000_000_000)
@@ -14,9 +15,9 @@ import Testing
         Tombstone(uid: ServerUID(high: number, low: 1), clusterID: cluster, index: index, term: term)
     }
 
-    /// The last release recorded each single deleted server with zeros, like a start that was given up.
+    /// Earlier releases recorded the deletion of a single member with index and term zero, like an abandoned start.
     @Test(arguments: [false, true])
-    func `the end of a cluster counts, even if a server of it was deleted before`(isEndFirst: Bool) {
+    func `a cluster's deletion takes precedence over a single member's tombstone`(isEndFirst: Bool) {
         let end = tombstone(isEndFirst ? 1 : 3, of: cluster, 9, 3)
         let older = tombstone(2, of: cluster, .zero, .zero)
         var tombstones = Tombstones(Tombstones.Limits(all: 10, least: 10, time: .zero))
@@ -24,9 +25,10 @@ import Testing
         #expect(tombstones.end(of: cluster)?.index == 9)
     }
 
-    /// A member had gone on alone after the first end, and the cluster had a member here again.
+    /// The cluster survived its first deletion through a shrink, added a member on this node again, and was then
+    /// deleted again.
     @Test(arguments: [false, true])
-    func `the last of two ends of a cluster counts`(isLastFirst: Bool) {
+    func `the later of two deletions of a cluster takes precedence`(isLastFirst: Bool) {
         let first = tombstone(2, of: cluster, 9, 3)
         let last = tombstone(isLastFirst ? 1 : 3, of: cluster, 30, 70_000)
         var tombstones = Tombstones(Tombstones.Limits(all: 10, least: 10, time: .zero))
@@ -35,8 +37,9 @@ import Testing
         #expect(tombstones.contains(first.uid) && tombstones.contains(last.uid))
     }
 
-    /// A server that was deleted alone may have been replaced by another one.
-    @Test func `two records of one cluster don't keep others from being forgotten`() {
+    /// A cluster can have two tombstones on one node, because a deleted member may have been replaced by another
+    /// member.
+    @Test func `two tombstones of one cluster do not prevent discarding other tombstones`() {
         var tombstones = Tombstones(Tombstones.Limits(all: 2, least: 0, time: .zero))
         for number in 1...2 as ClosedRange<UInt64> {
             tombstones.add(tombstone(number, of: cluster, 9, 3), .clean, at: now)
@@ -48,8 +51,8 @@ import Testing
         #expect(tombstones.endCount <= 2)
     }
 
-    /// Such a cluster has no end that other nodes could confirm.
-    @Test func `clusters that were never formed are remembered while there is room, and hold up no others`() {
+    /// An abandoned start has no deletion entry that other nodes could acknowledge.
+    @Test func `tombstones of abandoned starts are kept up to the limit, and block no other tombstones`() {
         var tombstones = Tombstones(Tombstones.Limits(all: 4, least: 0, time: .zero))
         func cluster(_ number: UInt64) -> ClusterID { ClusterID(high: 5, low: number) }
         for number in 1...3 as ClosedRange<UInt64> {
@@ -67,14 +70,14 @@ import Testing
         #expect(tombstones.drainSettled().count == 10)
     }
 
-    /// The start of the cluster was given up here, and others formed it all the same.
-    @Test func `an end is remembered for a node that was told of none before it went down`() {
+    /// This node abandoned the cluster's start, but other nodes formed the cluster anyway and later deleted it.
+    @Test func `a deletion is kept for an offline node even if the cluster had an earlier tombstone`() {
         var tombstones = Tombstones(Tombstones.Limits(all: 10, least: 0, time: .zero))
         var progress = DeletionProgress()
         tombstones.add(tombstone(1, of: cluster, .zero, .zero), .clean, at: now)
         let before = progress.markDueAsSent(from: tombstones, at: now)
         #expect(before.isEmpty)
-        // The node is down from now on.
+        // From here on the peer is down, and the cluster's deletion is recorded.
         tombstones.add(tombstone(2, of: cluster, 9, 3), .clean, at: now)
         let awaited = progress
         _ = tombstones.advance(to: now, heard: progress.heard, told: progress.next) { awaited.isAwaited(for: $0) }

@@ -5,15 +5,15 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Clusters that were deleted in the same moment, or recovered at the same start.
+/// Tests tombstones of the same age, which occur when clusters are deleted together or recovered at the same startup.
 @Suite struct UnconfirmedDeletionTests {
     private func tombstone(_ number: UInt64) -> Tombstone {
         Tombstone(
             uid: ServerUID(high: number, low: 1), clusterID: ClusterID(high: number, low: 2), index: 9, term: 3)
     }
 
-    /// That node's member may believe none of the nodes that are left.
-    @Test func `an end that a node never confirms holds up no others`() {
+    /// A node may never acknowledge a deletion, because its member trusts none of the remaining nodes.
+    @Test func `a deletion that a node never acknowledges does not block discarding other tombstones`() {
         var tombstones = Tombstones(Tombstones.Limits(all: 100, least: 0, time: .seconds(10)))
         var progress = DeletionProgress()
         var now = Instant(nanoseconds: 1_000_000_000)
@@ -30,8 +30,8 @@ import Testing
         #expect(tombstones.isGone(unanswered))
     }
 
-    /// The removal of its files would delete those of the next server with that identity.
-    @Test func `an identity is not free before its server's files are removed`() {
+    /// If the member ID were reused too early, the pending file removal would delete the new member's files.
+    @Test func `a member ID cannot be reused until the deleted member's files are removed`() {
         var tombstones = Tombstones(Tombstones.Limits(all: 1, least: 0, time: .zero))
         let now = Instant(nanoseconds: 1_000_000_000)
         for number in 1...2 as ClosedRange<UInt64> { tombstones.add(tombstone(number), .durable, at: now) }

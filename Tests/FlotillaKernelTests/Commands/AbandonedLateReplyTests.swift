@@ -6,7 +6,8 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Clients that have given up waiting for late replies. Only their next command says so, and it must be let in.
+/// Tests clients that abandon deferred replies. A client reports this only in its next command, so the connection's
+/// limits must not block that command.
 @Suite struct AbandonedLateReplyTests {
     private func command(_ text: String, padding: Int = 0) -> ByteBuffer {
         var bytes = ByteBuffer()
@@ -15,7 +16,7 @@ import Testing
         return bytes
     }
 
-    @Test func `the next command is let in after clients gave up on as many as may be open`() throws {
+    @Test func `a command is accepted after the maximum number of deferred replies was abandoned`() throws {
         let rig = try ScriptedRig(1)
         let client = rig.client(1)
         let (uid, session) = (try rig.uid(1), try rig.session(at: 1))
@@ -37,16 +38,16 @@ import Testing
         }
         rig.fleet.run(milliseconds: 100)
         #expect(client.rejections.isEmpty && client.results.isEmpty)
-        // No client waits for any of them any more.
+        // Raising `lowestOpenSerial` abandons all earlier commands.
         let next = CommandPrefix.Session(id: session, serial: count + 1, lowestOpenSerial: count + 1)
         #expect(try rig.run("say hello", next) == "did say")
     }
 
-    @Test func `the next command is let in after clients gave up on a few long ones`() throws {
+    @Test func `a command is accepted after the deferred replies of large commands were abandoned`() throws {
         let rig = try ScriptedRig(1)
         let client = rig.client(1)
         let (uid, session) = (try rig.uid(1), try rig.session(at: 1))
-        // Four commands of 8 MiB fill what one connection may have open.
+        // Four commands of 8 MiB reach a connection's limit on the bytes of outstanding commands.
         let long = command("later door", padding: (8 << 20) - 2_048)
         for serial in 1...4 as ClosedRange<UInt64> {
             let place = CommandPrefix.Session(id: session, serial: serial, lowestOpenSerial: 1)

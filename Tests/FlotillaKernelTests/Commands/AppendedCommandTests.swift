@@ -5,7 +5,8 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Commands whose clients only want to know their index in the log, and later ask for those entries.
+/// Tests commands with the reply mode `afterAppend`, whose clients receive only the log index and may later wait for
+/// that entry.
 @Suite struct AppendedCommandTests {
     private let fleet: KernelFleet
     private let server: HostedServer
@@ -33,7 +34,7 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `a command that will be skipped because its session has ended is refused`(isEnding: Bool) throws {
+    func `a command is rejected if its session is closed or is being closed`(isEnding: Bool) throws {
         let session = try session()
         let first = append(1, of: session)
         #expect(client.results[first] != nil)
@@ -44,7 +45,7 @@ import Testing
         #expect(client.results[second] == nil)
     }
 
-    @Test func `a leader that does not know yet which sessions have ended tells the client to retry`() throws {
+    @Test func `a new leader that does not know its sessions yet rejects afterAppend commands with busy`() throws {
         let session = try session()
         fleet.kill(fleet[1])
         try fleet.restart(fleet[1])
@@ -67,10 +68,10 @@ import Testing
         #expect(fleet.run { client.results[usual] != nil })
     }
 
-    @Test func `a leader whose whole log was compacted still knows which sessions have ended`() throws {
+    @Test func `a leader whose whole log was compacted still accepts afterAppend commands of a session`() throws {
         let session = try session()
         fleet[1].kernel.step(server, .compacted(through: server.applied))
-        // From here on nothing is applied.
+        // Stall the disk, so that no further entry is applied.
         fleet[1].hasPromptDisk = false
         let first = append(1, of: session)
         #expect(client.results[first] != nil)
@@ -78,7 +79,7 @@ import Testing
         #expect(client.results[second] != nil, "\(String(describing: client.rejections[second]))")
     }
 
-    @Test func `answers about a compacted entry claim no more than is known`() throws {
+    @Test func `awaiting a compacted entry gives outcomeUnknown only if its term cannot be verified`() throws {
         _ = client.add(1, 1, 1, 1, 1, to: server.uid)
         let term = server.core.term
         func wait(_ term: Term) -> ClientResponse? {
@@ -93,7 +94,7 @@ import Testing
         #expect(wait(term) == .done, "the last one before the cut is of the same term")
         #expect(code(wait(term.next)) == .overwritten, "terms never fall")
         #expect(wait(.zero) == .done, "whoever names no term is content with any")
-        // Another leader has now written the last entry that was compacted.
+        // Start a later term and compact again, so that the last compacted entry has a different term than entry 3.
         fleet[1].kernel.step(server, .triggerElection)
         fleet.kill(fleet[1])
         try fleet.restart(fleet[1])

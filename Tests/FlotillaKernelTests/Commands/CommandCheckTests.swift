@@ -17,19 +17,19 @@ private enum Original: Code {
     static func knows(_ amount: Int64, at version: MachineVersion) -> Bool { amount > 0 }
 }
 
-/// Has lost the command 7.
+/// A faulty release that can no longer decode the command 7.
 private enum Forgetful: Code {
     static let versions: ClosedRange<MachineVersion> = 0...0
     static func knows(_ amount: Int64, at version: MachineVersion) -> Bool { amount > 0 && amount != 7 }
 }
 
-/// Has lost the command 7, and has a new version.
+/// A faulty release that can no longer decode the command 7, and that adds state machine version 1.
 private enum ForgetfulLater: Code {
     static let versions: ClosedRange<MachineVersion> = 0...1
     static func knows(_ amount: Int64, at version: MachineVersion) -> Bool { Forgetful.knows(amount, at: version) }
 }
 
-/// Drops the command 7 with version 1, as code may.
+/// A correct release that rejects the command 7 only from state machine version 1 on.
 private enum Later: Code {
     static let versions: ClosedRange<MachineVersion> = 0...1
     static func knows(_ amount: Int64, at version: MachineVersion) -> Bool {
@@ -37,7 +37,8 @@ private enum Later: Code {
     }
 }
 
-/// Adds numbers. At 100 it appends a command that it can't read, and at 200 one that it can.
+/// A state machine that sums numbers. The command 100 makes it append an undecodable command, and the command 200 makes
+/// it append a valid command.
 private struct Till<Release: Code>: StateMachine {
     static var versions: ClosedRange<MachineVersion> { Release.versions }
     var sum: Int64 = 0
@@ -61,7 +62,8 @@ private struct Till<Release: Code>: StateMachine {
     }
 }
 
-/// The meaning of a log does not depend on the code that replays it.
+/// Tests that leaders validate and mark commands, so that the meaning of a log does not depend on the code that replays
+/// it.
 @Suite struct CommandCheckTests {
     private let fleet: KernelFleet
 
@@ -78,7 +80,7 @@ private struct Till<Release: Code>: StateMachine {
     }
 
     @Test(arguments: CommandPriority.allCases)
-    func `the leader appends and marks only the commands that it can read`(priority: CommandPriority) throws {
+    func `the leader appends and marks only the commands that it can decode`(priority: CommandPriority) throws {
         try fleet.start("c", machine: "till", on: [1, 2, 3])
         let (server, node) = try fleet.servingLeader()
         let (client, before) = (fleet.client(of: fleet[node]), server.core.lastIndex)
@@ -91,7 +93,7 @@ private struct Till<Release: Code>: StateMachine {
         #expect(try mark(at: before + 2, of: server) == EntryHeader.mark(checkedAt: 0))
     }
 
-    @Test func `a member halts at an accepted command that it can't read, and goes on with the earlier code`() throws {
+    @Test func `a member halts at a marked command that it cannot decode, and resumes after a rollback`() throws {
         try fleet.start("c", machine: "till", on: [1, 2, 3])
         let (_, node) = try fleet.servingLeader()
         #expect(try fleet.add(7, at: node) == 7)
@@ -107,7 +109,7 @@ private struct Till<Release: Code>: StateMachine {
         #expect(fleet.server("c", on: node)?.failure == nil)
     }
 
-    @Test func `code that has halted every member does not raise the version, so the earlier code still works`() throws
+    @Test func `a release that halts every member does not raise the version, so a rollback works`() throws
     {
         try fleet.start("c", machine: "till", on: [1, 2, 3])
         #expect(try fleet.add(7, at: fleet.servingLeader().node) == 7)
@@ -119,7 +121,7 @@ private struct Till<Release: Code>: StateMachine {
         #expect(try fleet.add(1, at: fleet.servingLeader().node) == 8)
     }
 
-    @Test func `without the format level, such a command is skipped, logged and counted`() throws {
+    @Test func `at an old format level, an undecodable command is skipped, logged and counted`() throws {
         fleet.olderNodes = Set(fleet.nodes.map(\.name))
         try fleet.start("c", machine: "till", on: [1, 2, 3])
         let (server, node) = try fleet.servingLeader()
@@ -134,7 +136,7 @@ private struct Till<Release: Code>: StateMachine {
         #expect(fleet[other].events.contains { if case .commandsSkipped(_, index, _, 1) = $0 { true } else { false } })
     }
 
-    @Test func `a machine's own command is checked too, and halts nobody`() throws {
+    @Test func `an undecodable command appended by the state machine is dropped and halts no member`() throws {
         try fleet.start("c", machine: "till", on: [1, 2, 3])
         let (server, node) = try fleet.servingLeader()
         #expect(try fleet.add(100, at: node) == 100)
@@ -145,7 +147,7 @@ private struct Till<Release: Code>: StateMachine {
         #expect((1...3).allSatisfy { fleet.server("c", on: $0)?.failure == nil })
     }
 
-    @Test func `a command is checked at the version of its index, though the leader has not applied the rise`() throws {
+    @Test func `a command is checked against a version upgrade that the leader has not applied yet`() throws {
         try fleet.start("c", machine: "till", on: [1, 2, 3])
         fleet.delay = { _, _ in .milliseconds(20) }
         for number in 1...3 { try restart(number, with: Till<Later>.registry) }
@@ -164,7 +166,7 @@ private struct Till<Release: Code>: StateMachine {
         #expect(try mark(at: server.core.lastIndex, of: server) == EntryHeader.mark(checkedAt: 1))
     }
 
-    @Test func `a new leader that can't know the version yet has commands sent again`() throws {
+    @Test func `a new leader rejects commands with busy until it knows the state machine version`() throws {
         try fleet.start("c", machine: "till", on: [1, 2, 3])
         fleet.kill(fleet[3])
         fleet.delay = { _, _ in .milliseconds(20) }

@@ -41,7 +41,7 @@ import Testing
 
     private func index(_ number: UInt64) -> LogIndex { client.results[number]?.index ?? .zero }
 
-    @Test func `normal commands overtake low ones, which keep their order`() {
+    @Test func `normal commands overtake low-priority commands, which stay in order`() {
         send(40, .low, from: 1_000)
         send(3, .normal, from: 2_000)
         fleet.settle()
@@ -51,7 +51,7 @@ import Testing
         #expect(client.number(1_039) == 43)
     }
 
-    @Test func `that a session is down is told behind all that it has asked for with low priority`() throws {
+    @Test func `a session's closing is reported after all of its low-priority commands are applied`() throws {
         let rig = try ScriptedRig()
         let leader = try rig.leader
         let (client, uid, session) = (rig.client(leader), try rig.uid(leader), try rig.session(at: leader))
@@ -70,14 +70,14 @@ import Testing
                 CommandBatch.setCount(40, from: start, in: &buffer)
             }
         }
-        // More commands are waiting than a turn appends.
+        // Close the session while more commands are queued than one event loop turn appends.
         #expect(client.response(client.ask(.endSessions(uid, [session]))) == .done)
         #expect(try rig.allAreTold((1...40).map { "\($0)" } + ["down \(session) ended"]))
     }
 
-    @Test func `a turn appends a few low ones, and new normal ones overtake the rest`() {
+    @Test func `each turn appends 16 low-priority commands, and normal commands overtake the rest`() {
         send(40, .low, from: 1_000)
-        // One turn of the kernel, and nothing else.
+        // Run exactly one event loop turn on the leader's node.
         _ = fleet[leader].kernel.endTurn()
         #expect(server.lowPriority.count == 24)
         send(1, .normal, from: 2_000)
@@ -86,7 +86,7 @@ import Testing
         #expect(server.lowPriority.isEmpty)
     }
 
-    @Test func `none is taken while the leader hands over`() throws {
+    @Test func `a low-priority command is rejected during a leadership transfer`() throws {
         let target = leader % 3 + 1
         for node in fleet.nodes { node.hasPromptDisk = false }
         fleet[leader].kernel.transferLeadership(of: server, to: try #require(fleet.server("c", on: target)).uid)
@@ -101,7 +101,7 @@ import Testing
         #expect(fleet.run(atMost: 3_000) { fleet.leader(of: "c") == target })
     }
 
-    @Test func `a deposed leader rejects them`() throws {
+    @Test func `a deposed leader rejects its queued low-priority commands`() throws {
         send(40, .low, from: 1_000)
         _ = fleet[leader].kernel.endTurn()
         #expect(server.lowPriority.count == 24)
@@ -114,7 +114,7 @@ import Testing
         #expect(client.rejection(1_020)?.code == .notLeader && client.rejection(1_039)?.code == .notLeader)
     }
 
-    @Test func `only commands without an answer count as open`() throws {
+    @Test func `low-priority commands count towards the connection's limit until they have a reply`() throws {
         let number = try #require(client.link)
         let link = try #require(fleet[leader].kernel.links[number])
         send(30, .low, from: 1_000)
@@ -130,7 +130,7 @@ import Testing
         #expect(server.lowPriority.isEmpty && link.openCommandBytes == 0)
     }
 
-    @Test func `what a later version adds to the end of their frame takes no room once they are appended`() throws {
+    @Test func `trailing bytes in a low-priority frame are released once its commands are appended`() throws {
         let kernel = fleet[leader].kernel
         let number = try #require(client.link)
         let link = try #require(kernel.links[number])
@@ -152,7 +152,7 @@ import Testing
         #expect(kernel.entryMemory.bytes == server.table.byteCount)
     }
 
-    @Test func `a broken one closes its connection, and those before it are appended`() throws {
+    @Test func `a malformed low-priority command closes the connection, but earlier commands apply`() throws {
         client.send { buffer in
             buffer.writeFrame(.commands) { buffer in
                 let start = buffer.writerIndex

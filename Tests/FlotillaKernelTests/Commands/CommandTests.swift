@@ -7,7 +7,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// When commands are acknowledged, and how they are refused.
+/// Tests when commands are acknowledged, and with which errors they are rejected.
 @Suite struct CommandTests {
     @Test func `commands are applied in order on every member and answered by the leader`() throws {
         let fleet = try KernelFleet(3)
@@ -21,7 +21,7 @@ import Testing
         for number in 1...3 { #expect(fleet.server("c", on: number)?.applied == 4) }
     }
 
-    @Test func `nothing is acknowledged before a majority has it on disk`() throws {
+    @Test func `a command is not acknowledged until a majority has it on disk`() throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         let leader = try #require(fleet.leader(of: "c"))
@@ -49,7 +49,7 @@ import Testing
         #expect(client.number(number) == 1)
     }
 
-    @Test func `what is noted as applied is durable here, though more is applied`() throws {
+    @Test func `the applied index in the write-ahead log never exceeds the locally durable index`() throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         let leader = try #require(fleet.leader(of: "c"))
@@ -73,7 +73,7 @@ import Testing
         #expect(fleet.run { noted().map { $0 > durable } ?? false })
     }
 
-    @Test func `a follower names the leader and appends nothing`() throws {
+    @Test func `a follower rejects a command, names the leader and appends nothing`() throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         let leader = try #require(fleet.leader(of: "c"))
@@ -85,7 +85,7 @@ import Testing
         #expect(follower.core.lastIndex == 1)
     }
 
-    @Test func `commands for an unknown server are refused`() throws {
+    @Test func `commands for an unknown member are rejected`() throws {
         let fleet = try KernelFleet(1)
         let client = fleet.client(of: fleet[1])
         let number = client.add(1, to: ServerUID(high: 1, low: 1))[0]
@@ -114,13 +114,14 @@ import Testing
         #expect(fleet.run { server.applied == newServer.applied })
     }
 
-    @Test func `a deposed leader's command that survives is answered by it all the same`() throws {
+    @Test func `a deposed leader still replies to a command that the next leader commits`() throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         let old = try #require(fleet.leader(of: "c"))
         let heir = old % 3 + 1
         let server = try #require(fleet.server("c", on: old))
-        // The next leader writes the command, but its answer is lost. The third member does not get it at all.
+        // The future leader stores the command, but its acknowledgement is lost. The third member never receives the
+        // command.
         fleet.cut(fleet[old], fleet[heir % 3 + 1])
         fleet[old].hasPromptDisk = false
         fleet[heir].hasPromptDisk = false
@@ -138,7 +139,7 @@ import Testing
         #expect(client.number(number) == 9)
     }
 
-    @Test func `a command that the machine can't read changes nothing and is reported`() throws {
+    @Test func `a command that the state machine cannot decode is rejected and changes nothing`() throws {
         let fleet = try KernelFleet(1)
         try fleet.start("c", on: [1])
         let server = try #require(fleet.server("c", on: 1))
@@ -149,7 +150,7 @@ import Testing
         #expect(server.failure == nil)
     }
 
-    @Test func `new commands are refused as busy when memory is full, and reads go on`() throws {
+    @Test func `commands are rejected with busy at the memory limit, but queries still work`() throws {
         var configuration = KernelConfiguration()
         configuration.memoryTableBytes = 2_000
         let fleet = try KernelFleet(1, configuration: configuration)

@@ -7,7 +7,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A client writes faster than the leader's disk.
+/// Tests commands that are delayed because a client writes faster than the leader's disk.
 @Suite struct DelayedCommandTests {
     private let fleet: KernelFleet
     private let server: HostedServer
@@ -30,7 +30,7 @@ import Testing
         fleet.settle()
     }
 
-    @Test func `a later command of low priority does not overtake them`() {
+    @Test func `a later low-priority command does not overtake the delayed commands`() {
         var put = ByteBuffer()
         KeyValue.Command.put(KeyValue.Key("k"), ByteBuffer(), ifIndex: nil).encode(into: &put)
         let low = client.submit([put], priority: .low, to: server.uid)[0]
@@ -38,7 +38,7 @@ import Testing
         #expect(client.results[low]?.index == 6)
     }
 
-    @Test func `nothing is appended that a connection has sent after a broken frame`() {
+    @Test func `commands that follow a malformed frame on the same connection are not appended`() {
         client.send { buffer in
             buffer.writeFrame(.commands) { buffer in
                 let start = buffer.writerIndex
@@ -59,7 +59,7 @@ import Testing
         #expect(client.link.flatMap { fleet[1].kernel.links[$0] }?.openCommandBytes == 0)
     }
 
-    @Test func `they are rejected when the node stops`() {
+    @Test func `delayed commands are rejected when the node stops`() {
         fleet[1].kernel.stop()
         fleet.settle()
         #expect(numbers.map { client.rejections[$0]?.code } == [nil, nil, .shuttingDown, .shuttingDown])

@@ -4,7 +4,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Commands of a deposed leader, whose entries another leader's have displaced.
+/// Tests commands of a deposed leader whose entries were overwritten by another leader.
 @Suite struct DisplacedCommandTests {
     private struct Scene {
         var fleet: KernelFleet
@@ -15,7 +15,8 @@ import Testing
         var others: [Int]
     }
 
-    /// A leader of five whose last command has reached only one follower, the heir. Then it is cut off from the heir.
+    /// Sets up a five-member cluster whose leader has replicated its last command to only one follower, called the
+    /// heir, and is then partitioned from all members.
     private func scene() throws -> Scene {
         let fleet = try KernelFleet(5)
         try fleet.start("c", on: [1, 2, 3, 4, 5])
@@ -34,8 +35,8 @@ import Testing
         return Scene(fleet: fleet, client: client, number: number, old: old, heir: heir, others: others)
     }
 
-    /// Another member is elected, reaches only the old leader with its first entry, and is killed: figure 8 of the
-    /// paper, from the second picture to the third.
+    /// Elects another member, whose first entry overwrites the command in the old leader's log but does not reach the
+    /// heir. This follows the second and third steps of figure 8 in the Raft paper.
     private func displace(_ scene: Scene) throws {
         let fleet = scene.fleet
         for other in scene.others { fleet[other].hasPromptDisk = false }
@@ -56,22 +57,22 @@ import Testing
         #expect(fleet.run { (fleet.server("c", on: scene.old)?.core.logEpoch ?? before) != before })
     }
 
-    @Test func `a displaced command is not reported as lost while it may come back`() throws {
+    @Test func `an overwritten command is not rejected while another log may still restore it`() throws {
         let scene = try scene()
         let fleet = scene.fleet
         try displace(scene)
         // The command is still in the heir's log, so its outcome can't be known yet.
         #expect(scene.client.rejections[scene.number] == nil)
 
-        // The member that displaced it is down, and so is all that the others did not have on disk. The heir leads and
-        // brings the command back.
+        // Kill the other members, including the leader that overwrote the command, so that they lose their non-durable
+        // entries. The heir can then become leader and restore the command.
         for other in scene.others {
             fleet.kill(fleet[other])
             fleet[other].hasPromptDisk = true
         }
         fleet.heal()
         fleet.cut(fleet[scene.old], fleet[scene.heir])
-        // Two of them come back. They need the heir to elect a leader.
+        // Restart two of the killed members, which cannot form a majority without the heir.
         for other in scene.others.prefix(2) {
             fleet.cut(fleet[scene.old], fleet[other])
             try fleet.restart(fleet[other])

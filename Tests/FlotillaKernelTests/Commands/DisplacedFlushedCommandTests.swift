@@ -8,9 +8,10 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// A leader that can't read what it is to apply releases memory, is cut off, and hears from another leader.
+/// Tests a leader that cannot read the entries that it must apply, flushes its memory table, is partitioned, and then
+/// has its commands overwritten by a new leader.
 @Suite struct DisplacedFlushedCommandTests {
-    @Test func `a node survives when displaced commands have their entries in segments only`() async throws {
+    @Test func `overwritten commands are rejected without a crash even after they were flushed`() async throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", machine: "kv", on: [1, 2, 3])
         let files = try await FleetFiles(fleet)
@@ -22,7 +23,7 @@ import Testing
         for number in 1...3 { fleet.kill(fleet[number]) }
 
         try await files.restart(1)
-        // A bad sector.
+        // Simulate a bad sector by failing all access to segment files with an I/O error.
         files.disk(1).refuse { $0.hasSuffix(".seg") ? 5 : nil }
         try await files.restart(2)
         fleet[1].kernel.triggerElection(of: try #require(fleet.server("c", on: 1)))
@@ -37,7 +38,7 @@ import Testing
         let numbers = client.submit([command, command, command], to: server.uid)
         await files.run(milliseconds: 100)
         #expect(client.rejection(numbers[0]) == nil, "taken in")
-        // A log file is full, or memory is short.
+        // Flush the entries, as happens when a write-ahead log file is full or memory is low.
         fleet[1].kernel.logs.flush(server, through: server.core.durableIndex)
         await files.run(milliseconds: 100)
 

@@ -6,9 +6,10 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A leader's machine fails for a reason of its node only, while clients wait for late replies.
+/// Tests a leader whose state machine fails for a reason local to its node, while clients are waiting for deferred
+/// replies.
 @Suite struct LateReplyAfterHaltTests {
-    @Test func `a client whose command was applied asks the next leader for the late reply`() throws {
+    @Test func `a client that waits for a deferred reply gets outcomeUnknown when the leader halts`() throws {
         let rig = try ScriptedRig()
         let leader = try rig.leader
         let session = try rig.session(at: leader)
@@ -22,7 +23,8 @@ import Testing
         let failure = MachineFailure(index: server.applied.next, message: "its next entries are in no file")
         rig.fleet[leader].kernel.halt(server, failure, isLocal: true)
         rig.fleet.settle()
-        // The others have applied it too, and will reply.
+        // The outcome is unknown rather than failed, because the other members have applied the command and the next
+        // leader will reply.
         #expect(client.rejections[number]?.code == .outcomeUnknown)
     }
 }

@@ -6,9 +6,9 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Machines that let a client wait, and reply when they apply something else.
+/// Tests deferred replies, which a state machine sends while applying a later entry.
 @Suite struct LateReplyTests {
-    /// Sends a command whose reply comes later.
+    /// Sends a command to the leader without waiting for its deferred reply, and returns the command's correlation ID.
     private func ask(_ text: String, _ rig: ScriptedRig, _ place: CommandPrefix.Session? = nil) throws -> UInt64 {
         var bytes = ByteBuffer()
         Text(text).encode(into: &bytes)
@@ -16,7 +16,7 @@ import Testing
         return rig.client(leader).submit([bytes], prefix: CommandPrefix(session: place), to: try rig.uid(leader))[0]
     }
 
-    @Test func `a client waits until the machine replies, and others do not`() throws {
+    @Test func `a command waits for its deferred reply without blocking other commands`() throws {
         let rig = try ScriptedRig()
         let client = rig.client(try rig.leader)
         let waiting = try ask("later door", rig)
@@ -26,7 +26,7 @@ import Testing
         let result = try #require(client.results[waiting])
         #expect(try Text(wholePiece: result.reply) == "open")
         #expect(result.index < rig.fleet.server("c", on: try rig.leader)?.applied ?? .zero)
-        // A reply that an event in the log puts off is a late reply, too.
+        // A deferred reply can also be sent when a timer fires, rather than by another command.
         let slow = try ask("later bell", rig)
         try rig.run("timer bell 200")
         #expect(rig.fleet.run { client.results[slow] != nil })
@@ -34,7 +34,7 @@ import Testing
         #expect(rig.fleet[try rig.leader].kernel.links[link]?.openCommands == 0)
     }
 
-    @Test func `a session's client gets a late reply from the next leader, whenever it asks`() throws {
+    @Test func `a retried command of a session gets its deferred reply from the next leader`() throws {
         let rig = try ScriptedRig()
         let old = try rig.leader
         let session = try rig.session(at: old)
@@ -49,7 +49,7 @@ import Testing
             of: try #require(rig.fleet.server("c", on: old)), to: try rig.uid(next))
         #expect(rig.fleet.run { rig.fleet.leader(of: "c") == next })
         #expect(client.rejections[first]?.code == .outcomeUnknown)
-        // One client asks again before the machine replies, the other one afterwards.
+        // Retry one command before the state machine replies, and the other command afterwards.
         let again = try ask("later door", rig, place(1))
         #expect(rig.client(next).results[again] == nil)
         try rig.run("answer door open")
@@ -62,7 +62,7 @@ import Testing
         #expect(try rig.run("answer door again") == "did answer", "there is nothing left to reply to")
     }
 
-    @Test func `clients are told when a machine fails in the turn in which it withholds their reply`() throws {
+    @Test func `a client gets halted if the state machine fails in the same batch that defers its reply`() throws {
         let rig = try ScriptedRig(1)
         let client = rig.client(1)
         try rig.run("timer fatal 100")
@@ -79,7 +79,7 @@ import Testing
         #expect(rig.fleet[1].kernel.links[link]?.openCommands == 0)
     }
 
-    @Test func `a client that is gone is forgotten, even if the machine never replies`() throws {
+    @Test func `a disconnected client is removed even if the state machine never replies`() throws {
         let rig = try ScriptedRig(1)
         _ = try ask("later door", rig)
         let server = try #require(rig.fleet.server("c", on: 1))
@@ -89,7 +89,7 @@ import Testing
         #expect(server.lateReplies.isEmpty)
     }
 
-    @Test func `clients that wait for a late reply are told when the server stops`() throws {
+    @Test func `a client that waits for a deferred reply gets outcomeUnknown when the member stops`() throws {
         let rig = try ScriptedRig(1)
         let waiting = try ask("later door", rig)
         #expect(rig.fleet[1].kernel.stopServer(of: try ClusterName("c")) == nil)

@@ -9,7 +9,7 @@ import Testing
     private let link = LinkID(slot: 1, generation: 1)
     private let other = LinkID(slot: 2, generation: 1)
 
-    @Test func `waiters are taken in order, and gaps have none`() {
+    @Test func `waiters are removed in index order, and skipped indexes have no waiter`() {
         var pending = PendingReplies()
         pending.append(5, link: link, correlation: 50, bytes: 1)
         pending.append(8, link: other, correlation: 80, bytes: 1)
@@ -22,7 +22,7 @@ import Testing
         #expect(pending.isEmpty)
     }
 
-    @Test func `a truncation takes out all waiters from its index on`() {
+    @Test func `draining from an index removes all waiters at or after that index`() {
         var pending = PendingReplies()
         for index in 10..<1_500 as Range<UInt64> {
             pending.append(LogIndex(index), link: link, correlation: index, bytes: 1)
@@ -34,7 +34,7 @@ import Testing
         #expect(pending.remove(1_400)?.link == other)
     }
 
-    @Test func `the ring can be used again after it has released its memory`() {
+    @Test func `the ring buffer can be used again after it has released its memory`() {
         var pending = PendingReplies()
         for index in 1...20 as ClosedRange<UInt64> {
             pending.append(LogIndex(index), link: link, correlation: index, bytes: 1)
@@ -50,7 +50,7 @@ import Testing
         #expect(pending.remove(31)?.correlation == 31)
     }
 
-    @Test func `the ring wraps around many times`() {
+    @Test func `waiters stay correct when the ring buffer wraps around many times`() {
         var pending = PendingReplies()
         var next: UInt64 = 1
         var taken: UInt64 = 1

@@ -9,11 +9,11 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaLog
 
-/// Machines that take long to apply entries.
+/// Tests state machines that take a long time to apply entries.
 @Suite struct SlowMachineTests {
-    /// Has each entry that a server applies take some time on its node's stopwatch.
+    /// Replaces the node's stopwatch so that each applied entry appears to take `nanoseconds`.
     ///
-    /// - Returns: how many entries each run has applied.
+    /// - Returns: a closure that returns the number of entries applied between consecutive readings of the stopwatch.
     private func slowDown(_ rig: ScriptedRig, nanoseconds: UInt64) throws -> () -> [Int] {
         let server = try #require(rig.fleet.server("c", on: 1))
         var seen: [UInt64] = []
@@ -30,17 +30,18 @@ import Testing
         return rig.client(1).submit(Array(repeating: command, count: count), to: try rig.uid(1))
     }
 
-    @Test func `a slow machine gets a millisecond in a turn, and all its commands are answered`() throws {
+    @Test func `a slow state machine runs for a millisecond per turn, and all its commands get replies`() throws {
         let rig = try ScriptedRig(1)
         let steps = try slowDown(rig, nanoseconds: 1_000_000)
         let numbers = try submit(200, rig)
         #expect(rig.fleet.run { numbers.allSatisfy { rig.client(1).results[$0] != nil } })
-        // The stopwatch is read before each run and after each call, so a step of 0 is where a turn ends.
+        // The stopwatch is read at the start of each turn and after each call, so a difference of zero entries marks
+        // the boundary between turns.
         let turns = steps().split(separator: 0).map { $0.reduce(0, +) }
         #expect(turns.reduce(0, +) == 200 && turns[0] <= 64 && turns.dropFirst().allSatisfy { $0 == 1 })
     }
 
-    @Test func `a fast machine applies all in one turn`() throws {
+    @Test func `a fast state machine applies all entries in one event loop turn`() throws {
         let rig = try ScriptedRig(1)
         let steps = try slowDown(rig, nanoseconds: 1_000)
         let numbers = try submit(200, rig)
@@ -49,7 +50,7 @@ import Testing
     }
 
     @Test(arguments: [(20_000_000, true), (1_000_000, false)] as [(UInt64, Bool)])
-    func `a machine that takes a tenth of the time is reported once, while that lasts`(
+    func `a state machine that uses a tenth of the event loop's time is reported as slow once`(
         nanoseconds: UInt64, isSlow: Bool
     ) throws {
         let rig = try ScriptedRig(1)
@@ -65,14 +66,14 @@ import Testing
         #expect(server.pace.slowAverage(at: rig.fleet[1].kernel.now + .seconds(20)) == nil)
     }
 
-    @Test(arguments: [false, true]) func `one long call is not held against a machine that ships`(isProven: Bool) {
+    @Test(arguments: [false, true]) func `one long call does not mark a built-in as slow`(isProven: Bool) {
         var pace = ApplyPace()
         #expect(pace.endPeriodIfDue(at: Instant(nanoseconds: 0)) == nil)
         pace.note(entries: 1, nanoseconds: 2_000_000_000, isProven: isProven)
         #expect(pace.endPeriodIfDue(at: Instant(nanoseconds: 10_000_000_000)) == (isProven ? nil : 2_000_000_000))
     }
 
-    @Test func `single commands of a quick machine are seldom timed, and all once it is slow`() throws {
+    @Test func `single commands are timed rarely for a fast state machine, and always for a slow one`() throws {
         let rig = try ScriptedRig(1)
         func timed(of count: Int, nanoseconds: UInt64) throws -> Int {
             let steps = try slowDown(rig, nanoseconds: nanoseconds)
@@ -87,7 +88,7 @@ import Testing
         #expect(try timed(of: 80, nanoseconds: 2_000_000) > 72)
     }
 
-    @Test(arguments: [false, true]) func `a slow machine rests as long as it has worked, if another server is busy`(
+    @Test(arguments: [false, true]) func `a slow state machine pauses between steps if another member is busy`(
         isOtherBusy: Bool
     ) throws {
         let rig = try ScriptedRig(1)
@@ -113,7 +114,7 @@ import Testing
         #expect(rig.fleet.run { numbers.allSatisfy { rig.client(1).results[$0] != nil } })
     }
 
-    @Test(arguments: [false, true]) func `one long command during a snapshot is reported as a copy of the state`(
+    @Test(arguments: [false, true]) func `a long command during a snapshot is reported as a copy of the state`(
         isFrozen: Bool
     ) throws {
         let rig = try ScriptedRig(1)

@@ -4,7 +4,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// The open comparisons of one server.
+/// Tests how `Comparison` collects and groups the checksums that one member receives.
 @Suite struct ComparisonTests {
     private let uids = (1...5).map { ServerUID(high: 1, low: $0) }
 
@@ -17,7 +17,7 @@ import Testing
             first: LogIndex(last.rawValue - 7), last: last, term: term, version: version, checksum: checksum)
     }
 
-    @Test func `a majority is counted among all voters, not among those that have answered`() throws {
+    @Test func `a majority is counted among all voters, not only those that have sent a checksum`() throws {
         var comparison = Comparison()
         let now = Instant(nanoseconds: 1)
         for (member, checksum) in [(0, 7), (1, 8), (2, 8)] as [(Int, UInt32)] {
@@ -28,7 +28,7 @@ import Testing
         #expect(all == [[uids[0]], [uids[1], uids[2]]] && !hasMajority)
         let (three, isMajority) = range.groups(voters: Array(uids.prefix(3)))
         #expect(three == [[uids[1], uids[2]], [uids[0]]] && isMajority)
-        // A member without a vote may differ, and does not count.
+        // A non-voter's checksum does not count towards the majority.
         #expect(!range.groups(voters: [uids[0], uids[1], uids[3]]).hasMajority)
     }
 
@@ -43,7 +43,7 @@ import Testing
         #expect(comparison.open.map(\.results.count) == [1, 1, 1])
     }
 
-    @Test func `the number of open ranges is limited, and states have a limit of their own`() {
+    @Test func `pending comparisons are limited separately for replies and for states`() {
         var comparison = Comparison()
         let now = Instant(nanoseconds: 1)
         _ = comparison.note(digest(8, .state), of: uids[0], at: now)
@@ -54,7 +54,7 @@ import Testing
         #expect(comparison.oldestIfFull(of: .replies) == 1 && comparison.oldestIfFull(of: .state) == nil)
     }
 
-    @Test func `a checksum of replies begins anew after a gap between entries`() {
+    @Test func `a reply checksum restarts after a gap between entries`() {
         var replies = ReplyChecksum()
         replies.begin(at: 5, 2)
         replies.add(through: 6, checksum: 9)

@@ -8,7 +8,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// States that differ although no reply shows it.
+/// Tests the detection of members whose states have diverged although their replies are equal.
 @Suite struct DifferingStatesTests {
     private func put(_ key: String, _ value: String) -> KeyValue.Command {
         .put(KeyValue.Key(key), ByteBuffer(string: value), ifIndex: nil)
@@ -36,7 +36,7 @@ import Testing
         return count
     }
 
-    @Test(arguments: [false, true]) func `states are compared after the entry that the leader has named`(
+    @Test(arguments: [false, true]) func `states are compared after the entry that the leader has chosen`(
         isSpoilt: Bool
     ) throws {
         var configuration = KernelConfiguration()
@@ -58,7 +58,7 @@ import Testing
         }
         write(4)
         let hurt = try #require(fleet.server("c", on: follower))
-        // No later command or reply depends on this key.
+        // Corrupt a key that no later command uses, so that the replies stay equal.
         if isSpoilt { try hurt.spoil(with: put("another", "value")) }
         write(4)
         #expect(server.comparison.nextState == 40)
@@ -74,7 +74,7 @@ import Testing
     }
 
     @Test(arguments: [false, true], [false, true])
-    func `a cluster with few entries is compared soon, and an idle one no more`(
+    func `a cluster with few entries is compared soon, and is not compared again while idle`(
         isSpoilt: Bool, goesOn: Bool
     ) throws {
         var machines = MachineRegistry()
@@ -109,7 +109,7 @@ import Testing
         #expect(due == [seconds])
     }
 
-    @Test(arguments: [(10, 5), (10_000, 300)]) func `clusters that are due together take turns`(
+    @Test(arguments: [(10, 5), (10_000, 300)]) func `comparisons that are due together are staggered`(
         servers: Int, seconds: Int
     ) {
         var turns = ComparisonTurns()
@@ -117,7 +117,7 @@ import Testing
         #expect((0...servers).map { _ in turns.reserve(among: servers, at: now) }.last == now + .seconds(seconds))
     }
 
-    @Test func `replies are compared again after a member has begun in the middle of a range`() throws {
+    @Test func `replies are still compared after a member's checksum starts in the middle of a range`() throws {
         var machines = MachineRegistry()
         machines.register(Counter.self, as: "own")
         let fleet = try KernelFleet(2, machines: machines)

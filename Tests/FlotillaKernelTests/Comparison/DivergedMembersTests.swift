@@ -8,9 +8,9 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Members that apply the same entries and get different results.
+/// Tests members that apply the same entries but produce different results.
 @Suite struct DivergedMembersTests {
-    /// A fleet whose nodes compare ranges of eight entries, with a cluster on all of them.
+    /// Returns a fleet with one cluster on all nodes, whose members compare reply checksums every eight entries.
     private func fleet(
         _ count: Int, machine: String = "counter", machines: MachineRegistry = .shipped,
         halts: HaltDiffering = .shipped,
@@ -21,7 +21,7 @@ import Testing
         configuration.comparedStateInterval = 16
         configuration.haltDiffering = halts
         let fleet = try KernelFleet(count, machines: machines, configuration: configuration)
-        // A node of an earlier release does not say which program it runs.
+        // Simulate a node of an earlier release, which does not report the checksum of its executable.
         if let older { fleet[older].kernel.program = nil }
         try fleet.start("c", machine: machine, on: Array(1...count))
         fleet.run(milliseconds: 300)
@@ -48,14 +48,14 @@ import Testing
         try ServerID(cluster: ClusterName("c"), node: NodeName("n\(number)"))
     }
 
-    /// Whether a new server has replaced an old one.
+    /// Returns whether `old` was replaced on node `number` by a new voter that has caught up.
     private func isReplaced(_ old: HostedServer, on number: Int, in fleet: KernelFleet) -> Bool {
         guard let server = fleet.server("c", on: number), server.uid != old.uid else { return false }
         return server.core.committedConfiguration.isVoter(server.uid) && server.applied == server.core.lastIndex
             && server.core.leader != nil
     }
 
-    @Test func `members with equal results log nothing`() throws {
+    @Test func `members with equal checksums log no divergence`() throws {
         let fleet = try fleet(3)
         #expect(try add(100, in: fleet) == 100)
         fleet.run(milliseconds: 100)
@@ -92,7 +92,7 @@ import Testing
         #expect(fleet[leader].kernel.overview().servers[0].note.isEmpty, "the difference is over")
     }
 
-    @Test func `a leader with corrupted memory hands over before it halts`() throws {
+    @Test func `a leader with corrupted memory transfers leadership before it halts`() throws {
         let fleet = try fleet(3)
         let leader = try #require(fleet.leader(of: "c"))
         let old = try #require(fleet.server("c", on: leader))
@@ -110,7 +110,7 @@ import Testing
         #expect(try add(1, in: fleet) == 11, "the others were right")
     }
 
-    @Test func `without a majority the difference is logged, and no member halts`() throws {
+    @Test func `a divergence without an agreeing majority is logged, and no member halts`() throws {
         let fleet = try fleet(4)
         for number in [2, 4] { try #require(fleet.server("c", on: number)).spoil(with: 5 as Int64) }
         try add(10, in: fleet)
@@ -120,15 +120,16 @@ import Testing
             #expect(!found.hasMajority && found.groups.count == 2)
             #expect(fleet.server("c", on: number)?.failure == nil)
         }
-        // Differences are logged once in a while, and each is counted.
+        // Further divergences are counted, but their log messages are rate-limited.
         try add(16, in: fleet)
         fleet.run(milliseconds: 100)
         #expect(differences(on: fleet[1]).count == 1)
         #expect(fleet.server("c", on: 1)?.counters.differences == 3)
     }
 
-    /// A member that has got a range with a snapshot has no checksum of its own, and waits for one in vain.
-    @Test func `the checksum of a member that was removed counts against nobody`() throws {
+    /// The leader never computes its own checksum for the range, as if it had skipped the range by installing a
+    /// snapshot, so the comparison stays pending until it times out.
+    @Test func `the checksum of a removed member is ignored`() throws {
         let fleet = try fleet(3)
         let leader = try #require(fleet.leader(of: "c"))
         let server = try #require(fleet.server("c", on: leader))
@@ -149,7 +150,7 @@ import Testing
         #expect(differences(on: fleet[leader]).isEmpty)
     }
 
-    @Test func `nodes of an earlier release are not compared, but count for the majority`() throws {
+    @Test func `voters of an earlier release are not compared, but count towards the size of a majority`() throws {
         let fleet = try fleet(3, older: 3)
         try #require(fleet.server("c", on: 2)).spoil(with: 5 as Int64)
         try add(10, in: fleet)
@@ -162,7 +163,7 @@ import Testing
         for number in 1...3 { #expect(fleet.server("c", on: number)?.failure == nil) }
     }
 
-    @Test func `three of five voters are a majority, even if another one runs an earlier release`() throws {
+    @Test func `three agreeing voters of five are a majority, even if a voter runs an earlier release`() throws {
         let fleet = try fleet(5, older: 5)
         let leader = try #require(fleet.leader(of: "c"))
         let spoilt = leader == 2 ? 3 : 2
@@ -173,7 +174,7 @@ import Testing
         #expect(fleet.run { isReplaced(old, on: spoilt, in: fleet) })
     }
 
-    @Test func `members of other programs are not compared`() throws {
+    @Test func `members that run different executables are not compared`() throws {
         let fleet = try fleet(3)
         for number in 1...3 { fleet[number].kernel.program = UInt64(number) }
         fleet.run(milliseconds: 300)
@@ -184,7 +185,7 @@ import Testing
     }
 
     @Test(arguments: [HaltDiffering.shipped, .all, .none])
-    func `machines that are not shipped with Flotilla halt only if the setting says so`(halts: HaltDiffering) throws {
+    func `a custom state machine halts on divergence only with the policy all`(halts: HaltDiffering) throws {
         let fleet = try fleet(3, machine: "versioned", machines: .versioned(FirstCode.self), halts: halts)
         let follower = try #require(fleet.leader(of: "c")) % 3 + 1
         let server = try #require(fleet.server("c", on: follower))
@@ -194,7 +195,7 @@ import Testing
         #expect((server.failure != nil) == (halts == .all))
     }
 
-    @Test func `a member that differs again after it was replaced stays halted`() throws {
+    @Test func `a member that diverges again after it was replaced stays halted`() throws {
         let fleet = try fleet(3)
         let follower = try #require(fleet.leader(of: "c")) % 3 + 1
         let first = try #require(fleet.server("c", on: follower))
@@ -207,7 +208,7 @@ import Testing
         #expect(second.failure != nil)
         fleet.run(milliseconds: 12_000)
         #expect(fleet.server("c", on: follower) === second && second.core.leader != nil && !second.isTracked)
-        // It still votes, and an operator can let it try again.
+        // An operator can recover the halted member by stopping and starting it.
         let name = try ClusterName("c")
         #expect(fleet[follower].kernel.stopServer(of: name) == nil)
         fleet.settle()
@@ -217,7 +218,7 @@ import Testing
         #expect(fleet.server("c", on: follower)?.failure == nil, "its log is correct")
     }
 
-    @Test func `a restarted member is compared by the entries that it has applied since`() throws {
+    @Test func `a restarted member takes part in comparisons without false reports of divergence`() throws {
         let fleet = try fleet(3)
         let follower = try #require(fleet.leader(of: "c")) % 3 + 1
         try add(12, in: fleet)

@@ -18,7 +18,7 @@ import Testing
         #expect(rules.needsUpgrade(to: .healing) == (level < 2))
     }
 
-    @Test func `an unmet peer delays an upgrade until an operator approves the level`() throws {
+    @Test func `a peer that has never connected delays a format upgrade until an operator approves it`() throws {
         var row = Roster.Node(try KernelFleet(1)[1].kernel.identity)
         row.offeredLevel = .healing
         var roster = Roster([row])

@@ -7,7 +7,7 @@ import Testing
 @Suite struct FoundingStateTests {
     private let initial = FoundingState(waitingFor: .seconds(1), now: .zero)
 
-    @Test func `an empty node waits longer after a refused claim`() throws {
+    @Test func `an empty node waits longer after an existing fleet has tried and failed to admit it`() throws {
         var state = initial
         let later = Instant.zero + .seconds(1)
         #expect(state.reasonToWait(with: Roster(), at: .zero) != nil)
@@ -16,7 +16,7 @@ import Testing
         #expect(state.reasonToWait(with: Roster(), at: later) != nil)
     }
 
-    @Test func `a merged or recovered fleet ID switches all rules`() throws {
+    @Test func `a merged or recovered fleet ID switches all rules to those of a founded fleet`() throws {
         let fleet = FleetID(high: 1, low: 1)
         var row = Roster.Node(try KernelFleet(1)[1].kernel.identity)
         row.facts.fleet = fleet

@@ -47,7 +47,7 @@ import Testing
         #expect(!features.keepsRoster)
     }
 
-    @Test func `the executable is remembered after a reconnection but not after a restart`() {
+    @Test func `a peer's executable checksum is kept after a reconnection but not after a restart`() {
         var features = RemoteCapabilities()
         features.notePing(newPing)
         features.noteHandshake(RemoteCapabilities())

@@ -5,9 +5,10 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Frames that lie or are cut: refused with an error, without a trap and without memory for what they promise.
+/// Tests that malformed and truncated frames are rejected with an error, without a trap and without allocating the
+/// memory that their length fields claim.
 @Suite struct BrokenFrameTests {
-    /// A commands frame of one good command and one item whose bytes `broken` writes.
+    /// Returns a `commands` frame with one valid command, followed by the bytes that `broken` writes.
     private func frame(to server: ServerUID, count: UInt32 = 2, _ broken: (inout ByteBuffer) -> Void) -> ByteBuffer {
         var buffer = ByteBuffer()
         buffer.writeFrame(.commands) { buffer in
@@ -33,14 +34,15 @@ import Testing
         var refusal: WireError?
         do throws(WireError) { try fleet[1].kernel.receive(&bytes, on: link) } catch { refusal = error }
         fleet.settle()
-        // What stood before the broken item was taken in, and the server goes on.
+        // Send another command, so that the caller can check that the member still works and has applied the command
+        // before the malformed item.
         let another = fleet.client(of: fleet[1])
         _ = another.add(1, to: server.uid)
         return (refusal, server)
     }
 
     @Test(arguments: [0xffff_ffff, 0x7fff_ffff, 9_000_000, 100] as [UInt32])
-    func `a length that lies is refused`(length: UInt32) throws {
+    func `a command whose length field exceeds the frame is rejected`(length: UInt32) throws {
         let (error, server) = try refusal { buffer in
             buffer.writeLittle(length)
             buffer.writeLittle(UInt32(0))
@@ -51,7 +53,7 @@ import Testing
         #expect(server.applied == 3, "the noop, the good command and the one after")
     }
 
-    @Test func `a command that is too long for the node is rejected alone`() throws {
+    @Test func `an oversized command is rejected without affecting the other commands in its frame`() throws {
         var configuration = KernelConfiguration()
         configuration.commandBytes = 1_000
         let fleet = try KernelFleet(1, configuration: configuration)
@@ -70,7 +72,7 @@ import Testing
         #expect(client.number(client.query(server.uid, .consistent)) == 4)
     }
 
-    @Test func `a count that lies is refused`() throws {
+    @Test func `a frame with a wrong command count is rejected`() throws {
         #expect(
             try refusal(count: 3) { CommandBatch.append(correlation: 2, into: &$0) { $0.writeLittle(UInt32(1)) } }.0
                 != nil)
@@ -103,7 +105,7 @@ import Testing
         #expect(CommandPrefix.Session(id: 2, serial: 8_192, lowestOpenSerial: 1).isInOrder)
     }
 
-    @Test func `a hundred thousand mutated frames of strangers and clients trap nothing`() throws {
+    @Test func `100,000 mutated frames from clients and unidentified connections cause no trap`() throws {
         let fleet = try KernelFleet(2)
         try fleet.start("c", on: [1, 2])
         let server = try #require(fleet.server("c", on: 1))
@@ -121,7 +123,8 @@ import Testing
             QueryBatch.setCount(1, from: FrameHeader.byteCount, in: &buffer)
         }
         for round in 0..<100_000 {
-            // A stranger, or a client: whatever it sends, the kernel answers or throws.
+            // Send a hello in most rounds, and leave the connection unidentified in the others. The kernel must respond
+            // or throw in both cases.
             let link = fleet[1].kernel.accepted()
             if round % 8 != 0 {
                 var hello = ByteBuffer()
@@ -133,9 +136,10 @@ import Testing
                 let place = 4 + Int(random.next() % UInt64(bytes.readableBytes - 4))
                 bytes.setInteger(UInt8(truncatingIfNeeded: random.next()), at: place)
             }
-            // A frame that has turned into the request to delete the cluster is no broken one.
+            // Skip a frame that has mutated into a request to delete the cluster, because that request would
+            // legitimately succeed.
             if bytes.getInteger(at: bytes.readerIndex + 4) == FrameType.deleteCluster.rawValue { continue }
-            // The error is what is asked for; what counts is that there is nothing worse.
+            // Ignore protocol errors, which are expected. The test checks only that the kernel does not trap.
             try? fleet[1].kernel.receive(&bytes, on: link.id)
             fleet[1].kernel.closed(link.id, reason: "the round is over")
             if round % 1_000 == 0 { fleet.settle() }
@@ -145,7 +149,7 @@ import Testing
         #expect(client.results[number] != nil)
     }
 
-    @Test func `mutated frames behind a node's hello trap nothing`() throws {
+    @Test func `mutated frames from a connected node cause no trap`() throws {
         var rig = try FrameRig()
         var random = SplitMix64(seed: 8)
         let frames = FrameVector.all.map(rig.frame)

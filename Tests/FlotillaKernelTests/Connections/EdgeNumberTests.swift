@@ -7,14 +7,13 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Numbers at the edges of their range, in the frames that a running node gets.
+/// Tests a running node with frames that contain boundary values in their numeric fields.
 @Suite struct EdgeNumberTests {
     private static let longEdges: [UInt64] = [0, 1, 1 << 62, 1 << 63, .max]
     private static let shortEdges: [UInt32] = [0, 1, 1 << 30, 1 << 31, .max]
 
-    /// Every frame that differs from one in a single number, by the place of the number: the frame's length and
-    /// whatever
-    /// stands behind its type.
+    /// Returns copies of `frame` with one boundary value each, grouped by byte offset. The offsets cover the length
+    /// field and everything after the frame's type.
     private func variants(of frame: [UInt8]) -> [[[UInt8]]] {
         ([0] + Array(8..<frame.count)).map { place in
             var variants: [[UInt8]] = []
@@ -24,7 +23,7 @@ import Testing
         }
     }
 
-    /// How much memory the process has ever laid out, touched or not, in KiB; zero where nobody can tell.
+    /// Returns the peak virtual memory size of the process in KiB, or zero if the platform does not report it.
     private func peakMemory() -> Int {
         let status = (try? String(contentsOfFile: "/proc/self/status", encoding: .utf8)) ?? ""
         let line = status.split(separator: "\n").first { $0.hasPrefix("VmPeak:") }
@@ -32,14 +31,14 @@ import Testing
     }
 
     @Test(arguments: FrameVector.all, FrameRig.Sender.allCases)
-    func `no number in any frame harms another cluster`(vector: FrameVector, sender: FrameRig.Sender) throws {
+    func `boundary values in frames harm no other cluster`(vector: FrameVector, sender: FrameRig.Sender) throws {
         let memory = peakMemory()
         var rig = try FrameRig()
         var spares = 8
         for variants in variants(of: rig.frame(of: vector)) {
             for frame in variants { try rig.send(frame, by: sender) }
             rig.fleet.settle()
-            // Some frames end the cluster that they are about, whatever their numbers.
+            // Some frames legitimately delete or disable their target cluster, so start again with a new rig.
             guard rig.isSpent, spares > 0 else { continue }
             #expect(rig.servesOther())
             spares -= 1
@@ -47,17 +46,17 @@ import Testing
         }
         rig.fleet.run(milliseconds: 1_500)
         #expect(rig.servesOther())
-        // A length or a count of 32 bits that is believed lays out 4 GiB at least.
+        // Trusting an unchecked 32-bit length or count would allocate at least 4 GiB.
         #expect(peakMemory() - memory < 3 << 20)
     }
 
-    @Test func `there are frames to try`() { #expect(FrameVector.all.count > 90) }
+    @Test func `many sample frames exist`() { #expect(FrameVector.all.count > 90) }
 
-    @Test func `no number in a node's hello harms anybody else`() throws {
+    @Test func `boundary values in a node's hello harm no cluster`() throws {
         var rig = try FrameRig()
         for variants in variants(of: rig.hello()) {
             for frame in variants {
-                // Twice: the second is compared with what the first has said.
+                // Send the hello twice, because the second hello is compared with the values stored from the first.
                 for _ in 0..<2 {
                     let link = rig.kernel.accepted().id
                     var buffer = ByteBuffer(bytes: frame)
@@ -71,7 +70,7 @@ import Testing
         }
     }
 
-    @Test func `no number in an entry harms another cluster, or sets a clock beyond all clocks`() throws {
+    @Test func `boundary values in an entry neither harm another cluster nor overflow the log clock`() throws {
         for edge in Self.longEdges {
             for field in [8, 16, 24] {
                 let rig = try FrameRig()
@@ -98,7 +97,7 @@ import Testing
         }
     }
 
-    @Test func `a term that is far above all others leaves the cluster with a leader`() throws {
+    @Test func `messages with an implausibly high term are ignored, and the cluster keeps a leader`() throws {
         for edge in [1 << 33, 1 << 62] as [UInt64] {
             let rig = try FrameRig()
             let request = VoteRequest(kind: .transfer, term: Term(edge), lastIndex: 1_000, lastTerm: Term(edge))
@@ -110,7 +109,7 @@ import Testing
         }
     }
 
-    @Test func `a start count that no node has is not believed of the disk either`() throws {
+    @Test func `an impossibly high incarnation recovered from disk does not lock out the peer`() throws {
         let fleet = try KernelFleet(2)
         fleet.run(milliseconds: 100)
         fleet.kill(fleet[1])
@@ -123,7 +122,7 @@ import Testing
         #expect(fleet.run { fleet[1].kernel.peersByID[other.id]?.isUp == true })
     }
 
-    @Test func `no more memory is reserved for a frame than four times what has come of it`() {
+    @Test func `the memory reserved for a frame is at most four times the bytes received so far`() {
         func room(_ length: UInt32, come: Int) -> Int? {
             var buffer = ByteBuffer(integer: length, endianness: .little)
             buffer.writeRepeatingByte(0, count: come - 4)

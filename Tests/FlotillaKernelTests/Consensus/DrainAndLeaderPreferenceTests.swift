@@ -5,7 +5,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Nodes that are drained, or lead only as a last resort.
+/// Tests nodes that are drained, or that host leaders only as a last resort.
 @Suite struct DrainAndLeaderPreferenceTests {
     private let fleet: KernelFleet
 
@@ -24,7 +24,7 @@ import Testing
     }
 
     @Test(arguments: [true, false])
-    func `a drained node gets no leader until it is undrained or restarted`(restarts: Bool) throws {
+    func `transfers to a drained node fail until it is undrained or restarted`(restarts: Bool) throws {
         drain(2)
         #expect(try transfer(to: 2)?.failure?.code == .refused)
         if restarts { try fleet.restart(2) } else { drain(2, false) }
@@ -32,7 +32,7 @@ import Testing
         #expect(try transfer(to: 2) == .done)
     }
 
-    @Test func `a drain ends by itself after ten minutes`() throws {
+    @Test func `a drain expires automatically after ten minutes`() throws {
         let fleet = try KernelFleet(1)
         #expect(fleet.ask(.fleet(.drainNode(true)), at: 1) == .done)
         fleet.now = fleet.now + .seconds(598)
@@ -42,7 +42,7 @@ import Testing
     }
 
     @Test(arguments: [2, 3])
-    func `an election passes over a drained node`(drained: Int) throws {
+    func `an election prefers a node that is not drained`(drained: Int) throws {
         drain(drained)
         for _ in 0..<4 {
             fleet.kill(fleet[1])
@@ -53,7 +53,7 @@ import Testing
         }
     }
 
-    @Test func `a drained node leads if only its log is complete`() throws {
+    @Test func `a member on a drained node becomes leader if no other member has a complete log`() throws {
         drain(2)
         fleet.kill(fleet[3])
         #expect(try fleet.add(1, at: 1) == 1)
@@ -62,7 +62,7 @@ import Testing
         #expect(try fleet.servingLeader().node == 2)
     }
 
-    @Test func `a node of last resort leads only until another can`() throws {
+    @Test func `a last-resort node keeps leadership only until another member can become leader`() throws {
         try fleet.restart(2) { $0.leadsAsLastResort = true }
         fleet.run(milliseconds: 500)
         #expect(try transfer(to: 2)?.failure?.code == .refused)
@@ -74,7 +74,7 @@ import Testing
         #expect(try fleet.run { fleet.leader(of: "c") == 3 } && fleet.add(1, at: 3) == 2)
     }
 
-    @Test func `a node of last resort does not hand over to a member that applies nothing`() throws {
+    @Test func `a last-resort node does not transfer leadership to a halted member`() throws {
         for number in 1...2 { try fleet.restart(number) { $0.leadsAsLastResort = true } }
         let halted = try #require(fleet.server("c", on: 3))
         fleet[3].kernel.halt(

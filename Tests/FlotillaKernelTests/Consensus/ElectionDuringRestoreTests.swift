@@ -6,11 +6,12 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// Members that are still making their machines from snapshots, which takes long with a large state.
+/// Tests elections while a member is still loading its state machine from a snapshot, which is slow for a large state.
 @Suite struct ElectionDuringRestoreTests {
-    /// One member was restarted and still reads its state when the leader is killed. The third has its state.
+    /// A restarted member is still loading its snapshot when the leader is killed. The third member's state machine is
+    /// ready.
     @Test(arguments: [1, 2, 3])
-    func `a member that has its state leads, and not one that still reads it`(restarted: Int) async throws {
+    func `an election prefers a member that is not loading a snapshot`(restarted: Int) async throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", machine: "kv", on: [1, 2, 3])
         let files = try await FleetFiles(fleet)

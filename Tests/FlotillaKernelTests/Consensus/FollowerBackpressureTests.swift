@@ -9,7 +9,7 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// A follower has no room for segments, so its entries stay in memory.
+/// Tests a follower that has no disk space for segments, so that its entries accumulate in memory.
 @Suite struct FollowerBackpressureTests {
     private static let limit = 200_000
     private static let value = String(repeating: "v", count: 10_000)
@@ -47,7 +47,7 @@ import Testing
         return (client, client.submit([command], to: leader.server.uid)[0])
     }
 
-    @Test func `a follower keeps to the memory limit, and catches up when it has room`() async throws {
+    @Test func `a follower stays within the memory limit, and catches up when disk space is free`() async throws {
         await put(60)
         #expect(fleet[full].kernel.entryMemory.bytes < Self.limit + 11_000)
         #expect(fleet[full].kernel.isFull && follower.counters.appendsHeldBack > 0)
@@ -56,8 +56,9 @@ import Testing
         #expect(await files.run { follower.applied == leader.server.applied })
     }
 
-    /// The third member is gone while a command is under way.
-    @Test func `a full follower takes a change of members and the commands before it, and no more come`() async throws {
+    /// The third member crashes just before a command is submitted, so the cluster needs the full follower in order to
+    /// commit.
+    @Test func `a full follower accepts a member change and earlier commands, but new commands fail`() async throws {
         await put(20)
         fleet.kill(fleet[third])
         let waiting = submit()
@@ -73,9 +74,9 @@ import Testing
         #expect(refused.client.rejections[refused.number]?.message.contains("\(fleet[full].name)") == true)
     }
 
-    @Test func `a needed follower far above its limit goes on as soon as its disk has room`() async throws {
+    @Test func `a follower far above its memory limit resumes as soon as its disk has space`() async throws {
         await put(20)
-        // As if other clusters had entries that they can't commit.
+        // Simulate memory that is used by uncommitted entries of other clusters.
         fleet[full].kernel.entryMemory.occupy(3 * Self.limit)
         fleet.kill(fleet[third])
         let waiting = submit()
@@ -85,7 +86,7 @@ import Testing
         #expect(await files.run(atMost: 30_000) { waiting.client.results[waiting.number] != nil })
     }
 
-    @Test func `a small cluster goes on when a large one has filled all nodes`() async throws {
+    @Test func `a small cluster keeps accepting commands when a large cluster has filled all nodes`() async throws {
         try fleet.start("small", machine: "kv", on: [1, 2, 3])
         for node in 1...3 { files.disk(node).isFull.withLock { $0 = true } }
         var refusal: FlotillaError?
@@ -100,16 +101,16 @@ import Testing
         #expect(await files.put("k", "v", of: "small"))
     }
 
-    @Test func `a full follower takes the noop of a new leader`() async throws {
+    @Test func `a full follower accepts the no-op entry of a new leader`() async throws {
         await put(20)
-        // From then on it campaigns later than the third member.
+        // Wait until the node is considered full, so that its member campaigns later than the third member.
         #expect(await files.run { fleet[full].kernel.isFull })
         fleet.kill(fleet[leader.node])
         #expect(await files.run { fleet.server("c", on: third)?.core.readyToServe == true })
         #expect(await files.get("k", on: third, .consistent) == Self.value)
     }
 
-    @Test func `a follower that restarts without room learns what is committed`() async throws {
+    @Test func `a follower that restarts with a full disk still learns the commit index`() async throws {
         await put(3)
         fleet.kill(fleet[full])
         await put(1)
@@ -123,14 +124,15 @@ import Testing
         #expect(restarted.core.lastIndex == last)
     }
 
-    @Test func `entries of the same turn count against the limit`() {
+    @Test func `entries in the open batch count towards the memory limit`() {
         #expect(!fleet[full].kernel.needsBackpressure)
         fleet[full].kernel.open.bytes = ByteBuffer(repeating: 0, count: Self.limit)
         #expect(fleet[full].kernel.needsBackpressure)
     }
 
-    /// With one command the leader is sending without waiting for replies. With more it has a probe in flight.
-    @Test(arguments: [1, 3]) func `a follower that has room again does not wait for the leader's timeout`(
+    /// After one command, the leader is still pipelining entries to the follower. After more commands, the leader is
+    /// waiting for the reply to a probe.
+    @Test(arguments: [1, 3]) func `a follower with free space again catches up before any timeout`(
         count: Int
     ) async {
         fleet[full].status.diskFull = true
@@ -143,7 +145,7 @@ import Testing
         #expect(follower.core.lastIndex == leader.server.core.lastIndex)
     }
 
-    @Test func `a follower asks for commands as soon as its flush has freed memory`() async throws {
+    @Test func `a follower requests the declined commands as soon as a flush has freed memory`() async throws {
         await put(25)
         let (last, flushed) = (follower.core.lastIndex, follower.log.flushed)
         files.disk(full).isFull.withLock { $0 = false }
@@ -151,7 +153,7 @@ import Testing
         #expect(follower.core.lastIndex > last)
     }
 
-    @Test func `a follower whose log has no room takes no commands`() async throws {
+    @Test func `a follower whose write-ahead log disk is full accepts no commands`() async throws {
         fleet[full].status.diskFull = true
         fleet[full].kernel.walCompleted([], status: fleet[full].status)
         let last = follower.core.lastIndex

@@ -6,13 +6,14 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Members whose code is too old for what their cluster runs. After a restart they learn that only when they apply it.
+/// Tests members whose code does not support the cluster's state machine version. After a restart, they discover this
+/// only when they replay the upgrade.
 @Suite struct HaltedLeaderHandoverTests {
-    /// Nodes 1 and 2 have old code, the others new code, and the cluster runs the new version
-    /// (`MachineUpgrade.quorum`). Nodes 1 and 2 are halted and don't campaign. Then all nodes are restarted, so that 1
-    /// and 2 don't know that they can't serve.
+    /// Nodes 1 and 2 run old code, and the cluster upgrades to a new version with `MachineUpgrade.quorum`. The members
+    /// on nodes 1 and 2 halt and do not campaign. All nodes then restart, so that these members no longer know that
+    /// they cannot serve.
     @Test(arguments: [3, 5])
-    func `a leader that can't run the cluster's machine hands over to a member that can`(count: Int) throws {
+    func `a leader with outdated code transfers leadership to a capable member`(count: Int) throws {
         var configuration = KernelConfiguration()
         configuration.machineUpgrade = .quorum
         let fleet = try KernelFleet(count, machines: .versioned(FirstCode.self), configuration: configuration)
@@ -28,7 +29,8 @@ import Testing
         #expect(try add(fleet) != nil, "the cluster serves while a node with new code leads")
 
         for number in 1...count { fleet.kill(fleet[number]) }
-        // A node with old code leads, since it is started first. A majority of five needs one more node.
+        // Start the nodes with old code first, so that one of them hosts the leader. A cluster of five needs a third
+        // node for a majority.
         for number in 1...(count == 3 ? 2 : 3) { try fleet.restart(fleet[number]) }
         #expect(fleet.run { fleet.leader(of: "c") != nil })
         for number in (count == 3 ? 3 : 4)...count { try fleet.restart(fleet[number]) }
@@ -44,7 +46,7 @@ import Testing
         fleet.run(milliseconds: 2_000)
     }
 
-    /// The reply to a command at the leader.
+    /// Sends an addition to the leader, and returns the reply, or `nil` if there is none within a second.
     private func add(_ fleet: KernelFleet) throws -> Int64? {
         let leader = try #require(fleet.leader(of: "c"))
         let client = fleet.client(of: fleet[leader])

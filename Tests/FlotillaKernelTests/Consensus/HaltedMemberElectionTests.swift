@@ -9,7 +9,7 @@ private protocol Code: Sendable { static var range: ClosedRange<MachineVersion> 
 private enum Old: Code { static let range: ClosedRange<MachineVersion> = 0...0 }
 private enum New: Code { static let range: ClosedRange<MachineVersion> = 0...2 }
 
-/// A sum in two versions. The old one fails at 13.
+/// A state machine that sums numbers, in an old and a new release. The old release throws on the command 13.
 private struct Sum<Kind: Code>: StateMachine {
     struct Broken: Error {}
     static var versions: ClosedRange<MachineVersion> { Kind.range }
@@ -32,10 +32,11 @@ private struct Sum<Kind: Code>: StateMachine {
     }
 }
 
-/// Members whose machine has failed, or is not made yet, lead only if no other member can.
+/// Tests that a member whose state machine has failed or is not loaded is the leader only while no other member can be.
 @Suite struct HaltedMemberElectionTests {
-    /// Node 3 lacks the machine. It acknowledges a command that node 2 has not received when the leader is killed.
-    @Test func `commands that a halted member has acknowledged are served by the others`() throws {
+    /// Node 3 lacks the state machine, and so is halted. It acknowledges a command that node 2 has not received when
+    /// the leader is killed.
+    @Test func `commands that only a halted follower has acknowledged survive the leader's crash`() throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         #expect(fleet.leader(of: "c") == 1)
@@ -58,9 +59,9 @@ private struct Sum<Kind: Code>: StateMachine {
         #expect(other.number(other.add(1, to: try #require(fleet.server("c", on: 2)).uid)[0]) == 6)
     }
 
-    /// The code of nodes 1 and 2 is too old for what the cluster runs, as in HaltedLeaderHandoverTests; node 3 can run
-    /// it. After a restart 1 or 2 leads for a moment.
-    @Test func `a leader with the wrong code does not fail its clients' commands`() throws {
+    /// Only node 3 supports the cluster's state machine version, as in `HaltedLeaderHandoverTests`. After a restart,
+    /// the member on node 1 or 2 is briefly the leader.
+    @Test func `a leader with outdated code returns retryable errors instead of halted`() throws {
         var configuration = KernelConfiguration()
         configuration.machineUpgrade = .quorum
         let fleet = try KernelFleet(3, machines: Sum<Old>.registry, configuration: configuration)
@@ -94,9 +95,9 @@ private struct Sum<Kind: Code>: StateMachine {
         #expect([.transferring, .notLeader].contains(client.rejection(late)?.code))
     }
 
-    /// All have halted at a command. Then nodes 2 and 3 get fixed code, one after the other; the leader still has the
-    /// old code.
-    @Test func `a leader whose machine has failed hands over to a member whose machine works`() throws {
+    /// All members halt at the same command. Nodes 2 and 3 then restart with fixed code, while the leader keeps the old
+    /// code.
+    @Test func `a leader whose state machine has failed transfers leadership to a working member`() throws {
         let fleet = try KernelFleet(3, machines: Sum<Old>.registry)
         try fleet.start("c", machine: "sum", on: [1, 2, 3])
         #expect(fleet.leader(of: "c") == 1)

@@ -8,7 +8,8 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// The leader lacks the machine. The only other member that is up can serve, but is still installing a snapshot.
+/// Tests a leader whose node lacks the state machine, while the only other running member is still installing a
+/// snapshot.
 @Suite(.serialized) struct HandoverDuringSnapshotTests {
     @Test(arguments: [0, 8_000]) func `commands do not fail while a healthy member installs a snapshot`(
         restoring: Int

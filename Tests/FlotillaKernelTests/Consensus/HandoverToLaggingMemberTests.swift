@@ -5,7 +5,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// The leader lacks the machine. The only other member that is up can serve, but is far behind.
+/// Tests a leader whose node lacks the state machine, while the only other running member lags far behind.
 @Suite struct HandoverToLaggingMemberTests {
     @Test func `commands do not fail while a healthy member catches up`() throws {
         var configuration = KernelConfiguration()
@@ -23,7 +23,8 @@ import Testing
             fleet.run(milliseconds: 50)
         }
         fleet.run(milliseconds: 1_500)
-        // All nodes stop. Node 1 comes back without the machine, node 3 with it. A hundred entries arrive in 40 ms.
+        // Stop all nodes, and restart node 1 without the state machine and node 3 with it. The network delay limits
+        // replication to 100 entries per 40 ms.
         fleet.kill(fleet[1])
         fleet.kill(fleet[2])
         fleet.machinesOfNodes[fleet[1].name] = MachineRegistry()

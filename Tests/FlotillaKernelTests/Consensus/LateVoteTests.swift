@@ -4,14 +4,14 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A vote that was slow to reach the disk arrives after its candidate was restarted.
+/// Tests a vote that is delayed by a slow disk, and arrives after the candidate has restarted.
 @Suite struct LateVoteTests {
     @Test func `members have the same state after a leader was killed and a disk has stalled`() throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         fleet.run(milliseconds: 500)
         #expect(fleet.leader(of: "c") == 1)
-        // The disk of node 3 stalls; node 2 is elected by node 1.
+        // Stall the disk of node 3, so that node 2 is elected with only the vote of node 1.
         fleet[3].hasPromptDisk = false
         fleet.client(of: fleet[1]).ask(
             .transferLeadership(
@@ -19,10 +19,11 @@ import Testing
         #expect(fleet.run { fleet.leader(of: "c") == 2 })
         fleet.run(milliseconds: 1_500)
         let term = try #require(fleet.server("c", on: 2)).core.term
-        // Nodes 1 and 2 are killed, with commands that are not on node 2's disk. Node 3 has them in memory.
+        // Append commands that are not durable on node 2 but reach the memory of node 3, and then kill nodes 1 and 2.
         fleet[2].hasPromptDisk = false
         _ = fleet.client(of: fleet[2]).add(5, 5, 5, to: try #require(fleet.server("c", on: 2)).uid)
-        // Node 3 has acknowledged nothing in this term, so only a new connection brings it the commands.
+        // Reconnect node 3, because it has acknowledged nothing in this term and the leader resends entries to it only
+        // on a new connection.
         fleet.cut(fleet[2], fleet[3])
         fleet.heal()
         fleet.run(milliseconds: 700)

@@ -8,7 +8,7 @@ import Testing
         ByteBuffer(repeating: UInt8(truncatingIfNeeded: number), count: 1 + number * 37 % 5_000)
     }
 
-    @Test func `a copy never changes, however many follow and whichever are dropped`() {
+    @Test func `a copy stays unchanged while later copies are made and released`() {
         var chunk = SharedChunk()
         var kept: [(number: Int, copy: ByteBuffer)] = []
         for number in 0..<3_000 {
@@ -18,7 +18,7 @@ import Testing
         #expect(kept.allSatisfy { $0.copy == bytes($0.number) })
     }
 
-    @Test func `who writes to a copy changes no other`() {
+    @Test func `writing to one copy does not change another copy`() {
         var chunk = SharedChunk()
         var first = chunk.copy(ByteBuffer(string: "one"))
         let second = chunk.copy(ByteBuffer(string: "two"))
@@ -33,7 +33,7 @@ import Testing
         #expect(copy == long)
     }
 
-    @Test func `memory whose copies are gone is used again`() {
+    @Test func `a chunk's memory is reused after its copies are released`() {
         var chunk = SharedChunk()
         var addresses: Set<UnsafeRawPointer?> = []
         for _ in 0..<100 {

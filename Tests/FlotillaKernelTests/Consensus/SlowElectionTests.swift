@@ -4,7 +4,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Elections in which messages take longer than the members wait for them.
+/// Tests elections in which the network delay exceeds the election timeouts.
 @Suite struct SlowElectionTests {
     /// Two of three members are up, and every message is slow.
     @Test(arguments: [200, 450, 550, 1_000])

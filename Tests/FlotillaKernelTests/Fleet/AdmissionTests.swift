@@ -5,9 +5,9 @@ import Testing
 
 @testable import FlotillaKernel
 
-@Suite("A founded fleet")
+@Suite("Admission of nodes to a fleet that has a fleet ID")
 struct AdmissionTests {
-    /// The nodes 1 and 2 are one fleet, and node 3 is another. Each has a cluster on its last node.
+    /// Returns two separate fleets: nodes 1 and 2, and node 3. Each fleet has one cluster, on its last node.
     private func twoFleets() throws -> KernelFleet {
         let fleet = try KernelFleet.healing("aa")
         try fleet.create(size: 1, on: [2])
@@ -16,7 +16,7 @@ struct AdmissionTests {
     }
 
     @Test(arguments: ["n1", "s1"])
-    func `is not joined to another by a new node with a wrong peer`(name: String) throws {
+    func `a new node with peers in two fleets does not merge the fleets`(name: String) throws {
         let fleet = try twoFleets()
         let new = try fleet.addNode("n4", peers: [name: 3, "n2": 2])
         fleet.run(milliseconds: 5_000)
@@ -25,7 +25,7 @@ struct AdmissionTests {
         #expect(name == "s1" || fleet.sees(new, 2))
     }
 
-    @Test func `has the names of both after it has met another`() throws {
+    @Test func `after two fleets are merged, the catalogue contains the cluster names of both`() throws {
         let fleet = try twoFleets()
         #expect(fleet.ask(.meetNode(fleet[3].name, fleet[3].address, timeoutMilliseconds: 5_000), at: 1) == .done)
         fleet.run(milliseconds: 6_000)
@@ -39,7 +39,7 @@ struct AdmissionTests {
     }
 
     @Test(arguments: [false, true])
-    func `keeps a replaced host out`(isFirst: Bool) throws {
+    func `a host that was replaced cannot reconnect under its old name`(isFirst: Bool) throws {
         let fleet = try KernelFleet.healing("aaa")
         try fleet.create()
         fleet.kill(fleet[3])
@@ -57,7 +57,7 @@ struct AdmissionTests {
         #expect(fleet.voters(of: "d") == [1, 2, new])
     }
 
-    @Test func `returns to a disk that is mounted after its members were rebuilt`() throws {
+    @Test func `a node's original data directory is reinstated if it is mounted after a rebuild`() throws {
         let fleet = try KernelFleet.healing("aaa")
         try fleet.create()
         let disk = fleet[3].id

@@ -8,9 +8,10 @@ import Testing
 
 @testable import FlotillaKernel
 
-@Suite("Nodes of a founded fleet that start with empty disks")
+@Suite("Nodes of an existing fleet that restart with empty data directories")
 struct EmptyDiskTests {
-    /// The seeds n1 and n2 name only each other, and have just lost their disks. The cluster "c" is on n3.
+    /// Returns a fleet whose seed nodes n1 and n2 list only each other as peers, and have just restarted with empty
+    /// data directories. The cluster "c" is on n3.
     private func emptySeeds(hasOlderSurvivor: Bool) throws -> KernelFleet {
         let fleet = try KernelFleet.healing("aa")
         try fleet.addNode("n3", peers: ["n1": 1])
@@ -29,7 +30,7 @@ struct EmptyDiskTests {
         return fleet
     }
 
-    @Test func `join as candidates when their fleet dials them`() throws {
+    @Test func `empty nodes rejoin as candidates when their fleet connects to them`() throws {
         let fleet = try emptySeeds(hasOlderSurvivor: false)
         #expect(
             try fleet.tryStart(id: 5, on: [1, 2], .named)?.failure?.message.contains("flotilla node rebuild n1") == true
@@ -39,7 +40,7 @@ struct EmptyDiskTests {
         #expect(fleet.obstacle(of: 1)?.hasPrefix("the fleet expects another data directory") == true)
     }
 
-    @Test func `create nothing while a node of release 0.4 dials them`() throws {
+    @Test func `empty nodes create no cluster while a node of release 0.4 tries to connect to them`() throws {
         let fleet = try emptySeeds(hasOlderSurvivor: true)
         fleet.run(milliseconds: 20_000)
         #expect(
@@ -51,7 +52,7 @@ struct EmptyDiskTests {
         #expect(fleet.obstacle(of: 1) == nil)
     }
 
-    @Test func `do not act for their names, except for addMember`() throws {
+    @Test func `an empty node is not treated as its predecessor, except when a member is added to it`() throws {
         let fleet = try KernelFleet.healing("aaaa")
         try fleet.create(on: [1, 2, 3])
         let disk = fleet[4].id
@@ -67,7 +68,7 @@ struct EmptyDiskTests {
         #expect(try fleet.changeMembers(.add(on: fleet[4].name, .voter))?.changed != nil && fleet.voters().contains(4))
     }
 
-    @Test func `leave a member that is reported if the mounted disk refuses it`() throws {
+    @Test func `a member that the node's remounted data directory refuses to host is reported`() throws {
         let fleet = try KernelFleet.healing("aaa")
         try fleet.create("d")
         let disk = fleet[3].id
@@ -79,7 +80,7 @@ struct EmptyDiskTests {
         #expect(fleet.run { fleet.summary()?.obstacle.hasPrefix("c@n3 is not running: node n3 is leaving") == true })
     }
 
-    @Test func `are rebuilt although an earlier empty disk ranks higher`() throws {
+    @Test func `an empty node is rebuilt even if an earlier empty data directory has a higher ID`() throws {
         let fleet = try KernelFleet.healing("aaa")
         try fleet.create()
         for number in [9, 8 as UInt64] {

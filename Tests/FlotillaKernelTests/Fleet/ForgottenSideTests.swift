@@ -4,7 +4,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A member has gone on alone, and its fleet has forgotten the nodes of the others. Then these return.
+/// Tests nodes that return after a shrink has excluded their members and `node forget` has removed them from the fleet.
 @Suite struct ForgottenSideTests {
     private let fleet: KernelFleet
 
@@ -32,9 +32,10 @@ import Testing
         #expect(kernel.servers.runningCount == 0 && kernel.stopped.all.map(\.core.term) == [term], "nothing is deleted")
     }
 
-    /// - Parameter delay: how long frames to the survivor take, in milliseconds. The other two are faster.
+    /// - Parameter delay: the network delay to the surviving node, in milliseconds. Frames between the two forgotten
+    ///   nodes are not delayed.
     @Test(arguments: [0, 600])
-    func `forgotten nodes elect no leader, and serve nothing`(delay: Int) throws {
+    func `forgotten nodes elect no leader and serve no clients`(delay: Int) throws {
         fleet.delay = { [fleet] _, to in .milliseconds(to === fleet[1] ? delay : 0) }
         for number in 2...3 { try fleet.restart(fleet[number]) }
         fleet.run(milliseconds: 3_000)
@@ -42,7 +43,7 @@ import Testing
         #expect(try fleet.add(1, at: 1) == 3)
     }
 
-    @Test func `a node remembers that it is forgotten`() throws {
+    @Test func `a node still knows after a restart that it was forgotten`() throws {
         for number in 2...3 { try fleet.restart(fleet[number]) }
         fleet.run(milliseconds: 200)
         fleet.kill(fleet[1])
@@ -54,7 +55,7 @@ import Testing
         for number in 2...3 { expectNoService(from: number, term: 1) }
     }
 
-    @Test func `a side that has led in the meantime stops once it reaches the fleet`() throws {
+    @Test func `forgotten nodes that have elected a leader stop as soon as they reach the fleet`() throws {
         for number in 2...3 {
             fleet.cut(fleet[1], fleet[number])
             try fleet.restart(fleet[number])
@@ -67,7 +68,7 @@ import Testing
         for number in 2...3 { expectNoService(from: number, term: server.core.term) }
     }
 
-    @Test func `two sides that have forgotten each other both go on`() throws {
+    @Test func `two nodes that have forgotten each other both keep running separately`() throws {
         fleet.cut(fleet[1], fleet[2])
         try fleet.restart(fleet[2])
         try goOnAlone(2, forgetting: [1])
@@ -78,7 +79,7 @@ import Testing
         #expect(try fleet.add(1, at: 1) == 3 && fleet.add(1, at: 2) == 2)
     }
 
-    @Test func `a starting node waits a second at most for one that does not answer`() throws {
+    @Test func `a starting node delays elections by at most a second for an unresponsive peer`() throws {
         let fleet = try KernelFleet(2)
         try fleet.start("c", on: [1])
         fleet.delay = { _, _ in nil }

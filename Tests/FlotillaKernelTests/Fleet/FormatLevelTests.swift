@@ -7,9 +7,10 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// Entries get new contents only once the nodes of all members have marked their data directories.
+/// Tests that a cluster uses a new format level only after the nodes of all its members have written that level to
+/// their data directories.
 @Suite struct FormatLevelTests {
-    /// Three nodes of an earlier release, with a cluster.
+    /// Returns a fleet of three nodes that run an earlier release and host the cluster `c`.
     private func olderFleet(_ upgrade: MachineUpgrade) throws -> KernelFleet {
         var configuration = KernelConfiguration()
         configuration.machineUpgrade = upgrade
@@ -28,13 +29,13 @@ import Testing
         }
     }
 
-    /// The levels of all directories, and of all members of `c`.
+    /// Returns the set of format levels of all data directories and of all members of `c`.
     private func levels(_ fleet: KernelFleet) -> Set<FormatLevel?> {
         Set(fleet.nodes.map(\.formatLevel) + (1...3).map { fleet.server("c", on: $0)?.core.configuration.formatLevel })
     }
 
     @Test(arguments: MachineUpgrade.allCases)
-    func `a new cluster on new nodes begins at the highest level`(upgrade: MachineUpgrade) throws {
+    func `a new cluster on new nodes starts at the highest format level`(upgrade: MachineUpgrade) throws {
         var configuration = KernelConfiguration()
         configuration.machineUpgrade = upgrade
         let fleet = try KernelFleet(3, configuration: configuration)
@@ -42,7 +43,7 @@ import Testing
         #expect(levels(fleet) == [.highest] && fleet.server("c", on: 3)?.core.configurationIndex == .zero)
     }
 
-    @Test func `the level rises when the last node is upgraded, and not before`() throws {
+    @Test func `the format level is raised only when the last node is upgraded`() throws {
         let fleet = try olderFleet(.all)
         try upgrade(1...2, of: fleet)
         let member = try #require(fleet.server("c", on: 3)).uid
@@ -59,7 +60,7 @@ import Testing
     }
 
     @Test(arguments: [MachineUpgrade.manual, .quorum])
-    func `with other settings only an operator raises the level`(setting: MachineUpgrade) throws {
+    func `in manual and quorum mode, only an operator raises the format level`(setting: MachineUpgrade) throws {
         let fleet = try olderFleet(setting)
         try upgrade(1...3, of: fleet)
         for number in 1...3 { try fleet.restart(number) }
@@ -71,7 +72,7 @@ import Testing
         #expect(fleet.run { levels(fleet) == [.moves] })
     }
 
-    @Test func `an approval that times out does not claim that the level is reached`() throws {
+    @Test func `an approval that times out does not claim that the format level is reached`() throws {
         let fleet = try olderFleet(.manual)
         try upgrade(1...3, of: fleet)
         fleet[1].savesRosterPromptly = false
@@ -81,7 +82,7 @@ import Testing
         #expect(client.response(asked)?.failure?.message.hasSuffix("is approved, and not reached yet") == true)
     }
 
-    @Test func `a cluster keeps its level until each member's directory is marked`() throws {
+    @Test func `a cluster keeps its format level until all of its nodes have stored the new level`() throws {
         let fleet = try olderFleet(.manual)
         try upgrade(1...3, of: fleet)
         fleet[3].savesRosterPromptly = false
@@ -95,7 +96,7 @@ import Testing
             fleet.run { ["c", "d"].allSatisfy { fleet.server($0, on: 3)?.core.configuration.formatLevel == .moves } })
     }
 
-    @Test func `a node that has gone back to an earlier release offers no level any more`() throws {
+    @Test func `a node that was rolled back to an earlier release prevents a format upgrade`() throws {
         let fleet = try olderFleet(.all)
         try upgrade(1...2, of: fleet)
         fleet.olderNodes.insert(fleet[1].name)
@@ -107,14 +108,14 @@ import Testing
         #expect(levels(fleet) == [.original])
     }
 
-    @Test func `a new node takes on no level before it has met its peers`() throws {
+    @Test func `a new node does not raise its format level until it has connected to its peers`() throws {
         let fleet = try KernelFleet(2)
         fleet.kill(fleet[2])
         fleet.run(milliseconds: 2_000)
         #expect(fleet[1].formatLevel == .original)
     }
 
-    @Test func `a node of an earlier release gets members only of clusters at the original level`() throws {
+    @Test func `a node of an earlier release can host only clusters at the original format level`() throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         fleet.olderNodes = [try NodeName("n4")]
@@ -127,7 +128,7 @@ import Testing
         #expect(fleet.server("d", on: 4)?.core.configuration.formatLevel == .original)
     }
 
-    @Test func `a node on a new disk takes on the level of its fleet, and gets its member back`() throws {
+    @Test func `a node with a new data directory adopts the fleet's format level and is rebuilt`() throws {
         let fleet = try olderFleet(.manual)
         try upgrade(1...3, of: fleet)
         fleet.ask(.fleet(.approveFormatLevel(.moves)), at: 1)

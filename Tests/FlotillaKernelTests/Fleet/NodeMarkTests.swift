@@ -4,7 +4,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Nodes that are leaving, empty or replaced.
+/// Tests the administrative states (marks) `leaving`, `empty` and `replaced` of nodes.
 @Suite struct NodeMarkTests {
     private let fleet: KernelFleet
 
@@ -22,7 +22,7 @@ import Testing
         return old
     }
 
-    @Test func `a forgotten node that the settings still name is not listed after a restart`() throws {
+    @Test func `a forgotten node that is still in the peers setting is not listed after a restart`() throws {
         fleet.kill(fleet[4])
         #expect(fleet.run { !fleet.sees(1, 4) })
         #expect(fleet.forget(4, at: 1) == .done)
@@ -38,7 +38,7 @@ import Testing
     // MARK: Leaving and empty
 
     @Test(arguments: [NodeMark.leaving, .empty])
-    func `a decommissioned node gets no member until that is cancelled`(mark: NodeMark) throws {
+    func `a node gets no new member until its decommission is cancelled`(mark: NodeMark) throws {
         fleet.mark(4, .leaving, at: 1)
         #expect(fleet.mark(4, mark, at: 4)?.roster != nil)
         for number in 1...4 { try fleet.restart(number) }
@@ -55,7 +55,7 @@ import Testing
         #expect(try fleet.changeMembers(.add(on: fleet[4].name, .voter))?.changed != nil)
     }
 
-    @Test func `a leaving node refuses a server from a node that does not know the mark`() throws {
+    @Test func `a leaving node rejects a new member even if the coordinator is unaware of the mark`() throws {
         fleet.olderNodes = [fleet[1].name]
         try fleet.restart(1)
         #expect(fleet.run { fleet.sees(1, 4) })
@@ -64,7 +64,7 @@ import Testing
         #expect(error?.code == .clusterNotFormed && error?.message.contains("n4 is leaving") == true)
     }
 
-    @Test func `only a leaving node without servers says that it is empty`() throws {
+    @Test func `only a leaving node without members can mark itself as empty`() throws {
         #expect(fleet.mark(4, .empty, at: 4)?.failure?.code == .refused)
         fleet.mark(3, .leaving, at: 1)
         #expect(fleet.mark(3, .empty, at: 1)?.failure?.code == .invalidArgument)
@@ -80,8 +80,8 @@ import Testing
         #expect(fleet.marks(of: fleet[3].id) == [.empty], "a repeated decommission changes nothing")
     }
 
-    /// A power failure would bring the server back.
-    @Test func `a node is not empty before the deletion of its last server is on disk`() throws {
+    /// If the node were marked as empty earlier, a power failure could bring the deleted member back.
+    @Test func `a node cannot be marked as empty until the deletion of its last member is durable`() throws {
         fleet.mark(3, .leaving, at: 1)
         #expect(try fleet.changeMembers(.remove(ServerID("c@n3")))?.changed != nil)
         fleet[3].hasPromptDisk = false
@@ -91,7 +91,7 @@ import Testing
         #expect(fleet.mark(3, .empty, at: 3)?.roster != nil)
     }
 
-    @Test func `a mark waits for a minute at most until the roster is saved`() {
+    @Test func `a request to mark a node times out if the roster is not saved within a minute`() {
         fleet[1].savesRosterPromptly = false
         let client = fleet.client(of: fleet[1])
         let asked = client.ask(.fleet(.markNode(fleet[4].id, .leaving, count: 0)))
@@ -101,7 +101,7 @@ import Testing
         #expect(client.response(asked)?.failure?.code == .outcomeUnknown)
     }
 
-    @Test func `only a limited number of requests wait until the roster is saved`() {
+    @Test func `the number of requests that wait for the roster to be saved is limited`() {
         fleet[1].savesRosterPromptly = false
         let client = fleet.client(of: fleet[1])
         let asked = (0...Limits.openCommandsPerConnection).map { _ in
@@ -112,13 +112,13 @@ import Testing
         #expect(client.response(asked[asked.count - 1])?.failure?.code == .outcomeUnknown)
     }
 
-    @Test func `an empty node is not silent`() throws {
+    @Test func `an unreachable node that is marked as empty does not block a cluster search`() throws {
         for mark in [NodeMark.leaving, .empty] { fleet.mark(4, mark, at: 4) }
         fleet.kill(fleet[4])
         #expect(fleet.ask(.fleet(.findCluster(try ClusterName("d"), size: 1)), at: 1)?.search?.obstacle == "")
     }
 
-    @Test func `a request sets no other marks, and none of an unknown node`() throws {
+    @Test func `a request cannot mark a node as replaced or forgotten, or mark an unknown node`() throws {
         for mark in [NodeMark.replaced, .forgotten] {
             #expect(fleet.mark(4, mark, at: 1)?.failure?.code == .invalidArgument)
         }
@@ -129,7 +129,7 @@ import Testing
 
     // MARK: Replaced
 
-    @Test func `a leader that meets the successor only later rebuilds its member`() throws {
+    @Test func `a leader rebuilds a member even if it connects to the replacement node only later`() throws {
         fleet.cut(fleet[1], fleet[3])
         let old = try wipe(3)
         #expect(fleet.run { fleet.sees(2, 3) })
@@ -140,7 +140,7 @@ import Testing
         #expect(fleet.run { fleet.isWhole(on: [1, 2, 3]) })
     }
 
-    @Test func `a rebuild goes on after the other nodes have restarted`() throws {
+    @Test func `a rebuild continues after the other nodes have restarted`() throws {
         _ = try wipe(3)
         fleet.run(milliseconds: 2_000)
         #expect(fleet.send(.rebuildNode(fleet[3].name), to: 1).response == .done && fleet.hosts == [1, 2])
@@ -148,14 +148,14 @@ import Testing
         #expect(fleet.run(atMost: 30_000) { fleet.isWhole(on: [1, 2, 3]) })
     }
 
-    @Test func `a node on a new disk can say itself that its old one is gone`() throws {
+    @Test func `a node with a new data directory can accept the request for its own rebuild`() throws {
         _ = try wipe(3)
         #expect(fleet.run { fleet.sees(3, 1) })
         #expect(fleet.ask(.rebuildNode(fleet[3].name), at: 3) == .done)
         #expect(fleet.run { fleet.isWhole(on: [1, 2, 3]) })
     }
 
-    @Test func `the old disk of a node without members is silent until its time is over`() throws {
+    @Test func `a wiped node's old data directory blocks cluster searches until rebuildAfter elapses`() throws {
         fleet.configuration.rebuildAfter = .seconds(3)
         for number in 1...3 { try fleet.restart(number) }
         let old = try wipe(4)
@@ -166,7 +166,7 @@ import Testing
         #expect(fleet.ask(search, at: 1)?.search?.obstacle == "")
     }
 
-    @Test func `the empty directory of a node that has its disk again is silent until its time is over`() throws {
+    @Test func `a temporary empty data directory is marked as replaced after the original returns`() throws {
         fleet.configuration.rebuildAfter = .seconds(3)
         for number in 1...2 { try fleet.restart(number) }
         let old = try wipe(3)
@@ -178,7 +178,7 @@ import Testing
         #expect(fleet.marks(of: old) == [.active] && fleet.isWhole(on: [1, 2, 3]))
     }
 
-    @Test func `the return of the old disk clears the mark`() throws {
+    @Test func `the replaced mark is cleared when the old data directory returns`() throws {
         let old = try wipe(4)
         #expect(fleet.run { fleet.sees(1, 4) })
         #expect(fleet.ask(.rebuildNode(fleet[4].name), at: 1) == .done)

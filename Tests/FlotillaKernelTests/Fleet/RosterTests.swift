@@ -6,9 +6,9 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// Each node keeps a copy of the table of the fleet's nodes.
+/// Tests the roster, which is the table of the fleet's nodes that every node stores.
 @Suite struct RosterTests {
-    @Test func `nodes that know one common node get the same roster, and all connect`() throws {
+    @Test func `nodes with one common peer get the same roster and connect to each other`() throws {
         let fleet = try KernelFleet(1, knowsAll: false)
         try fleet.start("c", on: [1])
         fleet.configuration.zone = "west"
@@ -20,7 +20,7 @@ import Testing
         #expect(fleet.nodes.allSatisfy { $0.roster == roster })
     }
 
-    @Test func `a change reaches a node that was down, through any other`() throws {
+    @Test func `a roster change reaches a node that was down through any other node`() throws {
         let fleet = try KernelFleet(3)
         fleet.run(milliseconds: 200)
         fleet.kill(fleet[3])
@@ -30,7 +30,7 @@ import Testing
         #expect(fleet.run { fleet.marks(of: fleet[3].id) == [.leaving] })
     }
 
-    @Test func `a node remembers the zone of one that is down`() throws {
+    @Test func `after a restart, a node still knows the zone of a peer that is down`() throws {
         let fleet = try KernelFleet(2)
         try fleet.restart(2) { $0.zone = "west" }
         fleet.run(milliseconds: 200)
@@ -39,7 +39,7 @@ import Testing
         #expect(fleet[1].kernel.roster[fleet[2].id]?.zone == "west")
     }
 
-    @Test func `a node without the file has the peers and forgotten nodes of its log, and gets the rest`() throws {
+    @Test func `a missing roster file is rebuilt from the write-ahead log and from other nodes`() throws {
         let fleet = try KernelFleet(4)
         try fleet.start("c", on: [1, 2])
         fleet.kill(fleet[4])
@@ -52,7 +52,7 @@ import Testing
         #expect(fleet.run { fleet[1].roster == fleet[2].roster && fleet[1].kernel.ownRow.mark == .leaving })
     }
 
-    @Test func `a mark is confirmed once it is on disk, and a full disk does not end the node`() throws {
+    @Test func `a mark is confirmed only once it is saved, and a full disk does not stop the node`() throws {
         let fleet = try KernelFleet(2)
         fleet.run(milliseconds: 200)
         fleet[1].savesRosterPromptly = false
@@ -70,7 +70,7 @@ import Testing
         #expect(fleet.run { fleet[1].roster?[fleet[2].id]?.mark == .leaving })
     }
 
-    @Test func `a fleet at rest exchanges no rows`() throws {
+    @Test func `an idle fleet sends no roster updates`() throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         fleet.run(milliseconds: 1_500)

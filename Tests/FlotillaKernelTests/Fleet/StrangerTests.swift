@@ -4,9 +4,10 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Nodes whose rosters have no identity in common.
+/// Tests connections between nodes whose rosters have no node ID in common, and which therefore belong to different
+/// fleets.
 @Suite struct StrangerTests {
-    /// Nodes `n1` and `n2`, with a cluster.
+    /// A fleet of the nodes `n1` and `n2`, which host the cluster `c`.
     private let fleet: KernelFleet
 
     init() throws {
@@ -17,14 +18,14 @@ import Testing
         try fleet.start("c", on: [1, 2])
     }
 
-    /// Adds a node that is a fleet of its own, with a cluster.
+    /// Adds a node that forms a separate fleet and hosts its own cluster, and returns the node's number.
     private func addUsedNode(_ name: String) throws -> Int {
         let number = try fleet.addNode(name)
         #expect(try fleet.client(of: fleet[number]).start("other", machine: "counter", on: [name])?.started != nil)
         return number
     }
 
-    /// Restarts a node at the address of `n2`, which has ended.
+    /// Kills `n2`, and restarts node `number` at the address that `n2` had.
     private func giveAddressOfSecond(to number: Int) throws {
         fleet.kill(fleet[2])
         (fleet[number].address, fleet[2].address) = (fleet[2].address, NodeAddress(host: "nowhere", port: 1))
@@ -43,7 +44,7 @@ import Testing
         fleet.ask(.meetNode(fleet[number].name, fleet[number].address, timeoutMilliseconds: 2_000), at: 1)
     }
 
-    @Test func `a node of another fleet that gets the address of its namesake gets no data`() throws {
+    @Test func `a node of another fleet with the same name and address as a dead node receives no data`() throws {
         let stranger = try addUsedNode("n2")
         try giveAddressOfSecond(to: stranger)
         expectApart(stranger, because: "each has a node named n2")
@@ -64,7 +65,7 @@ import Testing
         #expect(overview.peers.map(\.address.port) == [0])
     }
 
-    @Test func `clients are not told of a configured peer that belongs to another fleet`() throws {
+    @Test func `a configured peer that belongs to another fleet is not listed to clients`() throws {
         let stranger = try addUsedNode("x")
         let namesake = try fleet.addNode("n2", peers: ["x": stranger])
         #expect(fleet.run { fleet.sees(stranger, namesake) })
@@ -74,34 +75,34 @@ import Testing
         #expect(listedPorts() == ["n1": 1, "n2": 2])
     }
 
-    @Test func `a used node that answers for one of another name is refused`() throws {
+    @Test func `a node of another fleet at the address of a differently named node is rejected`() throws {
         let stranger = try addUsedNode("x")
         try giveAddressOfSecond(to: stranger)
         expectApart(stranger, because: "a node of another name was dialled")
     }
 
-    @Test func `an unused node with peers of its own does not belong to whoever dials it`() throws {
+    @Test func `an unused node with its own peers does not join another fleet that connects to it`() throws {
         let stranger = try fleet.addNode("n2", peers: ["m1": 99])
         try giveAddressOfSecond(to: stranger)
         expectApart(stranger, because: "each has a node named n2")
     }
 
     @Test(arguments: [true, false])
-    func `an unused namesake joins if it dials or has no peers`(dials: Bool) throws {
+    func `an unused node with a known name joins if it connects first or has no peers`(dials: Bool) throws {
         fleet.kill(fleet[2])
         let empty = try fleet.addNode("n2", peers: dials ? ["n1": 1] : [:])
         if !dials { try giveAddressOfSecond(to: empty) }
         #expect(fleet.run { fleet.sees(1, empty) })
     }
 
-    @Test func `used fleets without a common name join if one was told to reach the other`() throws {
+    @Test func `fleets without a common node name merge if one lists the other as a peer`() throws {
         let stranger = try addUsedNode("x")
         fleet.peersOfNodes[fleet[stranger].id] = [(fleet[1].name, fleet[1].address)]
         try fleet.restart(stranger)
         #expect(fleet.run { fleet.sees(1, stranger) && fleet.sees(2, stranger) })
     }
 
-    @Test func `used fleets with a common name join only at an operator's request, while it is not up twice`() throws {
+    @Test func `fleets with a common node name merge only on request, and not while both nodes run`() throws {
         let stranger = try addUsedNode("x")
         let namesake = try fleet.addNode("n2", peers: ["x": stranger])
         #expect(fleet.run { fleet.sees(stranger, namesake) })
@@ -116,7 +117,7 @@ import Testing
         #expect(fleet.run { fleet.sees(2, stranger) })
     }
 
-    @Test func `a used namesake that was met is not taken for a node that came back empty`() throws {
+    @Test func `after a merge, a used node with a known name is not mistaken for a wiped node`() throws {
         let stranger = try addUsedNode("n2")
         fleet.kill(fleet[2])
         #expect(meet(stranger) == .done)

@@ -8,7 +8,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A counter that reports a megabyte of memory and of disk space for each unit.
+/// A counter that reports one MiB of memory and of disk space for each unit of its value.
 private struct Heavy: StateMachine {
     private var sum: Int64 = 0
 
@@ -27,7 +27,8 @@ private struct Heavy: StateMachine {
 
 @Suite("Healing on nodes with limited capacity")
 struct CapacityTests {
-    /// Each node has 128 MiB for states. The cluster "c" has 50 MiB on the first three nodes.
+    /// Returns a fleet in which each node has 128 MiB for state machines, and the cluster "c" uses 50 MiB on each of
+    /// the first three nodes.
     private func fleet(_ zones: String, heals: Bool = true) throws -> KernelFleet {
         var machines = MachineRegistry()
         machines.register(Heavy.self, as: "counter")
@@ -47,14 +48,14 @@ struct CapacityTests {
     }
 
     @Test(arguments: [4, 5], [90, 114 as Int64])
-    func `passes over a node whose memory the member would fill`(tight: Int, megabytes: Int64) throws {
+    func `healing skips a node that lacks memory for the member`(tight: Int, megabytes: Int64) throws {
         let fleet = try fleet("aaaaa")
         try fill("other", megabytes, on: [tight], in: fleet)
         fleet.kill(fleet[3])
         #expect(fleet.run { fleet.voters() == [1, 2, 9 - tight] })
     }
 
-    @Test func `reports the missing resource, leaves the node ready, and continues once there is capacity`() throws {
+    @Test func `blocked healing reports the missing resource, and resumes once there is capacity`() throws {
         let fleet = try fleet("aaaa")
         fleet[4].kernel.measured(SystemReading(disk: (1 << 30, 100 << 20)))
         fleet.kill(fleet[3])
@@ -65,7 +66,7 @@ struct CapacityTests {
         #expect(fleet.run { fleet.voters() == [1, 2, 4] })
     }
 
-    @Test func `refuses the second of two moves that do not fit together, also with auto-heal off`() throws {
+    @Test func `of two moves that do not fit together, the second is cancelled, even with auto-heal off`() throws {
         let fleet = try fleet("aaaa", heals: false)
         try fill("d", 50, on: [1, 2, 3], in: fleet)
         try fill("other", 60, on: [4], in: fleet)
@@ -81,7 +82,7 @@ struct CapacityTests {
     }
 
     @Test(arguments: [64, 96])
-    func `moves a member that would fill the replacement of its node`(megabytes: Int) throws {
+    func `a member is moved elsewhere if its node's replacement has too little memory`(megabytes: Int) throws {
         let fleet = try fleet("aaaa")
         fleet.configuration.memoryMaxBytes = megabytes << 20
         try fleet.replaceDisk(3)

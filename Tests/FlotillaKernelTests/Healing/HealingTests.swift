@@ -5,9 +5,9 @@ import Testing
 
 @testable import FlotillaKernel
 
-@Suite("Clusters that heal")
+@Suite("Automatic healing of clusters")
 struct HealingTests {
-    @Test func `grow from one voter to three, and never have two`() throws {
+    @Test func `a cluster grows from one voter to three without ever having two voters`() throws {
         let fleet = try KernelFleet.healing("a")
         try fleet.create()
         #expect(try fleet.add(1_000, at: 1) == 1_000)
@@ -22,7 +22,7 @@ struct HealingTests {
         #expect(try fleet.add(1, at: try fleet.servingLeader().node) == 1_001)
     }
 
-    @Test func `get their third voter when a decommission is cancelled`() throws {
+    @Test func `a cluster gets its third voter when a decommission is cancelled`() throws {
         let fleet = try KernelFleet.healing("aaa")
         fleet.mark(3, .leaving, at: 1)
         try fleet.create()
@@ -31,7 +31,7 @@ struct HealingTests {
         #expect(fleet.run { fleet.voters() == [1, 2, 3] })
     }
 
-    @Test func `leave a dead node unless they are pinned, and it deletes what is left`() throws {
+    @Test func `only managed clusters move off a dead node, which deletes the old member on its return`() throws {
         let fleet = try KernelFleet.healing("abcc")
         try fleet.create(on: [1, 2, 3])
         try fleet.start("pinned", on: [1, 2, 3])
@@ -45,7 +45,7 @@ struct HealingTests {
         #expect(fleet.run(atMost: 70_000) { fleet.server("c", on: 3) == nil })
     }
 
-    @Test func `stay on a node that only a follower misses`() throws {
+    @Test func `a member is not moved if its node is unreachable from only one follower`() throws {
         let fleet = try KernelFleet.healing("aaaa") { $0.replaceAfter = .seconds(2) }
         try fleet.create(on: [1, 2, 3])
         fleet.run(milliseconds: 3_000)
@@ -55,7 +55,7 @@ struct HealingTests {
         #expect(fleet.steps == [])
     }
 
-    @Test func `are pinned by a change of members, and managed again by a resize`() throws {
+    @Test func `a membership change pins a cluster, and a resize makes it managed again`() throws {
         let fleet = try KernelFleet.healing("aaa")
         try fleet.create(on: [1, 2, 3])
         try fleet.changeMembers(.remove(try ServerID("c@n3")))
@@ -68,7 +68,7 @@ struct HealingTests {
         }
     }
 
-    @Test func `do nothing with auto-heal off`() throws {
+    @Test func `no members or leaders are moved with auto-heal off`() throws {
         let fleet = try KernelFleet.healing("aaa") { $0.healsAutomatically = false }
         try fleet.create(on: [1])
         for number in 1...6 { try fleet.start("d\(number)", on: [1, 2, 3]) }
@@ -77,7 +77,7 @@ struct HealingTests {
         #expect(fleet[1].kernel.servers(named: try ClusterName("c"))[0].shortage.hasSuffix("n1 has auto-heal off"))
     }
 
-    @Test func `spread their leaders, except those that an operator has chosen`() throws {
+    @Test func `leaders are spread over the nodes, except for leaders that an operator has chosen`() throws {
         let fleet = try KernelFleet.healing("aaa")
         let names = (1...30).map { "d\($0)" }
         for name in names { try fleet.start(name, on: [1, 2, 3]) }
@@ -93,7 +93,7 @@ struct HealingTests {
     }
 
     @Test(arguments: [false, true])
-    func `take their leaders from an unwilling node, and don't blame its disk`(isDrained: Bool) throws {
+    func `leadership leaves a drained or last-resort node without counting as a disk fault`(isDrained: Bool) throws {
         let fleet = try KernelFleet(3)
         if isDrained {
             fleet.ask(.fleet(.drainNode(true)), at: 1)
@@ -105,7 +105,7 @@ struct HealingTests {
         #expect(fleet.server("c", on: 1)?.counters.leadershipsLeft == 0)
     }
 
-    @Test func `survive the loss of both members of a move, and cancel it`() throws {
+    @Test func `a cluster survives the loss of both members of a move, and cancels the move`() throws {
         let fleet = try KernelFleet.healing("abcc")
         try fleet.start("c", on: [1, 2, 3])
         try fleet.changeMembers(.move(try #require(fleet.server("c", on: 3)).uid, to: fleet[4].name))
@@ -116,7 +116,7 @@ struct HealingTests {
         #expect(fleet.run { fleet.voters() == [1, 2, 3] })
     }
 
-    @Test func `tell a server that returns after all other members have moved`() throws {
+    @Test func `a member that returns after all other members have moved learns of its removal`() throws {
         let fleet = try KernelFleet(6)
         try fleet.start("c", on: [2, 1, 3])
         fleet.kill(fleet[1])
@@ -130,7 +130,7 @@ struct HealingTests {
         #expect(fleet.run { fleet.server("c", on: 1)?.core.isRemoved == true })
     }
 
-    @Test func `begin at the version that a silent node has announced`() throws {
+    @Test func `a new cluster uses the state machine version that an unreachable node has announced`() throws {
         let fleet = try KernelFleet.healing("aaa", machines: .versioned(SecondCode.self))
         fleet.kill(fleet[3])
         try fleet.restart(1)

@@ -6,9 +6,9 @@ import Testing
 
 @testable import FlotillaKernel
 
-@Suite("A ready node")
+@Suite("The readiness of nodes")
 struct ReadinessTests {
-    @Test func `is one of a new fleet once a majority has met`() throws {
+    @Test func `a node of a new fleet is ready once a majority of the nodes has connected`() throws {
         let fleet = try KernelFleet(3, heals: true)
         for number in [2, 3] { fleet.kill(fleet[number]) }
         #expect(fleet.obstacle(of: 1)?.hasSuffix("miss any: n2, n3") == true)
@@ -16,7 +16,7 @@ struct ReadinessTests {
         #expect(fleet.obstacle(of: 1) == nil)
     }
 
-    @Test func `needs a working cluster after all nodes were down, and then stays ready`() throws {
+    @Test func `after a full outage, a node is ready once a cluster has a leader, and stays ready`() throws {
         let fleet = try KernelFleet.healing("aaa")
         try fleet.create()
         for node in fleet.nodes { fleet.kill(node) }
@@ -28,7 +28,7 @@ struct ReadinessTests {
         #expect(fleet.obstacle(of: 1) == nil)
     }
 
-    @Test func `has its votes back, so that all disks can be replaced in turn`() throws {
+    @Test func `a rebuilt node is ready only when it votes again, so all disks can be replaced in turn`() throws {
         let fleet = try KernelFleet.healing("aaa")
         let names = ["c", "d", "e"]
         for name in names { try fleet.create(name) }
@@ -45,7 +45,7 @@ struct ReadinessTests {
         #expect(fleet[1].kernel.roster.fleets == fleets && fleet[1].kernel.rosterBook.summary.latest.number == 1)
     }
 
-    @Test func `is not an empty one in a fleet that has lost its majority`() throws {
+    @Test func `an empty node is not ready while its fleet has no majority`() throws {
         let fleet = try KernelFleet.healing("aaa")
         try fleet.create()
         fleet.kill(fleet[3])
@@ -56,7 +56,7 @@ struct ReadinessTests {
         #expect(fleet.obstacle(of: 2, within: 9_000) == nil && fleet.voters() == [1, 2, 3])
     }
 
-    @Test func `does not wait for a cluster without a majority, unless that is its store`() throws {
+    @Test func `readiness does not wait for a cluster without a majority, unless it is the node's store`() throws {
         let fleet = try KernelFleet.healing("aaa")
         try fleet.create()
         try fleet.start("pair", on: [1, 3])

@@ -10,7 +10,7 @@ import Testing
 
 @Suite("Fleets with replaced or unreachable hosts")
 struct ReplacedHostTests {
-    @Test func `heal until none of the first hosts is left, and so does the catalogue`() throws {
+    @Test func `a cluster and the catalogue keep healing until all original hosts are replaced`() throws {
         let fleet = try KernelFleet.healing("aaa") { ($0.replaceAfter, $0.zone) = (.seconds(3), "a") }
         try fleet.create()
         for old in 1...3 {
@@ -27,7 +27,7 @@ struct ReplacedHostTests {
         }
     }
 
-    @Test func `still miss a dead node when a new node joins`() throws {
+    @Test func `a node that is already considered dead is replaced promptly when a new node joins`() throws {
         let fleet = try KernelFleet.healing("aaa") { $0.replaceAfter = .seconds(8) }
         try fleet.create()
         fleet.kill(fleet[3])
@@ -38,7 +38,7 @@ struct ReplacedHostTests {
                 && fleet.run(atMost: 500) { fleet.voters() == [1, 2, 4] })
     }
 
-    @Test func `cancel the move of the only voter that can lead`() throws {
+    @Test func `the move of the only voter that can be the leader is cancelled`() throws {
         let fleet = try KernelFleet.healing("aaaa") { $0.healsAutomatically = false }
         try fleet.create(on: [1, 2, 3])
         fleet.kill(fleet[2])
@@ -48,7 +48,7 @@ struct ReplacedHostTests {
         #expect(fleet.run { fleet.voters() == [1, 2, 3] } && fleet.summary()?.term == Term(1))
     }
 
-    @Test func `make no handover to a voter that sees no quorum`() throws {
+    @Test func `leadership is not transferred to a voter that cannot reach a majority`() throws {
         let fleet = try KernelFleet.healing("aaaaa") { $0.stableAfter = .seconds(3) }
         let name = try ClusterName("c")
         let ranked = (1...5).sorted {

@@ -72,8 +72,8 @@ extension Kernel {
     ) {
         if let refusal = refusal(of: server) { return respond(.error(refusal), to: ticket) }
         if server.core.commitIndex >= name.index {
-            // The snapshot is already installed. Report success, because the client may be resending the last chunk
-            // after a lost response, or the chunk may be a delayed part of an older snapshot.
+            // The member already has this index. Report success for a last chunk that is resent after a lost response,
+            // but reject a delayed chunk of a different snapshot.
             guard server.core.logTerms.term(at: name.index) == name.term else {
                 let reason = "\(server.creation.id) has been restored from another snapshot than \(name)"
                 return respond(.error(FlotillaError(.invalidArgument, reason)), to: ticket)
