@@ -3,7 +3,7 @@ import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
-/// Faults that last for a while.
+/// Faults that stay active for a period of time, such as delayed messages or failing reads.
 extension FaultInjector {
     func applyLastingFault(_ planned: PlannedFault) -> String? {
         switch planned.fault {
@@ -58,7 +58,8 @@ extension FaultInjector {
         }
     }
 
-    /// Restarts a node with other code, and with the newest code again after `time`.
+    /// Restarts a node with a different set or version of state machine code, and restarts it with the newest code
+    /// after `time`.
     private func run(_ planned: PlannedFault, on number: Int, _ code: Computer.Code, for time: UInt64) -> String? {
         let computer = world.computers[number]
         computer.change(to: code)
@@ -66,8 +67,8 @@ extension FaultInjector {
         return ""
     }
 
-    /// Deletes a segment that ends at or before a snapshot. The log loses nothing, but the machine may lose values that
-    /// it keeps in those entries.
+    /// Deletes a segment whose entries are all covered by a snapshot. The Raft log loses nothing, but the state machine
+    /// may lose values that it stores by reference to those entries.
     func loseSegment(on computer: Computer) -> String? {
         let files = (computer.serving?.kernel?.hostedServers ?? []).flatMap { server in
             let floor = server.log.floorIndex
@@ -78,7 +79,7 @@ extension FaultInjector {
         }.filter { computer.disk.exists($0) }.sorted()
         guard !files.isEmpty else { return nil }
         let file = random.pick(files)
-        // The node would notice the missing file only at its next start.
+        // Restart the node, because it notices a missing file only at startup.
         computer.kill("killed")
         computer.disk.loseFile(file)
         computer.startSoon(after: random.time(0...500_000_000))

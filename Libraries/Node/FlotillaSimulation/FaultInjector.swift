@@ -1,10 +1,10 @@
 import FlotillaKernel
 import FlotillaWire
 
-/// Injects the faults of a plan, and ends them.
+/// Injects the faults of a plan, and reverts them when their duration has passed.
 ///
-/// It never destroys the last good copies of any data. It damages or wipes a disk only if every cluster keeps a
-/// majority of its voters on good disks.
+/// The injector never destroys the last good copies of any data. It corrupts or wipes a disk only if every cluster
+/// keeps a majority of its voters on good disks.
 final class FaultInjector {
     unowned let world: World
     var random: Randomness
@@ -52,7 +52,8 @@ final class FaultInjector {
         world.network.settings.retransmissionsPerMille = 0
     }
 
-    /// Keeps a fault active until `duration` has passed or everything is healed. Then calls `ending`.
+    /// Keeps a fault active until `duration` has passed or `heal` is called, and then calls `ending` to revert the
+    /// fault.
     func hold(_ planned: PlannedFault, for duration: UInt64, _ ending: @escaping () -> Void) {
         endings[planned.number] = ending
         world.scheduler.after(duration) { [self] in end(planned.number) }
@@ -87,7 +88,9 @@ final class FaultInjector {
 
     // MARK: Applying faults
 
-    /// - Returns: details for the trace that the fault's description lacks; `nil` if it could not be applied.
+    /// Injects one fault.
+    ///
+    /// - Returns: Additional details for the trace, or `nil` if the fault could not be injected.
     private func apply(_ planned: PlannedFault) -> String? {
         switch planned.fault {
         case .kill(let target, let time): return down(planned, target, time) { $0.kill("killed") }
@@ -160,8 +163,8 @@ final class FaultInjector {
         return concerned.map(\.name.description).joined(separator: ", ")
     }
 
-    /// Waits until the log is about to write the record that `moment` names. Then kills the process or cuts the power,
-    /// after a random delay of about the duration of a write.
+    /// Waits until the write-ahead log is about to write the kind of record that `moment` names. Then kills the process
+    /// or cuts the power, after a random delay of about the duration of a write.
     private func ambush(
         _ planned: PlannedFault, _ target: Fault.Target, _ moment: Fault.Moment, losesPower: Bool, downFor time: UInt64
     ) -> String? {
@@ -216,7 +219,7 @@ final class FaultInjector {
         case .rot(let number, let rot):
             let computer = world.computers[number]
             guard let done = damage(computer, rot) else { return nil }
-            // The node would find the damage only at its next start.
+            // Restart the node half of the time, because it may not detect the corruption until its next startup.
             if random.chance(perMille: 500) {
                 computer.kill("killed")
                 computer.startSoon(after: random.time(0...500_000_000))
@@ -248,9 +251,10 @@ final class FaultInjector {
         return done
     }
 
-    // MARK: What operators do
+    // MARK: Operator actions
 
-    /// If the plan has membership changes, sometimes requests one right after an election.
+    /// Sometimes requests a membership change immediately after a cluster has elected a leader. Does nothing unless the
+    /// plan contains membership changes.
     func elected(_ cluster: Int) {
         guard !isHealed, world.isRunning, changesMembers else { return }
         var random = Randomness.of("changes", elections, seed: world.plan.seed)

@@ -1,16 +1,17 @@
 import FlotillaConsensus
 
-/// A seeded random number generator. Each part of a world has its own, so that an extra draw in one part does not
-/// change the numbers of the others.
+/// A seeded random number generator. Each component of a simulation has its own generator, so that an extra draw in one
+/// component does not change the numbers that the others get.
 package struct Randomness {
     private var generator: SplitMix64
 
     /// Creates a generator from a seed.
     package init(seed: UInt64) { generator = SplitMix64(seed: seed) }
 
-    /// Returns the generator for one part of the world, identified by a label and a number.
+    /// Returns the generator for one component of a simulation, identified by a label and a number.
     ///
-    /// The label `part` is hashed into the seed. Changing a label therefore changes the world that each seed produces.
+    /// The label `part` is hashed into the seed. Changing a label therefore changes the simulation that each seed
+    /// produces.
     package static func of(_ part: StaticString, _ number: Int = 0, seed: UInt64) -> Randomness {
         var hash = seed ^ 0x9e37_79b9_7f4a_7c15
         part.withUTF8Buffer { for byte in $0 { hash = (hash ^ UInt64(byte)) &* 0x0000_0100_0000_01b3 } }
@@ -18,16 +19,16 @@ package struct Randomness {
         return Randomness(seed: generator.next())
     }
 
-    /// 64 random bits.
+    /// Returns 64 random bits.
     package mutating func bits() -> UInt64 { generator.next() }
 
-    /// A number in a range.
+    /// Returns a random integer in the range.
     package mutating func number(_ range: ClosedRange<Int>) -> Int {
         let width = UInt64(range.upperBound - range.lowerBound) + 1
         return range.lowerBound + Int(generator.next() % width)
     }
 
-    /// A duration in a range of nanoseconds.
+    /// Returns a random duration in the range, in nanoseconds.
     package mutating func time(_ range: ClosedRange<UInt64>) -> UInt64 {
         let width = range.upperBound - range.lowerBound
         return range.lowerBound + (width == 0 ? 0 : generator.next() % (width + 1))

@@ -2,7 +2,7 @@ import FlotillaKernel
 import FlotillaStorage
 import FlotillaWire
 
-/// Statistics of one world or many: which faults happened, and which states were reached.
+/// Statistics of one or more simulations: which faults happened, and which states were reached.
 package struct Report: Equatable, Sendable {
     package var worlds = 0
     package var virtualNanoseconds: UInt64 = 0
@@ -13,31 +13,35 @@ package struct Report: Equatable, Sendable {
     package var answers = 0
     package var unknown = 0
     package var followerReads = 0
-    /// Answers and refusals that members gave without asking their leader.
+    /// The number of local queries that members answered without contacting the leader. `refusedLocalReads` counts the
+    /// local queries that they rejected.
     package var localReads = 0
     package var refusedLocalReads = 0
-    /// Requests of the request fuzzer that were answered, and that were refused.
+    /// The number of `RequestFuzzer` requests that succeeded. `refusedInquiries` counts those that returned an error.
     package var inquiries = 0
     package var refusedInquiries = 0
-    /// Disks that `Doctor` has examined.
+    /// The number of disks that the offline checker `Doctor` has examined.
     package var examinations = 0
-    /// Servers that halted because their node lacked the machine or could not read its snapshot, and handler calls that
-    /// machines requested.
+    /// The number of members that halted while their node ran old or incomplete state machine code, or was above its
+    /// memory limit. `handlerCalls` counts the handler calls that state machines requested.
     package var halted = 0
     package var handlerCalls = 0
-    /// Client sessions that were opened, and commands that were rejected because their session had expired.
+    /// The number of client sessions that were opened. `expiredSessions` counts the commands that were rejected because
+    /// their session had expired.
     package var sessions = 0
     package var expiredSessions = 0
-    /// Commands that were sent again while their client was waiting, and after it had stopped waiting.
+    /// The number of commands that were resent while their client was waiting. `abandonedCommands` counts those resent
+    /// after the client had stopped waiting.
     package var copies = 0
     package var abandonedCommands = 0
-    /// Commands that were sent with low priority.
+    /// The number of commands that were sent with low priority.
     package var lowCommands = 0
-    /// Messages that machines sent to sessions.
+    /// The number of messages that state machines sent to sessions.
     package var messages = 0
-    /// Entries that notified machines of timer, session and node events.
+    /// The number of log entries that notified state machines of timer, session and node events.
     package var machineEvents: UInt64 = 0
-    /// The sum of the clusters' final machine versions, and servers whose code was too old for a while.
+    /// The sum of the clusters' final state machine versions. `oldServers` counts the members that halted because their
+    /// code was too old.
     package var versionsRisen: UInt64 = 0
     package var oldServers = 0
 
@@ -50,12 +54,13 @@ package struct Report: Equatable, Sendable {
     package var recoveries = 0
     package var tornTails = 0
     package var refusedStarts = 0
-    /// Servers that were found damaged, and members that a leader replaced.
+    /// The number of members that became `lost` because of corruption. `replacedMembers` counts the members that a
+    /// leader replaced.
     package var lostServers = 0
     package var replacedMembers = 0
-    /// Reads of servers' files that the file system refused.
+    /// The number of reads of members' segment and snapshot files that failed.
     package var failedReads = 0
-    /// Damaged entries that were fetched from other members.
+    /// The number of corrupted entries that were repaired with copies from other members.
     package var repairedEntries = 0
     package var logFailures = 0
     package var slowDisks = 0
@@ -129,7 +134,7 @@ package struct Report: Equatable, Sendable {
         if number > 0 { faults[kind, default: 0] += number }
     }
 
-    /// The states that a good campaign should reach, and how often each was reached.
+    /// The situations that a long series of simulations should reach, and how often each was reached.
     package var coverage: [(state: String, count: Int)] {
         [
             ("pre-votes", Int(preVotes)),

@@ -1,9 +1,9 @@
 import HeapModule
 
-/// The event queue of a world, and its clock.
+/// The event queue and clock of a simulation.
 ///
-/// Time is virtual: it jumps to the next event. Events with the same time run in the order in which they were
-/// scheduled, so a run is deterministic.
+/// Time is virtual: the clock jumps to the time of the next event. Events with the same time run in the order in which
+/// they were scheduled, so a run is deterministic.
 package final class Scheduler {
     private struct Planned: Comparable {
         var time: UInt64
@@ -18,7 +18,7 @@ package final class Scheduler {
 
     private var planned = Heap<Planned>()
     private var sequence: UInt64 = 0
-    /// Nanoseconds since the world began.
+    /// The current virtual time, in nanoseconds since the start of the simulation.
     package private(set) var now: UInt64 = 0
     /// The number of events that have run.
     package private(set) var happened: UInt64 = 0
@@ -35,7 +35,7 @@ package final class Scheduler {
     /// Schedules an event for `delay` nanoseconds from now.
     package func after(_ delay: UInt64, _ body: @escaping () -> Void) { at(now + delay, body) }
 
-    /// Drops all scheduled events at the end of a world, to release the objects that their closures retain.
+    /// Drops all scheduled events at the end of a simulation, to release the objects that their closures retain.
     package func forgetAll() { planned = Heap() }
 
     /// Advances the clock to the next event or to `limit`, whichever is earlier. Runs no event.

@@ -1,14 +1,16 @@
-/// Shrinks a failing plan. It removes faults as long as the same rule is still broken, first many at once, then fewer
-/// (delta debugging: Zeller and Hildebrandt 2002).
+/// Minimizes a failing plan by removing faults for as long as the simulation still fails in the same way. Faults are
+/// removed in large groups first, and then in smaller groups (delta debugging: Zeller and Hildebrandt 2002).
 package struct Shrinker {
     private let plan: Plan
     private let fails: (Plan) -> Bool
     private var runsLeft: Int
 
+    /// Creates a shrinker with a custom test for failure.
+    ///
     /// - Parameters:
-    ///   - plan: a plan that fails.
-    ///   - runs: the maximum number of runs to try.
-    ///   - fails: whether a plan fails in the same way.
+    ///   - plan: A plan that fails.
+    ///   - runs: The maximum number of simulations to run.
+    ///   - fails: Returns whether a plan fails in the same way.
     package init(_ plan: Plan, runs: Int = 300, fails: @escaping (Plan) -> Bool) {
         self.plan = plan
         self.fails = fails
@@ -20,7 +22,7 @@ package struct Shrinker {
         self.init(plan) { World($0).run()?.rule == rule }
     }
 
-    /// The smallest plan that was found.
+    /// Runs the minimization, and returns the smallest failing plan that was found.
     package mutating func shrink() -> Plan {
         var kept = plan.faults.map(\.number)
         var size = max(1, kept.count / 2)

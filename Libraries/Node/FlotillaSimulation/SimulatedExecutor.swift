@@ -1,15 +1,16 @@
 import DequeModule
 
-/// A task executor that runs jobs one at a time, on the thread that drives the world.
+/// A task executor that runs jobs one at a time, on the thread that drives the simulation.
 ///
-/// `@unchecked Sendable` is safe because a world runs on one thread, and only its events enqueue jobs.
+/// `@unchecked Sendable` is safe because a simulation runs on one thread, and only the simulation's events enqueue
+/// jobs.
 package final class SimulatedExecutor: TaskExecutor, @unchecked Sendable {
     private var waiting: Deque<UnownedJob> = []
     private var isDraining = false
-    /// Called when a job is enqueued while none is running, so that the world can schedule a `drain`.
+    /// Called when a job is enqueued while no job is running, so that the simulation can schedule a `drain`.
     package var onEnqueue: (() -> Void)?
 
-    /// An executor without jobs.
+    /// Creates an executor with an empty queue.
     package init() {}
 
     /// Queues a job for the next `drain`.

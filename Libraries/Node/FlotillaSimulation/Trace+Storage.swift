@@ -2,9 +2,9 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Adds a node's disk work to the hash. Jobs and log records are too numerous to keep as events.
+/// Adds a node's storage jobs and write-ahead log records to the trace's hash. They are too numerous to keep as events.
 extension Trace {
-    /// Mixes in a record that the kernel has submitted to the write-ahead log.
+    /// Adds a record that the kernel has submitted to the write-ahead log to the trace's hash.
     package mutating func mix(_ record: WALRecord) {
         mix(record.uid?.low ?? 0)
         switch record {
@@ -24,7 +24,7 @@ extension Trace {
         }
     }
 
-    /// Mixes in a job that the kernel has started.
+    /// Adds a storage job that the kernel has started to the trace's hash.
     package mutating func mix(_ job: StorageJob) {
         mix(all: job.number, job.server.low, UInt64(job.limits?.maxBytes ?? 0))
         switch job.work {

@@ -1,9 +1,9 @@
 import FlotillaWire
 
-/// The events of a world, in order: a hash of all of them, and the latest ones for people to read.
+/// The trace of a simulation: a hash of all its events in order, and the most recent events for diagnosis.
 ///
-/// The hash covers every event, storage job and log record, so two runs with the same hash did the same. Events are
-/// stored as numbers, and are formatted only when they are printed.
+/// The hash covers every event, storage job and write-ahead log record, so two runs with the same hash behaved
+/// identically. Events are stored as numbers, and are formatted only when they are printed.
 package struct Trace {
     /// The kinds of events.
     package enum Kind: UInt8 {
@@ -28,9 +28,9 @@ package struct Trace {
         case told
     }
 
-    /// One event. What the four numbers mean depends on the kind.
+    /// One traced event. The meaning of the values `a` to `d` depends on `kind`.
     package struct Event: Equatable {
-        /// Nanoseconds since the world began.
+        /// The time of the event, in nanoseconds since the start of the simulation.
         package var time: UInt64
         package var kind: Kind
         package var a: UInt64
@@ -46,9 +46,9 @@ package struct Trace {
     private var start = 0
     /// The hash over all events so far.
     package private(set) var hash: UInt64 = 0xcbf2_9ce4_8422_2325
-    /// How many events there were.
+    /// The number of events that have been added.
     package private(set) var count: UInt64 = 0
-    /// Called with each event as it is added. Use it to get the whole trace.
+    /// Called with each event as the event is added. Set this closure to capture the whole trace.
     package var listener: ((Event) -> Void)?
 
     /// Creates a trace that keeps the latest `capacity` events.
@@ -119,6 +119,6 @@ extension Trace.Event: CustomStringConvertible {
         }
     }
 
-    /// Hosts are numbered: nodes from 0, clients from 100.
+    /// Returns the display name for a host number. Nodes are numbered from 0, and clients from 100.
     static func host(_ number: UInt64) -> String { number < 100 ? "n\(number + 1)" : "client \(number - 100)" }
 }

@@ -2,22 +2,22 @@ import FlotillaAccess
 import FlotillaKernel
 import FlotillaWire
 
-/// Certificates, and the access file of the worlds that have one.
+/// The certificates of simulated hosts, and the access file of simulations that enable access control.
 extension World {
-    /// The entry of an access file that gives a client every right.
+    /// The access file entry that gives a client all permissions.
     static let allRights = "admin *"
 
-    /// Returns the identity that connections from a host present.
+    /// Returns the certificate identity that connections from a simulated host present.
     func speaker(on host: Int) -> Speaker {
         if computers.indices.contains(host) { return .certified(.node(computers[host].name)) }
         guard plan.options.hasAccessFile else { return .anybody }
-        // A letter and a number, or a number, are always valid names.
+        // A letter followed by a number, and a number alone, are always valid names.
         return .certified(
             host == Intruder.nodeHost ? .node(try! NodeName("n\(host)")) : .client(try! ClientName("\(host)")))
     }
 
-    /// The access rules of all nodes. Each client has only the right that it needs, and only on the clusters that it
-    /// uses.
+    /// The access rules of all nodes, or `nil` if access control is off. Each client has only the permission that it
+    /// needs, and only on the clusters that it uses.
     var accessRules: AccessRules? {
         guard plan.options.hasAccessFile else { return nil }
         var lines = [
@@ -27,7 +27,7 @@ extension World {
         ]
         if let trialClientRight { lines.append("client/\(TrialClient.host) \(trialClientRight)") }
         for cluster in plan.options.clusters {
-            // A cluster that could not be formed gets a longer name.
+            // Use a wildcard, because a cluster whose start fails is retried with a suffix on its name.
             let name = "\(cluster.name)*"
             lines += [
                 "client/\(Operator.host) admin \(name)", "client/\(ForeignClient.host) write \(name)",
@@ -35,12 +35,13 @@ extension World {
             ]
             lines += (0..<plan.options.clients).map { "client/\(SimulatedNetwork.clientsStart + $0) write \(name)" }
         }
-        // All lines are well-formed.
+        // The lines above are always well-formed, so parsing cannot fail.
         return AccessRules(file: try! AccessFile(lines.joined(separator: "\n")), isEnforced: true)
     }
 
-    /// Checks a request that a node refused for lack of a right. Only the intruder may be refused, and the trial client
-    /// during one trial. Both send so few requests that nodes log every refusal.
+    /// Checks a logged event about a request that was rejected for lack of permission. Only `Intruder`, and
+    /// `TrialClient` while its permissions are restricted, may be rejected. Both send so few requests that nodes log
+    /// every rejection.
     func heardRefusal(_ event: KernelEvent) {
         if plan.options.hasAccessFile, case .requestForbidden(let caller, _, isDone: false) = event {
             if caller.speaker == speaker(on: Intruder.host) { return report.count("requests of an intruder refused") }

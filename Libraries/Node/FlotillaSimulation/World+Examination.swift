@@ -1,12 +1,12 @@
 import FlotillaStorage
 import Synchronization
 
-/// The final check with `Doctor`. It must find no problem on an undamaged disk, and must find damage that is then
-/// added.
+/// The final check with `Doctor`, the offline checker of data directories. `Doctor` must find no problem on an intact
+/// disk, and must detect corruption that is then injected.
 extension World {
-    /// Stops all nodes, and runs the doctor on their disks.
+    /// Stops all nodes, and runs the offline checker `Doctor` on their disks.
     ///
-    /// - Returns: whether the doctor finished in time.
+    /// - Returns: Whether `Doctor` finished in time.
     func examineDisks() -> Bool {
         guard plan.options.hasDoctor, machines == nil else { return true }
         note("a doctor looks at all disks")
@@ -29,16 +29,17 @@ extension World {
         }
     }
 
-    /// Damages a disk, and checks that the doctor finds the damage.
+    /// Corrupts a disk, and checks that `Doctor` detects the corruption.
     ///
-    /// - Parameter known: the doctor's findings before the damage.
-    /// - Returns: whether the doctor finished in time.
+    /// - Parameter known: The findings before the corruption.
+    /// - Returns: Whether `Doctor` finished in time.
     private func findsHarm(on computer: Computer, beside known: [Finding], _ random: inout Randomness) -> Bool {
         guard let harm = computer.disk.harmAnything(using: &random) else { return true }
         guard let visit = visit(computer) else { return false }
         guard case .success(let findings) = visit else { return true }
         for finding in findings.prefix(3) { note("\(computer.name), where \(harm): \(finding)") }
-        // The doctor does not read files that the next start removes.
+        // Accept undetected corruption in a file that the next startup would remove, because `Doctor` does not read
+        // such files.
         let isUnneeded = known.contains { $0.willBeRemoved && harm.contains($0.file) }
         if findings == known, !isUnneeded {
             fail(.durability, "a doctor finds nothing wrong on the disk of \(computer.name), where \(harm)")
@@ -46,7 +47,8 @@ extension World {
         return true
     }
 
-    /// Returns the doctor's findings on a disk; `nil` if it does not finish in time.
+    /// Runs the offline checker `Doctor` on a host's disk and returns its findings, or `nil` if it does not finish in
+    /// time.
     func visit(_ computer: Computer) -> Result<[Finding], StorageError>? {
         runTool(on: computer) { (files) async throws(StorageError) in
             let findings = Mutex<[Finding]>([])

@@ -5,7 +5,7 @@ import FlotillaWire
 
 /// The phase in which one node still lacks a state machine, while all other faults are healed.
 extension World {
-    /// Schedules the restart after which the chosen node lacks the machine.
+    /// Schedules the restart after which the node in `plan.options.nodeWithoutMachine` lacks a state machine.
     func planNodeWithoutMachine() {
         guard let nodeWithoutMachine = plan.options.nodeWithoutMachine, !plan.faults.isEmpty else { return }
         scheduler.after(plan.options.activeNanoseconds / 1_000 * UInt64(nodeWithoutMachine.start)) { [self] in
@@ -16,10 +16,10 @@ extension World {
         }
     }
 
-    /// Waits until every cluster that has a good majority serves, although one node lacks the machine. That node must
-    /// also release the log files and memory that it does not need.
+    /// Waits until every cluster that has a majority of healthy voters serves requests, although one node lacks a state
+    /// machine. That node must also release the write-ahead log files and memory that it does not need.
     ///
-    /// - Returns: whether they did in time.
+    /// - Returns: Whether both conditions were met in time.
     func serveBesideNodeWithoutMachine() -> Bool {
         guard let nodeWithoutMachine = plan.options.nodeWithoutMachine, !plan.faults.isEmpty else { return true }
         let computer = computers[nodeWithoutMachine.node]
@@ -35,10 +35,12 @@ extension World {
             serve: { open == 0 && (computer.serving != nil || computer.isRefusing) }, letGo: { self.letsGo(computer) })
     }
 
-    /// Waits until the clusters serve under load, and the nodes are within their limits for log files and memory.
+    /// Waits until the clusters serve requests under load (`serve`), and the nodes are within their limits for
+    /// write-ahead log files and memory (`letGo`).
     ///
-    /// A disk that writes a segment for every few entries may never catch up with clients that keep writing. So if the
-    /// clusters serve and the nodes still hold too much, the clients pause.
+    /// A disk that writes a segment for every few entries may never catch up with clients that keep writing. If the
+    /// clusters serve but the nodes stay over their limits, the clients are therefore paused and the limits are checked
+    /// again.
     func serveAndLetGo(serve: () -> Bool, letGo: () -> Bool) -> Bool {
         if advance(for: Self.healLimit, until: { serve() && letGo() }) { return true }
         wantsWork = false
@@ -46,8 +48,8 @@ extension World {
         return serve() && advance(for: Self.healLimit, until: letGo)
     }
 
-    /// Whether every configuration that a cluster may be using has a majority of voters with a good disk and the
-    /// machine.
+    /// Returns whether every configuration that a cluster may be using has a majority of voters that have both an
+    /// intact disk and the state machine.
     private func hasMajority(_ cluster: Int, beside nodeWithoutMachine: NodeWithoutMachine) -> Bool {
         let lacks = plan.options.clusters[cluster].machine == plan.options.clusters[nodeWithoutMachine.cluster].machine
         let known = checker.configurations(of: clusterNames[cluster])
@@ -60,8 +62,9 @@ extension World {
         return leader.core.readyToServe && leader.failure == nil && leader.core.transferTarget == nil
     }
 
-    /// Whether a node is within its limits for log files and for entries in memory. The memory limit is waived while
-    /// the node has uncommitted entries: those stay in memory, and a cluster without a majority commits nothing.
+    /// Returns whether a node is within its limits for write-ahead log files and for entries in memory. The memory
+    /// limit is waived while the node has uncommitted entries, because they stay in memory and a cluster without a
+    /// majority cannot commit them.
     func letsGo(_ computer: Computer) -> Bool {
         guard let kernel = computer.serving?.kernel else { return true }
         let waitsForMajority = plan.options.clusters.indices.contains { cluster in
@@ -73,8 +76,9 @@ extension World {
             && (waitsForMajority || kernel.bytesInMemory <= plan.options.memoryTableBytes)
     }
 
-    /// Waits until all nodes are within their limits. With three entries per segment, a slow disk needs minutes for a
-    /// backlog. So the timeout restarts as long as each node over its limits still moves entries into segments.
+    /// Waits until all nodes are within their limits for write-ahead log files and memory. A slow disk with three
+    /// entries per segment needs minutes to clear a backlog, so the timeout restarts as long as every node that is over
+    /// its limits keeps flushing entries.
     func allLetGo() -> Bool {
         func flushed(on computer: Computer) -> UInt64 {
             (computer.serving?.kernel?.hostedServers ?? []).reduce(0) { $0 + $1.log.flushed.rawValue }
@@ -90,7 +94,7 @@ extension World {
         return true
     }
 
-    /// Describes what the nodes that are over their limits still hold.
+    /// A description of the write-ahead log files and memory held by the nodes that are over their limits.
     var whatIsHeld: String {
         computers.filter { !letsGo($0) }.map { computer in
             let kernel = computer.serving?.kernel

@@ -3,15 +3,17 @@ import FlotillaKernel
 import FlotillaStorage
 import FlotillaWire
 
-/// What operators do to a fleet, and what they must not do.
+/// Operator actions during the fault phase, and the checks that keep these actions from destroying a cluster's
+/// majority.
 extension World {
-    /// Whether every cluster can do without a computer's disk. A majority of its voters must be on other, good disks,
-    /// and no change of voters may be under way. During such a change, a member that is not yet a voter may have the
-    /// longest remaining log, and a candidate that counts it as a voter can't be elected without it.
+    /// Returns whether every cluster can survive the loss of a host's disk. A majority of each cluster's voters must be
+    /// on other, intact disks, and no change of voters may be in progress. During such a change, a member that is not
+    /// yet a voter may have the longest remaining log, and a candidate that counts that member as a voter cannot be
+    /// elected without it.
     func mayLose(_ computer: Computer) -> Bool {
         guard hasStartedAll else { return false }
         let work = plan.options.clusters.indices.map { configurations(of: $0) }
-        // The cluster deleter's clusters may not exist yet.
+        // Ignore `ClusterDeleter`'s clusters that do not exist yet.
         let doomed = clusterDeleter.names.map { checker.configurations(of: $0) }.filter { !$0.isEmpty }
         return (work + doomed).allSatisfy { known in
             Set(known.map { Set($0.voters.map(\.uid)) }).count == 1
@@ -19,23 +21,25 @@ extension World {
         }
     }
 
-    /// Returns every configuration that a server of the cluster uses or may revert to, including on nodes that are
-    /// down. For an unknown cluster it returns an empty configuration. That has no majority, so no disk may be lost.
+    /// Returns every configuration that a member of the cluster uses or may revert to, including members on nodes that
+    /// are down. For an unknown cluster, returns an empty configuration, which has no majority and therefore prevents
+    /// any disk loss.
     private func configurations(of cluster: Int) -> [ClusterConfiguration] {
         let known = checker.configurations(of: clusterNames[cluster])
         return known.isEmpty ? [ClusterConfiguration(members: [])] : known
     }
 
-    /// Whether a majority of the voters is on good disks, even if the members on bad disks are promoted first. They can
-    /// be, because a node may keep running on a disk that it could not restart from. The majority must also hold after
-    /// a move in progress has ended.
+    /// Returns whether a majority of the voters is on intact disks, even if the promotable members on corrupted disks
+    /// become voters first. They can be promoted, because a node may keep running on a disk from which it could not
+    /// restart. The majority must also hold after a move in progress has finished.
     func hasGoodMajority(
         _ configuration: ClusterConfiguration, without lost: Int? = nil, plusDeadVoters: Int = 0
     ) -> Bool {
         hasGoodMajority(configuration, withoutAll: lost.map { [$0] } ?? [], plusDeadVoters: plusDeadVoters)
     }
 
-    /// The same, assuming that several computers are lost.
+    /// Returns whether a majority of the voters stays on intact disks if all hosts in `lost` fail permanently and
+    /// `plusDeadVoters` unreachable voters are added.
     func hasGoodMajority(
         _ configuration: ClusterConfiguration, withoutAll lost: [Int], plusDeadVoters: Int = 0
     ) -> Bool {
@@ -47,7 +51,8 @@ extension World {
             }
             guard hasGoodMajority(moved, withoutAll: lost, plusDeadVoters: plusDeadVoters) else { return false }
         }
-        // The two members of a shared seat have only one vote. The new member's side was checked above.
+        // During a move, the old and new member share one vote. Count only the old member here, because the
+        // configuration with the new member was checked above.
         let voters = configuration.voters.filter { $0.uid != configuration.sharedSeat?.new }
         let promotable = configuration.members.filter { $0.role != .nonVoter && !$0.isVoter }
         let good = voters.count { isOnGoodDisk($0, without: lost) }
@@ -62,10 +67,11 @@ extension World {
         }
     }
 
-    /// Stops losing, repeating and reordering messages.
+    /// Stops dropping, duplicating and reordering messages.
     func endChaos() {
         if network.settings.chaos != FrameChaos() {
-            // Reset the connections. TCP never loses data on a connection that stays open, so nodes would not resend.
+            // Reset all connections so that nodes resend dropped messages. Nodes rely on TCP never losing data on a
+            // connection that stays open.
             for left in computers { for right in computers { network.reset(left.number, right.number) } }
         }
         network.settings.chaos = FrameChaos()
@@ -88,8 +94,8 @@ extension World {
         return refused.map { "refused by n\(host + 1): \($0.code)" } ?? "on n\(host + 1)"
     }
 
-    /// Starts a stopped server again, retrying while it is still stopping. Does nothing if a restart of its node has
-    /// already started it.
+    /// Restarts a stopped member, retrying while the member is still stopping. Does nothing if a restart of its node
+    /// has already started the member.
     func startServer(of cluster: Int, on host: Int) {
         guard let process = computers[host].serving,
             let server = process.kernel?.hostedServers.first(where: {
@@ -98,7 +104,7 @@ extension World {
         else { return }
         let name = server.creation.clusterName
         let done = process.act { $0.startServer(of: name) }
-        // Retry if the process is paused or the server is busy.
+        // Retry if the process is paused or the member is busy.
         guard done == nil || done??.code == .busy else { return }
         scheduler.after(20_000_000) { [self] in if isRunning { startServer(of: cluster, on: host) } }
     }
@@ -117,12 +123,14 @@ extension World {
     func addMember(to cluster: Int, on host: Int, _ role: MemberRole) -> String? {
         guard let leader = leader(of: cluster), let process = computers[leader.host].serving, !computers[host].isDamaged
         else { return nil }
-        // A voter on that node would lose its vote if it were added in another role.
+        // Check that the majority holds without the node's existing member, because adding that member in another role
+        // would take away its vote.
         var after = leader.server.core.configuration
         after.members.removeAll { $0.id.node == computers[host].name }
         guard hasGoodMajority(after) else { return nil }
         var role = role
-        // A new voter counts at once, so add one only if the majority holds even if it is dead.
+        // A new voter counts towards the quorum immediately, so add it as a promotable member instead unless the
+        // majority would hold without it.
         if role == .voter, !hasGoodMajority(leader.server.core.configuration, plusDeadVoters: 1) {
             role = .promotable(target: .zero)
         }
@@ -135,9 +143,12 @@ extension World {
         }
     }
 
+    /// Asks the leader to move a member to another node, unless that could cost the cluster its majority. Returns a
+    /// description for the trace, or `nil` if no request was made.
+    ///
     /// - Parameters:
-    ///   - position: the index of the member to move, modulo the number of members.
-    ///   - node: an index into the nodes that have no member and no damaged disk, modulo their number.
+    ///   - position: The index of the member to move, modulo the number of members.
+    ///   - node: An index into the nodes that have no member and no corrupted disk, modulo their number.
     func moveMember(of cluster: Int, _ position: Int, to node: Int) -> String? {
         guard let (host, leader) = leader(of: cluster), let process = computers[host].serving else { return nil }
         var after = leader.core.configuration
@@ -145,7 +156,7 @@ extension World {
             !computer.isDamaged && !after.members.contains { $0.id.node == computer.name }
         }
         let old = after.members.remove(at: position % after.members.count)
-        // The new member's disk may already be gone without the leader knowing.
+        // Count the new member as a dead voter, because its disk may already have been lost without the leader knowing.
         guard !free.isEmpty, hasGoodMajority(after, plusDeadVoters: 1) else { return nil }
         let target = free[node % free.count].name
         return process.act { kernel in

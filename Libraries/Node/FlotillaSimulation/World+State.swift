@@ -8,15 +8,15 @@ import NIOCore
 
 /// Checks and descriptions of the state of the whole fleet.
 extension World {
-    /// Whether every node serves, except those that rightly refuse to start on a damaged disk.
+    /// Whether every node is serving requests, except nodes that legitimately refuse to start on a corrupted disk.
     var allNodesServe: Bool { computers.allSatisfy { $0.serving != nil || $0.isRefusing } }
 
-    /// The servers of a cluster on the nodes that serve, with the numbers of their nodes.
+    /// Returns the running members of the cluster with this number, each with its host number.
     package func servers(of cluster: Int) -> [(host: Int, server: HostedServer)] {
         servers(ofClusterNamed: clusterNames[cluster])
     }
 
-    /// The servers of the cluster of this name on the nodes that serve.
+    /// Returns the running members of the cluster with this name, each with its host number.
     func servers(ofClusterNamed name: String) -> [(host: Int, server: HostedServer)] {
         computers.flatMap { computer in
             (computer.serving?.kernel?.hostedServers ?? [])
@@ -37,22 +37,22 @@ extension World {
         }
     }
 
-    /// Returns the ID of a cluster, as its servers know it.
+    /// Returns the ID of the cluster with this number, or `nil` if none of its members is running.
     func clusterID(of cluster: Int) -> ClusterID? {
         servers(of: cluster).first?.server.creation.clusterID
     }
 
-    /// The servers that the leader's configuration names and that are on nodes that serve.
+    /// Returns the running members that are in the leader's configuration.
     private func members(of leader: HostedServer, in cluster: Int) -> [HostedServer] {
         servers(of: cluster).map(\.server).filter { leader.core.configuration.member($0.uid) != nil }
     }
 
-    /// Whether each cluster has a leader that serves and that all members follow.
+    /// Whether each cluster has a leader that accepts commands and that all members follow.
     var allClustersServe: Bool { plan.options.clusters.indices.allSatisfy { serves($0) } }
 
-    /// Whether a cluster has a leader that takes commands and that all members follow.
+    /// Returns whether a cluster has a leader that accepts commands and that all members follow.
     ///
-    /// - Parameter absent: the number of a node whose server is ignored, as a leader and as a member.
+    /// - Parameter absent: The number of a node whose member is ignored, both as a leader and as a follower.
     func serves(_ cluster: Int, without absent: Int? = nil) -> Bool {
         let servers = servers(of: cluster).filter { $0.host != absent }.map(\.server)
         let leaders = servers.filter { $0.core.role == .leader }
@@ -65,7 +65,7 @@ extension World {
         return isFollowed && hasAllServers(leader.core.configuration, of: servers, without: absent)
     }
 
-    /// Whether all members of each cluster have applied the same log to its end.
+    /// Whether all running members of each cluster have applied the whole of their leader's log.
     var areEqual: Bool {
         plan.options.clusters.indices.allSatisfy { cluster in
             guard let leader = leader(of: cluster)?.server else { return false }
@@ -75,28 +75,31 @@ extension World {
         }
     }
 
-    /// Whether each member has a running server, if its node serves and still has the member's disk.
+    /// Returns whether each member in the configuration is running, ignoring members whose node is down or has lost the
+    /// member's disk.
     private func hasAllServers(
         _ configuration: ClusterConfiguration, of servers: [HostedServer], without absent: Int?
     ) -> Bool {
         configuration.members.allSatisfy { member in
             let host = computers.first { $0.name == member.id.node }
             guard let host, host.number != absent, host.serving != nil, host.hosts(member.nodeID) else { return true }
-            // An old server may block a non-voter on its node, and only the absent node may know of its removal.
+            // Ignore non-voters while a node is absent. A leftover member can keep a non-voter from starting on its
+            // node, and only the absent node may know that the leftover member was removed.
             if absent != nil, !member.isVoter { return true }
             return servers.contains { $0.uid == member.uid }
         }
     }
 
-    /// Whether no machine waits for anything. All its timers have fired, all commands that it appended are applied, and
-    /// it knows the current state of each session and node that it watches.
+    /// Whether no leader's state machine is waiting for an event: all of its timers have fired, all commands that it
+    /// submitted are applied, and it knows the current state of each session and node that it monitors.
     var machinesWaitForNothing: Bool {
         plan.options.clusters.indices.allSatisfy { cluster in
             leader(of: cluster).map { waitsForNothing($0.server.machine) } ?? false
         }
     }
 
-    /// The same for a single machine.
+    /// Returns whether a state machine has no pending timers or self-submitted commands, and knows the current state of
+    /// each session and node that it monitors.
     func waitsForNothing(_ machine: HostedMachine) -> Bool {
         machine.overview.allSatisfy { value in
             switch value.name {
@@ -113,11 +116,11 @@ extension World {
         computers.contains { UInt64($0.number) + 1 == node && $0.serving != nil }
     }
 
-    /// Runs every query that clients use on the machine of each member, and checks that the answers are equal.
+    /// Runs every query that clients use on each member's state machine, and checks that the results are equal.
     func compareMachines() {
         for (cluster, options) in plan.options.clusters.enumerated() {
             guard let leader = leader(of: cluster)?.server else { continue }
-            // Skip damaged disks: the damage may show only when the data is read.
+            // Skip members on corrupted disks, whose corruption may be undetected until the data is read.
             let members = servers(of: cluster).filter {
                 leader.core.configuration.member($0.server.uid) != nil && !computers[$0.host].isDamaged
             }
@@ -146,13 +149,13 @@ extension World {
             ?? StoredEntries(disk: computers[host].disk).entry(of: server.log.segments, at: index)
     }
 
-    /// Returns the answer of a server's machine to a query; `nil` if it can't answer.
+    /// Runs a query directly on a member's state machine and returns the result, or `nil` if the query fails.
     func answer(of server: HostedServer, on host: Int, to work: ClientWork) -> ByteBuffer? {
         var query = ByteBuffer()
         var answer = ByteBuffer()
         work.encode(into: &query)
         let context = QueryContext(index: server.applied, term: server.core.term, machineVersion: 0)
-        // A failed query gives `nil`, which is compared across members like any other answer.
+        // A failed query returns `nil`, which is compared across members like any other result.
         do {
             guard let read = try server.machine.answer(query, at: context, into: &answer) else { return answer }
             let entries = ReadEntries(
@@ -161,7 +164,7 @@ extension World {
         } catch { return nil }
     }
 
-    /// Describes all nodes and all servers of each cluster, for failure messages.
+    /// A description of all nodes and of all members of each cluster, for failure messages.
     package var stateOfClusters: String {
         let hosts = computers.map { computer in
             "\(computer.name) "
@@ -184,7 +187,7 @@ extension World {
         return (left > 0 ? ["\(left) more"] + last : last).joined(separator: ", ")
     }
 
-    /// Describes the state of a server on one line.
+    /// Returns a one-line description of a member's state.
     func summary(of server: HostedServer) -> String {
         let core = server.core
         let leader = core.leader.map { core.configuration.member($0)?.id.node.description ?? "\($0)" } ?? "nobody"

@@ -1,15 +1,16 @@
 import FlotillaStorage
 
-/// Programs other than the node that use a computer's disk, such as `flotilla doctor`.
+/// Runs offline tools, such as `flotilla doctor`, on a simulated host's disk.
 extension World {
-    /// The result of a program. `@unchecked Sendable` is safe because a world and all its tasks run on one thread.
+    /// The result of an offline tool. `@unchecked Sendable` is safe because a simulation and all its tasks run on one
+    /// thread.
     private final class Outcome<Value>: @unchecked Sendable {
         var result: Result<Value, StorageError>?
     }
 
-    /// Runs a program on a computer, until it ends and its files are closed.
+    /// Runs an offline tool on a host's disk, waits until the tool finishes, and closes its files.
     ///
-    /// - Returns: `nil` if it does not end in time.
+    /// - Returns: The tool's result, or `nil` if the tool does not finish in time.
     func runTool<Value: Sendable>(
         on computer: Computer, _ tool: @escaping @Sendable (AsyncFiles) async throws(StorageError) -> Value
     ) -> Result<Value, StorageError>? {

@@ -4,12 +4,13 @@ import FlotillaWire
 
 /// The phase in which one node still has a fault, while all other faults are healed.
 ///
-/// With many faults at once, it is unclear what should still work. With one it is clear: every cluster that has a
-/// majority without that node must notice the fault by itself and serve, whatever the fault is.
+/// With many simultaneous faults, it is unclear what should still work. With a single faulty node, the requirement is
+/// clear: every cluster that has a majority without that node must detect the fault automatically and keep serving,
+/// whatever the fault is.
 extension World {
-    /// Gives the chosen node its fault, and waits until the clusters serve without it.
+    /// Injects the fault in `plan.options.unhealedNode`, and waits until the clusters serve requests without that node.
     ///
-    /// - Returns: whether they did in time.
+    /// - Returns: Whether the clusters served in time.
     func serveWithoutUnhealedNode() -> Bool {
         guard let unhealedNode = plan.options.unhealedNode, let number = number(of: unhealedNode.target) else {
             return true
@@ -18,23 +19,25 @@ extension World {
         guard !clusters.isEmpty else { return true }
         note("n\(number + 1) \(unhealedNode.trouble.rawValue)")
         begin(unhealedNode.trouble, of: computers[number])
-        // An operator who is unaware of the fault may transfer leadership to the node. That must do no harm.
+        // Request a leadership transfer to the faulty node, as an operator who is unaware of the fault might. The
+        // request must do no harm.
         for cluster in clusters { _ = transfer(cluster, to: number) }
-        // A stalled disk shows, and matters, only when something is written.
+        // Send writes, because a stalled disk has no effect until something is written to it.
         if unhealedNode.trouble == .hasStalledDisk {
             for cluster in clusters {
                 ask(drawer.lastWrite(to: plan.options.clusters[cluster].machine), of: cluster) {}
             }
         }
         defer { end(unhealedNode.trouble, of: computers[number]) }
-        // Give the other nodes time to notice, so that the state from before the fault does not pass the check.
+        // Give the other nodes time to notice the fault, so that their state from before the fault does not pass the
+        // check.
         _ = advance(for: Self.noticeLimit) { false }
         func allServe() -> Bool { clusters.allSatisfy { serves($0, without: number) } }
         func allLetGo() -> Bool { computers.allSatisfy { $0.number == number || letsGo($0) } }
         return serveAndLetGo(serve: allServe, letGo: allLetGo)
     }
 
-    /// The time within which the other nodes must notice the fault.
+    /// The time, in nanoseconds, within which the other nodes must notice that one node is faulty.
     private static var noticeLimit: UInt64 { 8_000_000_000 }
 
     private func number(of target: Fault.Target) -> Int? {

@@ -3,18 +3,19 @@ import FlotillaKernel
 import FlotillaStorage
 import FlotillaWire
 
-/// Servers that restarted with a bad sector in their snapshot.
+/// Handles members that restarted with a bad sector in their snapshot.
 ///
-/// Such a server keeps its vote and its log, but applies nothing. Its node can't know whether the other members' disks
-/// fail too, so it waits for as long as the reads fail. The operator sees that the others are healthy and deletes the
-/// server. The leader then replaces it with an empty one.
+/// Such a member keeps its vote and its log, but applies nothing. Its node cannot know whether the other members' disks
+/// are failing too, so it waits for as long as the reads fail. The simulated operator sees that the other members are
+/// healthy and deletes the member. The leader then replaces it with an empty member.
 extension World {
-    /// How long a snapshot may be unreadable before the operator deletes its server.
+    /// How long a snapshot may be unreadable before the simulated operator deletes its member.
     private static let patience = Duration.seconds(5)
 
-    /// Lets time pass until all members of each cluster have applied the same log to its end.
+    /// Runs the simulation until all members of each cluster have applied their leader's whole log. Members whose
+    /// snapshots stay unreadable are deleted and replaced.
     ///
-    /// - Returns: whether they did in time.
+    /// - Returns: Whether the members converged in time.
     func becomeEqual() -> Bool {
         var isAnyDeleted = false
         return advance(for: Self.healLimit) {
@@ -24,14 +25,15 @@ extension World {
         }
     }
 
-    /// Deletes one server whose snapshot can't be read, if its cluster can do without it.
+    /// Deletes one member whose snapshot is unreadable, if its cluster has a majority without it. Returns whether a
+    /// deletion was attempted.
     private func deleteServerWithoutReadableSnapshot() -> Bool {
         for computer in computers {
             for server in computer.serving?.kernel?.serversWithoutReadableSnapshot(for: Self.patience) ?? []
             where canDoWithout(server) {
                 note("\(server.creation.id) is deleted, because its snapshot can't be read")
                 checker.departures.permit(server.uid)
-                // If the deletion is refused, the next check tries again.
+                // Ignore a rejected deletion, because the next call tries again.
                 _ = computer.serving?.act { try? $0.deleteServer(of: server.creation.clusterName) }
                 return true
             }
@@ -39,7 +41,8 @@ extension World {
         return false
     }
 
-    /// Whether another server leads, and a majority of the voters has applied the whole log, not counting `server`.
+    /// Returns whether another member is the leader, and a majority of the voters, not counting `server`, has applied
+    /// the whole log.
     private func canDoWithout(_ server: HostedServer) -> Bool {
         let name = server.creation.clusterName.description
         guard let leader = leader(ofClusterNamed: name)?.server, leader.uid != server.uid else { return false }

@@ -5,17 +5,18 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// A simulated fleet with its clients, run on one thread. The plan determines everything that happens.
+/// One simulation: a fleet and its clients, run on a single thread. The plan determines everything that happens.
 ///
-/// A run has four phases. The clusters start. Faults happen while clients work. All faults are healed, and the clusters
-/// must serve again within a time limit. Finally, the clients read the final state.
+/// A run has four phases. First, the clusters start. Then faults are injected while the clients send requests. Next,
+/// all faults are healed, and the clusters must serve again within a time limit. Finally, the clients read the final
+/// state.
 package final class World {
     package let plan: Plan
     package let scheduler = Scheduler()
     package var trace: Trace
     package let network: SimulatedNetwork
     package private(set) var computers: [Computer] = []
-    /// The first violation. The run stops there.
+    /// The first violation that was detected, if any. The run stops at the first violation.
     package private(set) var violation: Violation?
     package var report = Report()
 
@@ -33,34 +34,36 @@ package final class World {
     private lazy var intruder = Intruder(world: self)
     /// The current names of the clusters.
     private(set) var clusterNames: [String]
-    /// All requests that clients have made.
+    /// All commands and queries of the simulated clients, in order of invocation.
     package private(set) var history: [Attempt] = []
     /// Whether clients should generate new work.
     var wantsWork = false
     private var isOver = false
 
-    /// The state machines of all nodes, and their settings. `nil` selects the simulator's own machines.
+    /// The custom state machines of all nodes, or `nil` to use the simulator's own. `machineSettings` holds the
+    /// settings with which clusters are started.
     let machines: MachineRegistry?
     let machineSettings: ByteBuffer
-    /// Overrides `machines` for single nodes, by node number (from 0).
+    /// Overrides `machines` for individual nodes, by node number (from 0).
     package var machinesOfNodes: [Int: MachineRegistry] = [:]
     /// Receives each kernel event with its node number. If the closure returns `true`, the event is not a violation.
     package var handlesEvent: ((KernelEvent, Int) -> Bool)?
-    /// The handler calls that machines have requested.
+    /// The handler calls that custom state machines have requested and that `drainHandlerCalls` has not yet returned.
     private var calls: [HandlerCall] = []
     private(set) var calledOnce = CalledOnce()
-    /// The right that the access file gives to the trial client; `nil` for none.
+    /// The permission that the access file gives to `TrialClient`, or `nil` for no permission.
     var trialClientRight: String? = World.allRights
-    /// The last step of a trial that did not complete.
+    /// A description of the most recent scenario step that did not complete, for the failure message.
     var failedStep = ""
-    /// The number of trials so far, including the current one.
+    /// The number of scripted scenarios so far, including the current one. Used to give their clusters unique names.
     var trialsHeld = 0
 
-    /// Creates a world that has not started yet.
+    /// Creates a simulation that has not started yet.
     ///
     /// - Parameters:
-    ///   - machines: the state machines of all nodes. The default is the simulator's own, which are audited.
-    ///   - settings: what the machines are started with.
+    ///   - machines: The state machines of all nodes. The default is the simulator's own state machines, which are
+    ///     checked for divergence.
+    ///   - settings: The settings with which the clusters' state machines are started.
     package init(
         _ plan: Plan, keepingEvents: Int = 400, machines: MachineRegistry? = nil, settings: ByteBuffer = ByteBuffer()
     ) {
@@ -103,28 +106,28 @@ package final class World {
     /// Whether the run has neither ended nor found a violation.
     var isRunning: Bool { !isOver && violation == nil }
 
-    /// How much of the fault phase has passed, in thousandths.
+    /// The time since the start of the simulation, in thousandths of the fault phase's duration and capped at 1,000.
     var progress: Int { Int(min(1_000, scheduler.now * 1_000 / plan.options.activeNanoseconds)) }
 
-    /// The newest machine version that a process started now can run. New releases appear during the fault phase.
-    /// A healing fleet has no such phase, and all its nodes have the newest code.
+    /// The newest state machine version that a process started now can run. In simulations with upgrades, the version
+    /// rises during the fault phase. Healing scenarios always use the newest version.
     var newestVersion: MachineVersion {
         plan.options.heals ? 3 : plan.options.upgrades ? MachineVersion(UInt32(min(3, progress / 250))) : 0
     }
 
-    /// Whether the history is so long that more requests would only slow the run down.
+    /// Whether the clients' history has so many operations that more requests would only slow the run down.
     var isRich: Bool { history.count > 1_500 }
 
     /// Returns the current name of a cluster.
     func name(of cluster: Int) -> ClusterName {
-        // The names are always valid: they consist of a machine's name and numbers.
+        // The names are always valid, because they consist of a state machine's name and numbers.
         try! ClusterName(clusterNames[cluster])
     }
 
     /// Whether all clusters have been started.
     var hasStartedAll: Bool { owner.hasStartedAll }
 
-    /// A cluster has a new leader.
+    /// Notifies the fault injector that a cluster has elected a new leader.
     func elected(_ cluster: ClusterName) {
         guard let number = clusterNames.firstIndex(of: cluster.description) else { return }
         faults.elected(number)
@@ -139,9 +142,9 @@ package final class World {
 
     // MARK: The phases of a run
 
-    /// Runs all phases.
+    /// Runs the whole simulation, from starting the clusters to the final checks.
     ///
-    /// - Returns: the first violation, if any.
+    /// - Returns: The first violation, if any.
     package func run() -> Violation? {
         defer { finish() }
         if plan.options.heals {
@@ -161,19 +164,19 @@ package final class World {
         return settle()
     }
 
-    /// Switches all computers on, and has the operator start the clusters.
+    /// Starts the nodes on all hosts, and makes the simulated operator start the clusters.
     package func begin() {
         note("the clusters start")
         for computer in computers { computer.startSoon(after: computer.random.time(0...50_000_000)) }
         owner.start()
     }
 
-    /// Lets time pass until all clusters are started.
+    /// Runs the simulation until all clusters have started.
     ///
-    /// - Returns: false when that takes too long.
+    /// - Returns: `false` if the clusters do not start within `startLimit`.
     package func awaitStart() -> Bool { advance(for: Self.startLimit) { self.owner.hasStartedAll } }
 
-    /// Lets the clients work.
+    /// Starts the workload of all simulated clients.
     package func work() {
         wantsWork = true
         for client in clients { client.start() }
@@ -185,17 +188,19 @@ package final class World {
 
     /// The virtual time within which clusters must start if there are no faults.
     static let startLimit: UInt64 = 20_000_000_000
-    /// The time within which everything must serve again after the last fault is healed.
+    /// The virtual time within which all clusters must serve again after the last fault is healed. Scenarios also use
+    /// this as the timeout of each step.
     static let healLimit: UInt64 = 40_000_000_000
 
-    /// Heals all faults and runs the final checks. Everything must work again, and the clients' final reads must be
-    /// consistent with all that they saw before.
+    /// Heals all faults and runs the final checks. All clusters must serve again, and the clients' final reads must be
+    /// consistent with all earlier results.
     package func settle() -> Violation? {
         note("everything is healed")
         faults.heal()
         guard violation == nil else { return violation }
         for computer in computers { computer.upgrade() }
-        // A read that failed during one start succeeds at the next. Until then the node keeps the server's log.
+        // Restart each node that could not read a member's files at startup. The read succeeds at the next startup, and
+        // until then the node retains that member's write-ahead log files.
         for computer in computers where computer.serving?.kernel?.keepsLogOfUnread == true {
             computer.kill("it is started again")
             computer.startSoon(after: 1_000_000)
@@ -217,7 +222,8 @@ package final class World {
             return late("go for good: \(clusterDeleter.remains)")
         }
         _ = advance(for: 1_000_000_000) { false }
-        // With a slow disk and tiny segments, a node may never catch up while clients keep writing.
+        // Stop the workload, because a node with a slow disk and tiny segments may never catch up while clients keep
+        // writing.
         wantsWork = false
         guard allLetGo() else { return late("let go of what nobody needs: \(whatIsHeld)") }
         for trial in plan.options.trials {
@@ -249,8 +255,8 @@ package final class World {
         return violation ?? judgeHistory()
     }
 
-    /// Deletes, as an operator would, the unreadable servers that were removed from their clusters. No leader replaces
-    /// such a server, so its node would keep its log for ever.
+    /// Deletes, as an operator would, the unreadable members that were removed from their clusters. No leader replaces
+    /// such a member, so its node would retain its write-ahead log files for ever.
     private func deleteUnreadOfRemoved() {
         for computer in computers {
             for creation in computer.serving?.kernel?.unreadServers ?? [] {
@@ -258,7 +264,8 @@ package final class World {
                     let leader = leader(of: cluster)?.server,
                     leader.core.committedConfiguration.member(creation.uid) == nil
                 else { continue }
-                // If the deletion is refused, the node keeps its log files, and a later check fails.
+                // Ignore a rejected deletion. The node then retains its write-ahead log files, which a later check
+                // reports.
                 _ = computer.serving?.act { try? $0.deleteServer(of: creation.clusterName) }
             }
         }
@@ -294,7 +301,8 @@ package final class World {
         return false
     }
 
-    /// Ends all processes, so that nothing leaks. This is the last call on a world.
+    /// Terminates all processes and breaks reference cycles, so that nothing leaks. This must be the last call on a
+    /// simulation.
     package func finish() {
         isOver = true
         report.worlds = 1
@@ -302,7 +310,7 @@ package final class World {
         for computer in computers { computer.kill("the world ends") }
         report.happenings = scheduler.happened
         faults.count(into: &report)
-        // Lets interrupted jobs end: their disk operations now fail.
+        // Run the scheduler briefly, so that interrupted jobs receive the failures of their disk operations and finish.
         let end = scheduler.now + 1_000_000
         while scheduler.step(until: end) {}
         scheduler.forgetAll()
@@ -313,7 +321,7 @@ package final class World {
 
     // MARK: Events
 
-    /// Gives a new name to a cluster that could not be formed under its old one.
+    /// Renames a cluster whose start was abandoned, so that the start can be retried under a new name.
     func rename(_ cluster: Int, attempt: Int) {
         clusterNames[cluster] = "\(plan.options.clusters[cluster].name)-\(attempt)"
         for client in clients { client.leave(cluster) }
@@ -336,7 +344,7 @@ package final class World {
         }
     }
 
-    /// Returns and clears the handler calls that machines have requested.
+    /// Returns and clears the handler calls that custom state machines have requested.
     package func drainHandlerCalls() -> [HandlerCall] {
         defer { calls = [] }
         return calls
@@ -348,7 +356,8 @@ package final class World {
         if handlesEvent?(event, host) == true { return }
         switch event {
         case .machineHalted(let server, let reason):
-            // With custom machines a halt is no violation: their tests may expect it.
+            // A halt is not a violation for a removed member, a deliberately diverging member, or a custom state
+            // machine, whose tests may expect the halt.
             if isRemoved(server, from: host) || machines != nil || errs(server, on: host) { break }
             if checker.hasAskedForReplacement(server, on: host) { break }
             if checker.healing.oracle?.truth.lacksMemoryForSnapshot(host) == true { break }
@@ -411,14 +420,15 @@ package final class World {
         }
     }
 
-    /// Whether a server's machine needs a version that its node lacks. The node is upgraded at the end.
+    /// Returns whether a member has halted because its cluster needs a state machine version that the node lacks. The
+    /// node is upgraded when the faults are healed.
     private func isTooOld(_ id: ServerID, on host: Int) -> Bool {
         let servers = computers[host].serving?.kernel?.hostedServers ?? []
         return servers.contains { $0.creation.id == id && $0.failure?.isOfVersion ?? false }
     }
 
-    /// Whether a server is on a damaged disk and was removed from its cluster. It then has no member to repair from,
-    /// and no cluster needs it.
+    /// Returns whether a member is on a corrupted disk and has been removed from its cluster. Such a member has no peer
+    /// to repair from, and no cluster needs it.
     private func isRemoved(_ id: ServerID, from host: Int) -> Bool {
         guard computers[host].isDamaged else { return false }
         let servers = computers[host].serving?.kernel?.hostedServers ?? []

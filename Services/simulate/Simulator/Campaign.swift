@@ -2,9 +2,9 @@ import FlotillaSimulation
 import Foundation
 import Synchronization
 
-/// Runs the worlds of many seeds in parallel. Each world runs on one thread.
+/// Runs the simulations of many seeds in parallel. Each simulation runs on one thread.
 final class Campaign: Sendable {
-    /// A seed that failed.
+    /// A seed whose simulation failed, and the violation that it found.
     struct Failure: Sendable {
         var seed: UInt64
         var violation: Violation
@@ -26,10 +26,12 @@ final class Campaign: Sendable {
     private let failed: @Sendable (_ seed: UInt64, Violation) -> Void
     private let state: Mutex<State>
 
+    /// Creates a campaign that has not started yet.
+    ///
     /// - Parameters:
-    ///   - trial: the only kind of trial that the worlds run; `nil` for any.
-    ///   - failuresMax: the number of failures after which no further seed is started.
-    ///   - failed: called at once for each failure, on any thread.
+    ///   - trial: The only kind of scripted scenario that the simulations run, or `nil` for any kind.
+    ///   - failuresMax: The number of failures after which no further seed is started.
+    ///   - failed: Called immediately for each failure, on any thread.
     init(
         _ seeds: SeedRange, trial: Trial.Kind?, failuresMax: Int, keepsHashes: Bool,
         failed: @escaping @Sendable (_ seed: UInt64, Violation) -> Void
@@ -50,7 +52,8 @@ final class Campaign: Sendable {
                 while let seed = claimNextSeed() { runSeed(seed) }
                 state.withLock { $0.running -= 1 }
             }
-            // The call stack gets deep when a job, a completion and a turn are nested.
+            // Use a large stack, because storage jobs, their completions and event-loop turns can be nested on one
+            // thread.
             thread.stackSize = 8 << 20
             thread.start()
         }
@@ -84,11 +87,11 @@ final class Campaign: Sendable {
         if let violation { failed(seed, violation) }
     }
 
-    /// The combined statistics of all worlds.
+    /// The combined statistics of all finished simulations.
     var report: Report { state.withLock { $0.report } }
     /// The failures, sorted by seed.
     var failures: [Failure] { state.withLock { $0.failures.sorted { $0.seed < $1.seed } } }
-    /// The trace's hash of each seed.
+    /// The trace hash of each finished seed, sorted by seed. Empty unless `keepsHashes` is set.
     var hashes: [(seed: UInt64, hash: UInt64)] {
         state.withLock { $0.hashes.map { (seed: $0.key, hash: $0.value) }.sorted { $0.seed < $1.seed } }
     }

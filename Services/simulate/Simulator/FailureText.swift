@@ -5,7 +5,7 @@ struct FailureText {
     let plan: Plan
     let violation: Violation
 
-    /// How many of the last events are shown.
+    /// The number of final trace events that are printed for a failure.
     private static let events = 200
 
     func print(shrinks: Bool) {

@@ -1,6 +1,6 @@
 import Foundation
 
-/// Reads and writes the files of mutants and sources.
+/// Reads `.mutant` files, which define deliberate bugs, and writes a copy of the sources that contains those bugs.
 package enum MutantFiles {
     /// Reads all mutants of a directory, in the order of their names.
     package static func read(from directory: String) throws -> [Mutant] {
@@ -12,20 +12,20 @@ package enum MutantFiles {
         }
     }
 
-    /// The sources of a repository with all mutants in them.
+    /// Applies the changes of all mutants to in-memory copies of the source files under `root`, and returns the result.
     package static func plant(_ mutants: [Mutant], inSourcesAt root: String) throws -> PlantedSources {
         var sources = PlantedSources { try? String(contentsOfFile: "\(root)/\($0)", encoding: .utf8) }
         for mutant in mutants { try sources.plant(mutant) }
         return sources
     }
 
-    /// The parts of a repository that a build needs.
+    /// The top-level files and directories of the repository that a build needs.
     private static let parts = ["Package.swift", "Package.resolved", "Libraries", "Services", "Examples", "Tests"]
 
-    /// Copies a repository, with all mutants planted. Unchanged files keep their modification times, so that the copy
-    /// builds incrementally.
+    /// Copies a repository, substituting the files that contain mutants. Files whose contents have not changed keep
+    /// their modification times, so that the copy builds incrementally.
     ///
-    /// - Parameter target: the destination. Leftover files of an earlier copy are removed.
+    /// - Parameter target: The destination directory. Leftover files of an earlier copy are removed.
     package static func copy(_ root: String, to target: String, with sources: PlantedSources) throws {
         var contents = sources.files.mapValues { Data($0.utf8) }
         contents[PlantedSources.switchFile] = Data(PlantedSources.switchSource.utf8)
@@ -47,7 +47,8 @@ package enum MutantFiles {
         try data.write(to: URL(filePath: path))
     }
 
-    /// Returns the paths of all files in a part, relative to the root. The part may be a single file, or missing.
+    /// Returns the paths, relative to `root`, of all files under `part`. `part` may be a directory, a single file, or a
+    /// path that does not exist.
     private static func files(under part: String, in root: String) -> [String] {
         let path = "\(root)/\(part)"
         var isDirectory: ObjCBool = false

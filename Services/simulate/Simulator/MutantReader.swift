@@ -64,8 +64,8 @@ struct MutantReader {
         return lines[start..<position].joined(separator: "\n")
     }
 
-    /// Checks that each change uses this mutant's switch. Otherwise it would be active in every run, or in the wrong
-    /// one.
+    /// Checks that each change is guarded by this mutant's `isPlanted` switch. Otherwise the change would be active in
+    /// every run, or in another mutant's run.
     private func checkSwitches(_ changes: [Mutant.Change]) throws(MutantError) {
         let own = "\(PlantedSources.function)(\"\(name)\")"
         for change in changes {

@@ -1,6 +1,7 @@
 import ArgumentParser
 
-/// Copies the sources with all bugs planted, each guarded by its switch.
+/// The `plant` subcommand, which copies the sources and inserts all mutants (deliberate bugs), each guarded by a
+/// run-time switch.
 package struct PlantCommand: ParsableCommand {
     package static let configuration = CommandConfiguration(
         commandName: "plant",

@@ -1,8 +1,9 @@
-/// Sources with mutants in them. It reads no files itself.
+/// In-memory copies of the source files into which mutants (deliberate bugs) have been inserted. This type does no file
+/// I/O itself.
 package struct PlantedSources {
-    /// The function that says at run time whether a mutant is turned on.
+    /// The name of the generated function that returns at run time whether a mutant is enabled.
     static let function = "isPlanted"
-    /// The module that contains the function. Changed files of other modules import it.
+    /// The module that contains the generated `isPlanted` function. Changed files in other modules import this module.
     static let module = "FlotillaWire"
     /// The environment variable that names the mutant to turn on.
     package static let variable = "FLOTILLA_PLANTED"
@@ -11,14 +12,16 @@ package struct PlantedSources {
     package private(set) var files: [String: String] = [:]
     private let read: (String) -> String?
 
-    /// Nothing planted yet.
+    /// Creates a set of sources with no mutants inserted.
     ///
-    /// - Parameter read: gives the contents of a source by its path from the root of the repository, or `nil`.
+    /// - Parameter read: Returns the contents of a source file, given its path from the root of the repository, or
+    ///   `nil` if the file does not exist.
     package init(read: @escaping (String) -> String?) { self.read = read }
 
-    /// Makes all changes of a mutant.
+    /// Applies all changes of a mutant.
     ///
-    /// - Throws: if a file is missing, or a text does not occur exactly once in it after the earlier changes.
+    /// - Throws: `MutantError` if a file is missing, or if the text to replace does not occur exactly once in the file
+    ///   after the earlier changes.
     package mutating func plant(_ mutant: Mutant) throws(MutantError) {
         for change in mutant.changes {
             guard let text = files[change.file] ?? read(change.file) else {
@@ -41,11 +44,11 @@ package struct PlantedSources {
             ? text : line + text
     }
 
-    /// Where the source of the switch belongs.
+    /// The path of the generated source file that defines `isPlanted`.
     package static let switchFile = "Libraries/Protocol/\(module)/Planted.swift"
 
-    /// The source of the switch: it looks at the environment once and compares bytes, so that a run with no mutant
-    /// turned on is hardly slower.
+    /// The source code of the generated `isPlanted` function. The function reads the environment once and compares
+    /// bytes, so a run with no mutant enabled is barely slower.
     package static let switchSource = """
         #if canImport(Glibc)
         import Glibc

@@ -2,7 +2,7 @@ import ArgumentParser
 import FlotillaSimulation
 import Foundation
 
-/// Runs seeds.
+/// The `run` subcommand, which runs one simulation for each seed in a range.
 struct RunCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "run", abstract: "Runs one simulation per seed, and reports coverage and rule violations.")

@@ -1,6 +1,7 @@
 import ArgumentParser
 
-/// The `flotilla-simulate` program. It runs simulated worlds, and plants the bugs that test the simulator itself.
+/// The `flotilla-simulate` command. Its subcommands run simulations, and insert deliberate bugs into the sources to
+/// test the simulator itself.
 package struct SimulatorCommand: ParsableCommand {
     package static let configuration = CommandConfiguration(
         commandName: "flotilla-simulate",

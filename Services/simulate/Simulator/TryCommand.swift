@@ -1,7 +1,8 @@
 import ArgumentParser
 import FlotillaSimulation
 
-/// Runs one seed and prints one line if it breaks a rule. Meant for scripts that run many seeds.
+/// The `try` subcommand, which runs one seed and prints one line if a rule is violated. Intended for scripts that run
+/// many seeds.
 package struct TryCommand: ParsableCommand {
     package static let configuration = CommandConfiguration(
         commandName: "try",

@@ -4,7 +4,7 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Checks that a server calls a handler at most once for each command, even across restarts.
+/// Checks that a member calls an effect handler at most once for each command, even across restarts.
 struct CalledOnce {
     private struct Key: Hashable {
         var server: ServerUID
@@ -13,12 +13,13 @@ struct CalledOnce {
 
     private var lives: [Key: Int] = [:]
 
-    /// Whether a server has called any handler.
+    /// Returns whether the member has called any effect handler.
     func hasCalled(_ server: ServerUID) -> Bool { lives.keys.contains { $0.server == server } }
 
-    /// Records a call.
+    /// Records a call of an effect handler, and checks that the member has not called a handler for the same command
+    /// before.
     ///
-    /// - Returns: a description of the violation, or `nil` if there is none.
+    /// - Returns: A description of the violation, or `nil` if there is none.
     mutating func note(_ call: HandlerCall, of process: NodeProcess) -> String? {
         let servers = process.kernel?.hostedServers ?? []
         guard let server = servers.first(where: { $0.creation.id == call.server }),

@@ -4,8 +4,8 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Checks that each server's configuration matches its log, and that leaders follow the rules for membership changes
-/// (Ongaro 2014, chapter 4, and raft-dev, July 2015).
+/// Checks that each member's configuration matches its Raft log, and that leaders follow the rules for membership
+/// changes (Ongaro 2014, chapter 4, and raft-dev, July 2015).
 extension Checker {
     func checkConfiguration(of server: HostedServer, before: LogIndex) throws(Violation) {
         let index = server.core.configurationIndex

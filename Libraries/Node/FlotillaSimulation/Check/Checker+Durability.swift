@@ -2,10 +2,10 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Checks that a server's votes and acknowledgements are on its disk when it sends them. This finds every premature
-/// promise, not only those that a crash happens to follow.
+/// Checks that a member's votes and acknowledged entries are durable before the member sends the vote or
+/// acknowledgement. This check finds every message that is sent too early, even if no crash follows.
 extension Checker {
-    /// Called when a node hands records to its write-ahead log.
+    /// Records and checks the records that a node submits to its write-ahead log.
     func handsOver(_ records: [WALRecord], on host: Int) {
         durable.handedOver(records)
         for record in records {
@@ -21,10 +21,11 @@ extension Checker {
         }
     }
 
-    /// Called when a node's write-ahead log reports what has become durable.
+    /// Records the notices with which a node's write-ahead log reports that writes have become durable.
     func became(_ notices: [DurableNotice]) { durable.became(notices) }
 
-    /// Checks a message that a server is about to send.
+    /// Checks that the term, vote or entries that an outgoing vote request, vote or acknowledgement relies on are
+    /// durable.
     func checkPromise(_ message: ConsensusMessage, _ address: ConsensusAddress, on host: Int) throws(Violation) {
         switch message {
         case .voteReply(let reply) where reply.granted && reply.kind != .preVote:
@@ -55,10 +56,12 @@ extension Checker {
             throw Violation(
                 .promise, "n\(host + 1) acknowledges entries in term \(term) while its disk says \(state)")
         }
-        // A server that was deleted in this turn is not hosted any more, but its snapshot was durable.
+        // Check the recorded snapshot index too, because a member that was deleted in this event-loop turn is no longer
+        // hosted, although its snapshot was durable.
         guard index > durable.snapshot(of: server), !isCovered(index, of: server, on: host) else { return }
         let held = durable.line(of: server, at: index)
-        // The acknowledgement refers to the entry in the server's memory, if the checker has seen that entry.
+        // Compare the durable entry with the entry that the checker last saw in the member's log, because the
+        // acknowledgement refers to the latter.
         let meant = line(of: server, at: index, on: host) ?? held
         guard held == nil || held != meant else { return }
         throw Violation(

@@ -4,9 +4,9 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Passes the events of a world to the checks of cluster names, members and nodes.
+/// Forwards simulation events to the checks on cluster names, membership and nodes.
 extension Checker {
-    /// An operator sends a request to a node.
+    /// Records a request that an operator sends to a node, so that later checks know which changes were requested.
     func asked(_ request: ClientRequest, of host: Int) {
         if case .startCluster(let start) = request { firstElections.note(start) }
         let kernel = world.computers[host].serving?.kernel
@@ -16,14 +16,15 @@ extension Checker {
         finalAnswers.note(request, to: kernel)
     }
 
-    /// An operator gets an answer.
+    /// Checks the response to an operator's request if the response reports a deleted cluster, and records nodes that
+    /// are reported as empty.
     func answered(_ request: ClientRequest, with response: ClientResponse) {
         do throws(Violation) {
             try finalAnswers.check(response, to: request, hasEnded: hasEnded)
         } catch { world.fail(error) }
     }
 
-    /// A node has logged something.
+    /// Records an event that a node has logged, such as a peer connecting or a member reporting corruption.
     func heard(_ event: KernelEvent, from host: Int) {
         firstElections.note(event, on: host, at: world.scheduler.now)
         switch event {
@@ -33,7 +34,8 @@ extension Checker {
         }
     }
 
-    /// Whether a server has reported that it is damaged. Such a server halts, but still votes until it is replaced.
+    /// Returns whether a member has reported that its data is corrupted. Such a member halts, but still votes until it
+    /// is replaced.
     func hasAskedForReplacement(_ id: ServerID, on host: Int) -> Bool {
         uid(of: id, on: host).map { damagedServers.contains($0, on: host) } ?? false
     }
@@ -42,7 +44,8 @@ extension Checker {
         world.computers[host].process?.kernel?.hostedServers.first { $0.creation.id == id }?.uid
     }
 
-    /// A node sends frames to a client or to another node.
+    /// Checks the frames that a node sends to a client or peer, if the node knows that it was removed with `node
+    /// forget`.
     func sends(_ bytes: ByteBuffer, from host: Int) {
         guard borders.isForgotten(host) else { return }
         var rest = bytes
@@ -53,7 +56,7 @@ extension Checker {
         } catch { world.fail(error) }
     }
 
-    /// Checks a whole node after each of its turns.
+    /// Runs the node-level checks. Called after each turn of the node's event loop.
     func checkNode(_ kernel: Kernel, on host: Int) {
         do throws(Violation) {
             try finalAnswers.check(kernel, of: world.computers[host])
@@ -62,7 +65,7 @@ extension Checker {
         } catch { world.fail(error) }
     }
 
-    /// Checks what a process has recovered from its disk.
+    /// Checks the state that a node has recovered from its disk at startup.
     func checkRecovery(_ recovered: RecoveredNode, of node: NodeID, on host: Int) {
         if recovered.roster?[node]?.mark == .forgotten { borders.noteForgotten(host) }
         do throws(Violation) {

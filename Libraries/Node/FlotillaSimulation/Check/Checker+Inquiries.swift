@@ -1,26 +1,28 @@
 import FlotillaWire
 import NIOCore
 
-/// A request that `RequestFuzzer` has sent to a server.
+/// A request that `RequestFuzzer` has sent to a member, with the state that is needed to check the response.
 struct Inquiry {
     var request: ClientRequest
     var cluster: ClusterID
     var server: ServerUID
     /// The index of the last command that was acknowledged to any client when the request was sent.
     var acknowledged: LogIndex
-    /// The server's term when the request was sent.
+    /// The member's term when the request was sent.
     var term: Term
 }
 
-/// Checks the answers of nodes against what the checker knows to be true.
+/// Checks the responses of nodes against the checker's own record of each cluster's history.
 extension Checker {
-    /// Returns what is wrong with an answer, or `nil` if nothing is.
+    /// Returns a description of how `response` contradicts the checker's record, or `nil` if the response is consistent
+    /// with the record.
     func contradiction(of response: ClientResponse, to inquiry: Inquiry) -> String? {
         switch (inquiry.request, response) {
         case (.awaitApplied(_, let entry, _), .done):
             let line = committed(at: entry.index, of: inquiry.cluster)
             if line == nil { return "nobody has committed that entry" }
-            // A server whose log is compacted can't know that the entry never existed.
+            // Accept the response if no log ever contained this entry, because a member whose log is compacted cannot
+            // detect that.
             guard hasSeen(entry.index, entry.term, of: inquiry.cluster) else { return nil }
             return line?.term != entry.term ? "an entry of another term stands there" : nil
         case (.awaitApplied(_, let entry, _), .error(let error)) where error.code == .overwritten:
@@ -35,13 +37,14 @@ extension Checker {
         case (.transferLeadership(_, let node, _), .done):
             return hasLed(on: node, after: inquiry.term, of: inquiry.cluster)
                 ? nil : "no member there has led since then"
-        case (.archive, .error), (.readEntry, .error): return nil  // A disk may have refused to read.
+        case (.archive, .error), (.readEntry, .error): return nil  // A disk read may have failed, so accept errors.
         case (_, .error(let error)): return error.code == .internalError ? "\(error)" : nil
         default: return nil
         }
     }
 
-    /// The entry need not be committed. But if it has the term of the committed entry, it must be that entry.
+    /// Checks an entry that a member has returned. The entry need not be committed, but if it has the same term as the
+    /// committed entry at its index, the two must be identical.
     private func contradiction(of entry: LogEntry, in cluster: ClusterID) -> String? {
         let checksum = entry.body.withUnsafeReadableBytes { Checksum.crc32c($0) }
         guard let line = committed(at: entry.index, of: cluster), line.term == entry.term,

@@ -1,10 +1,10 @@
 import FlotillaConsensus
 import FlotillaWire
 
-/// Checks that leaders act only on the votes and acknowledgements of a majority. A leader without a majority is found
-/// at once, even if it does no harm because no other server leads at the same time.
+/// Checks that leaders act only on the votes and acknowledgements of a majority. A leader without a majority is
+/// detected immediately, even if no second leader exists and no harm results.
 extension Checker {
-    /// A server leads only with the votes of a majority.
+    /// Checks that a majority has voted for a member that has just become leader.
     func checkElection(of core: RaftServer) throws(Violation) {
         let isElected = hasMajority(core) { voter in
             voter == core.uid
@@ -14,11 +14,11 @@ extension Checker {
         throw Violation(.electionSafety, "no majority has voted for \(core)")
     }
 
-    /// A leader may commit an entry only if a majority has acknowledged it, and only up to an entry of its own term
-    /// (section 5.4.2). The leader itself counts once the entry is durable on its disk.
+    /// Checks that a leader advances its commit index only to an entry of its own term that a majority has acknowledged
+    /// (Raft paper, section 5.4.2). The leader counts towards the majority once the entry is durable on its own disk.
     func checkCommit(by core: RaftServer) throws(Violation) {
         let index = core.commitIndex
-        // A snapshot that arrived before the election already proves that the entries it covers are committed.
+        // Skip entries that the member's snapshot covers, because the snapshot already proves that they are committed.
         guard index > core.logTerms.baseIndex else { return }
         guard core.logTerms.term(at: index) == core.term else {
             throw Violation(.leaderCompleteness, "entry \(index) of an earlier term is committed by counting: \(core)")
@@ -31,16 +31,18 @@ extension Checker {
         throw Violation(.committedIsFinal, "no majority has acknowledged entry \(index) to \(core)")
     }
 
-    /// Whether a condition holds for a majority of the voters. The committed configuration counts too: if the
-    /// configuration has changed since the last check, the leader may have acted under the old one.
+    /// Returns whether `holds` is true for a majority of the voters in either the current or the committed
+    /// configuration. The committed configuration is included because the leader may have acted before a configuration
+    /// change that happened since the last check.
     private func hasMajority(_ core: RaftServer, _ holds: (ServerUID) -> Bool) -> Bool {
         [core.configuration, core.committedConfiguration].contains { $0.isBacked(by: holds) }
     }
 }
 
 extension ClusterConfiguration {
-    /// Whether a condition holds for a majority. During a move that is a majority with the old member and one with the new
-    /// member. The product counts seats instead, so this checks it by other means.
+    /// Returns whether `holds` is true for a majority of the voters. While one member is replacing another (a move),
+    /// this requires both a majority of the configuration with the old member and a majority of the configuration with
+    /// the new member. The production code calculates this differently, so the check is independent.
     func isBacked(by holds: (ServerUID) -> Bool) -> Bool {
         let all = voters.map(\.uid)
         var sets = [all]

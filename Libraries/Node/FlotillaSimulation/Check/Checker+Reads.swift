@@ -3,10 +3,11 @@ import FlotillaKernel
 import FlotillaWire
 import NIOCore
 
-/// Checks that answers to queries follow the read protocol. That is stricter than checking histories, because an answer
-/// that skips a step is still right most of the time.
+/// Checks that queries follow the ReadIndex protocol. This is stricter than checking linearizability, because a leader
+/// that skips a step still returns the correct result most of the time.
 extension Checker {
-    /// Records and checks a message of a read round that is about to be sent.
+    /// Records and checks an outgoing message of a read round, the exchange in which a leader confirms its leadership
+    /// before it answers queries.
     func hearRound(_ message: ConsensusMessage, _ address: ConsensusAddress, on host: Int) throws(Violation) {
         switch message {
         case .readRound(let round):
@@ -26,7 +27,7 @@ extension Checker {
         }
     }
 
-    /// Messages have reached a node.
+    /// Records which read-round requests (leadership confirmations for queries) have arrived at a node.
     func arrives(_ bytes: ByteBuffer, on host: Int) {
         var rest = bytes
         while let frame = FrameChaos.nextFrame(of: &rest) {
@@ -38,18 +39,21 @@ extension Checker {
         }
     }
 
-    /// Checks the answer to a consistent query. It must reflect every entry that any server knew to be committed when
-    /// the query was made. A majority must also have confirmed some leader in a round that began after that time.
+    /// Checks the result of a linearizable query. The result must reflect every entry that any member knew to be
+    /// committed when the query was made. A majority must also have confirmed some leader in a read round that began
+    /// after that time.
     func answered(_ attempt: Attempt, at index: LogIndex, cluster: ClusterID) {
         if let before = attempt.committedBefore, before.cluster == cluster, index < before.index {
             world.fail(
                 .linearizability,
                 "\(attempt.work) is answered as of entry \(index), but \(before.index) was committed when it was asked")
         }
-        // This includes the configurations of nodes that have gone down since: the answer may have been in flight.
+        // Include the configurations of nodes that have gone down, because such a node may have sent the result before
+        // it stopped.
         let name = world.clusterNames[attempt.cluster]
         let configurations = configurations(of: name)
-        // A sole voter needs no read round, and its answer may have been in flight for a long time.
+        // Skip the check if the cluster has had a single voter at any time since the query was made. A single voter
+        // needs no read round, and its result may have been in flight for a long time.
         guard configurations.allSatisfy({ $0.voters.count > 1 }), lastAlone[name] ?? 0 < attempt.invoked,
             !confirmations.isConfirmed(cluster, since: attempt.invoked, others: configurations)
         else { return }

@@ -4,9 +4,11 @@ import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
-/// Handles log entries that are no longer in memory. They are read straight from the disk, or a snapshot covers them.
+/// Gives the checker access to log entries that are no longer in memory. Such entries are either read directly from the
+/// simulated disk or covered by a snapshot.
 extension Checker {
-    /// Returns a server's entries from `first` up to the first one that it has in memory.
+    /// Returns summaries of a member's entries from `first` up to, but not including, the first entry in its memory
+    /// table.
     func linesNotInMemory(of server: HostedServer, on host: Int, from first: LogIndex) -> [LogLine] {
         guard first < server.table.firstIndex else { return [] }
         return lines(
@@ -14,7 +16,8 @@ extension Checker {
             base: server.core.logTerms.baseIndex)
     }
 
-    /// Returns the entries of a recovered server that are in segments, starting at index 1.
+    /// Returns summaries of a recovered member's entries from index 1 up to the start of its memory table. Entries that
+    /// no segment contains are returned as `.covered`.
     func storedLines(of server: RecoveredServer, on host: Int) -> [LogLine] {
         let end = server.table.firstIndex
         guard let segments = server.files?.segments else {
@@ -22,8 +25,9 @@ extension Checker {
         }
         let readable = lines(segments, on: host, from: LogIndex(1), to: end, base: server.snapshot.index)
         guard world.computers[host].isDamaged else { return readable }
-        // A node finds corruption in a segment only when it reads the entry. Until then, the node may acknowledge an
-        // entry that was durable before the simulator corrupted it.
+        // Substitute the last durable version for each unreadable entry. A node detects corruption in a segment only
+        // when it reads the entry, and until then may still acknowledge an entry that was durable before the simulator
+        // corrupted it.
         return readable.enumerated().map { place, line in
             let index = LogIndex(UInt64(place + 1))
             guard line == .covered, index > server.snapshot.index, segments.lookUp(index) != nil else { return line }
@@ -31,7 +35,8 @@ extension Checker {
         }
     }
 
-    /// A restart must not load the entries of a server's last flush into memory again.
+    /// Checks that a restart did not load entries into the memory table that the member had already flushed to its last
+    /// segment.
     func checkLoadedEntries(of server: RecoveredServer, on host: Int) {
         guard !world.computers[host].isDamaged, let segment = server.files?.segments.segments.last,
             segment.kind == .flushed,
@@ -41,8 +46,8 @@ extension Checker {
         world.fail(.bound, "\(server.creation.id) loads entry \(segment.last) at a restart, although a segment has it")
     }
 
-    /// Returns an entry that is unreadable in a server's segments, as other logs have it. A leader can commit such an
-    /// entry before it finds the damage.
+    /// Returns the summary of an entry that is corrupted in a member's segments, taken from the copy that was seen in
+    /// any log. A leader can commit such an entry before it detects the corruption.
     func damagedLine(of server: HostedServer, at index: LogIndex, _ truth: ClusterTruth) -> LogLine? {
         guard index > server.core.logTerms.baseIndex, server.log.segments.lookUp(index) != nil,
             let term = server.core.logTerms.term(at: index)
@@ -56,7 +61,7 @@ extension Checker {
         guard first < end else { return [] }
         var lines = [LogLine](repeating: .covered, count: end - first)
         let stored = StoredEntries(disk: world.computers[host].disk)
-        // Entries that a snapshot covers may be gone, or may be stale ones that the snapshot superseded.
+        // Start after the snapshot, because the entries that it covers may have been deleted or superseded.
         var next = max(first, base.next)
         while next < end {
             let entries = stored.entries(of: segments, from: next, through: end.previous)
@@ -68,7 +73,7 @@ extension Checker {
         return lines
     }
 
-    /// Whether a durable snapshot of a server covers an index.
+    /// Returns whether a member's newest durable snapshot covers `index`.
     func isCovered(_ index: LogIndex, of uid: ServerUID, on host: Int) -> Bool {
         let servers = world.computers[host].serving?.kernel?.hostedServers ?? []
         guard let server = servers.first(where: { $0.uid == uid }) else { return false }

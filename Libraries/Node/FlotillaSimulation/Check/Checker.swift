@@ -4,9 +4,9 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Watches all servers continuously and checks Raft's guarantees (Ongaro and Ousterhout 2014, figure 3).
+/// Observes all members continuously and checks Raft's safety properties (Ongaro and Ousterhout 2014, figure 3).
 package final class Checker {
-    /// The state of a server at its last check.
+    /// The state of a member when it was last checked.
     private struct Seen {
         var role = Role.follower
         var term = Term.zero
@@ -24,9 +24,10 @@ package final class Checker {
     unowned let world: World
     private var truths: [ClusterID: ClusterTruth] = [:]
     private var rivals = RivalHistories()
-    /// By host and server; emptied when the host's process ends.
+    /// The last checked state of each member, by host number and member ID. A host's entries are removed when its
+    /// process exits.
     private var seen: [Int: [ServerUID: Seen]] = [:]
-    /// The last incarnation that each node served in.
+    /// The incarnation number with which each node last started. The number must increase at every restart.
     private var incarnations: [NodeID: Incarnation] = [:]
     private(set) var promises = Promises()
     private var acknowledged: [ClusterID: LogIndex] = [:]
@@ -39,14 +40,15 @@ package final class Checker {
     var finalAnswers = FinalAnswers()
     var borders = FleetBorders()
     var healing = HealingRules()
-    /// When each cluster last had a single voter, judging by its configurations. Such a voter needs no other server.
+    /// The last time at which each cluster had a configuration with at most one voter, by cluster name. A single voter
+    /// can commit and answer queries without contacting other members.
     private(set) var lastAlone: [String: UInt64] = [:]
-    /// For each cluster and host: the server's current and committed configurations at its last check.
+    /// Each member's current and committed configurations at its last check, by cluster name and host number.
     private var configurations: [String: [Int: [ClusterConfiguration]]] = [:]
-    /// Configurations that a server has dropped by truncating its log. A crash brings them back until the truncation is
-    /// durable, which can take a while on a stalled disk.
+    /// Configurations that a member has discarded by truncating its log, by cluster name. A crash restores such a
+    /// configuration until the truncation is durable, which can take a long time on a stalled disk.
     private var undone: [String: [(host: Int, configuration: ClusterConfiguration, until: UInt64)]] = [:]
-    /// The longest that a disk may stall, with room to spare.
+    /// An upper bound, in nanoseconds, on how long a simulated disk can stall.
     private static let stallLimit: UInt64 = 20_000_000_000
 
     init(world: World) { self.world = world }
@@ -60,11 +62,11 @@ package final class Checker {
 
     // MARK: Servers
 
-    /// Checks the servers of a node after each of its turns.
+    /// Checks all members of a node. Called after each turn of the node's event loop.
     func look(at kernel: Kernel, on host: Int) {
         for server in kernel.hostedServers {
             if let before = seen[host]?[server.uid], !hasChanged(server, since: before) { continue }
-            // Removed from the dictionary, so that its log is changed in place and not copied.
+            // Remove the state from the dictionary while it is updated, to avoid a copy-on-write of its log.
             var now = seen[host]?.removeValue(forKey: server.uid) ?? Seen()
             do throws(Violation) {
                 try look(at: server, on: host, &now)
@@ -96,7 +98,7 @@ package final class Checker {
         }
         let isNewTerm = server.core.term != seen.term || server.core.role != seen.role
         seen.looks += 1
-        // Costly, so not each time.
+        // Checking the invariants is expensive, so do it only when the term or role changes, and on every 32nd check.
         if isNewTerm || seen.looks % 32 == 0, let violation = server.core.violatedInvariant {
             throw Violation(.invariant, "\(violation): \(server.core)")
         }
@@ -123,7 +125,8 @@ package final class Checker {
         note(server, on: host, isNewTerm: isNewTerm, &seen)
     }
 
-    /// Whether a cluster has several histories, and one of them began the term. Members of the others may hear of it.
+    /// Returns whether a cluster has split into several histories through `server shrink`, and a member of any history
+    /// has campaigned in `term`. Members of the other histories can legitimately learn of that term.
     private func isOfOtherHistory(_ term: Term, of cluster: ClusterID) -> Bool {
         rivals.hasAny(of: cluster)
             && (truth(of: cluster).hasCampaign(in: term) || rivals.hasCampaign(in: term, of: cluster))
@@ -236,10 +239,10 @@ package final class Checker {
         seen.configuration = configuration
     }
 
-    /// Whether the checker has seen a server running since its node started.
+    /// Returns whether the checker has seen the member running since its node last started.
     func hasSeen(_ server: ServerUID, on host: Int) -> Bool { seen[host]?[server] != nil }
 
-    /// The entry that a server was last seen to have at an index.
+    /// Returns the entry at `index` in the member's log as of the last check, or `nil` if that entry is unknown.
     func line(of server: ServerUID, at index: LogIndex, on host: Int) -> LogLine? {
         guard let log = seen[host]?[server]?.log, index > .zero, index.rawValue <= UInt64(log.count) else { return nil }
         let line = log[Int(index.rawValue) - 1]
@@ -248,12 +251,13 @@ package final class Checker {
 
     // MARK: Starts and stops
 
-    /// A process has opened its directory and read its log.
+    /// Records and checks the state that a node has recovered from its data directory at startup.
     func recovered(_ recovered: RecoveredNode, on host: Int, node: NodeID, incarnation: Incarnation) {
         for server in recovered.servers { durable.recovered(server, stored: storedLines(of: server, on: host)) }
         checkRecovery(recovered, of: node, on: host)
         for server in recovered.servers { checkLoadedEntries(of: server, on: host) }
-        // An old copy of a disk lacks the promises made since the copy. The other nodes must notice that.
+        // Skip the remaining checks for a disk restored from an old copy, which lacks the votes and acknowledgements
+        // made since. The other nodes are responsible for detecting the rollback.
         guard !world.computers[host].isOldCopy else { return }
         if let before = incarnations[node], incarnation <= before {
             world.fail(.recovery, "node \(node) is started again as incarnation \(incarnation), after \(before)")
@@ -264,13 +268,14 @@ package final class Checker {
         }
     }
 
-    /// The process of a host is about to end.
+    /// Adds the counters of a node's members to the report. Called just before the node's process exits.
     func ended(_ kernel: Kernel) {
         for server in kernel.hostedServers { world.report.note(server.counters) }
     }
 
-    /// Called when the process of a host has ended. The next process starts from the disk, which may lack the last
-    /// membership change. Answers given under that configuration may still be in flight.
+    /// Discards the per-process state of a host whose process has exited. The host's configurations are retained for a
+    /// while: the next process starts from the disk, which may lack the last membership change, while results that were
+    /// sent under the newer configuration may still be in flight.
     func forget(_ host: Int) {
         seen[host] = nil
         firstElections.forget(host)
@@ -279,7 +284,7 @@ package final class Checker {
         for name in configurations.keys.sorted() { noteUndone(name, on: host) }
     }
 
-    /// Records the configurations of a node's servers after an operator has acted on the node.
+    /// Records the configurations of a node's members after an operator has acted on the node.
     func noteConfigurations(of kernel: Kernel, on host: Int) {
         for server in kernel.hostedServers {
             noteConfigurations(of: server, on: host)
@@ -307,13 +312,13 @@ package final class Checker {
         }
     }
 
-    /// Called when the disk of a host has been replaced.
+    /// Discards the recorded configurations of a host whose disk has been replaced.
     func wiped(_ host: Int) {
         for name in undone.keys.sorted() { undone[name]?.removeAll { $0.host == host } }
         for name in configurations.keys.sorted() { configurations[name]?[host] = nil }
     }
 
-    /// Returns the configurations that a cluster's servers use, used before their nodes went down, or may use again
+    /// Returns the configurations that a cluster's members use now, used before their nodes went down, or may revert to
     /// after a crash.
     func configurations(of cluster: String) -> [ClusterConfiguration] {
         let hosts = configurations[cluster] ?? [:]
@@ -323,7 +328,7 @@ package final class Checker {
 
     // MARK: Messages and clients
 
-    /// Checks the messages that a node sends to another node.
+    /// Records and checks the votes, acknowledgements and leadership confirmations that a node sends to another node.
     func hear(_ bytes: ByteBuffer, from host: Int) {
         var rest = bytes
         while let frame = FrameChaos.nextFrame(of: &rest) {
@@ -352,7 +357,7 @@ package final class Checker {
         }
     }
 
-    /// Checks that an acknowledged command is committed at the index that the acknowledgement names.
+    /// Checks that an acknowledged command is committed at the index given in the acknowledgement.
     func acknowledged(_ attempt: Attempt, at index: LogIndex, cluster: ClusterID) {
         let truth = truth(of: cluster)
         guard index <= truth.lastCommitted, index > .zero else {
@@ -366,19 +371,21 @@ package final class Checker {
         acknowledged[cluster] = max(index, acknowledged[cluster] ?? .zero)
     }
 
-    /// Called when a node deletes a server because its cluster has ended, or hears of that end. The end of a rival
-    /// history is a valid reason for every server except the voters of the history that is kept.
+    /// Checks that a node has a valid reason to delete a member with its cluster: a log must contain the cluster's
+    /// deletion entry at `index` and `term`. The deletion entry of a rival history (see `RivalHistories`) is a valid
+    /// reason for every member except the voters of the history that the operator keeps.
     func ends(
         _ server: ServerUID, of cluster: ClusterID, at index: LogIndex, in term: Term, on host: Int
     ) throws(Violation) {
-        // Several histories may end at the same index and term.
+        // Prefer the member's own history, because several histories may have a deletion entry at the same index and
+        // term.
         let own = rivals.truth(of: server).flatMap { $0.hasEnd(at: index, in: term) ? $0 : nil }
         let rival =
             departures.isVoter(server, of: cluster) ? nil : own ?? rivals.truth(of: cluster, endingAt: index, in: term)
         try (rival ?? truth(of: cluster)).ends(at: index, in: term, on: host)
     }
 
-    /// Whether the end of a server's cluster is committed, in the history that the server belongs to.
+    /// Returns whether the entry that deletes the cluster is committed in the history to which the member belongs.
     func hasEnded(_ server: ServerUID, of cluster: ClusterID) -> Bool {
         (rivals.truth(of: server) ?? truth(of: cluster)).hasEnded
     }
@@ -388,14 +395,15 @@ package final class Checker {
         truths[copy] = truth(of: cluster).copy(through: index)
     }
 
-    /// Records that a cluster continues with one member's log. Whatever the others committed after `index` is dropped.
+    /// Records that a cluster continues from a single member's log. Entries that the other members committed after
+    /// `index` are discarded.
     func goesOn(_ cluster: ClusterID, through index: LogIndex) {
         copies(cluster, to: cluster, through: index)
         departures.forget(cluster)
     }
 
-    /// Records that a member continues alone, in a history that an operator will later give up. The other members don't
-    /// know about it.
+    /// Records that a member continues alone from `index`, in a separate history that the operator will later discard.
+    /// The other members are unaware of the split.
     func departs(_ server: ServerUID, from cluster: ClusterID, through index: LogIndex) {
         rivals.add(server, of: cluster, truth(of: cluster).copy(through: index))
         departures.permit(server)
@@ -410,12 +418,12 @@ package final class Checker {
         truth(of: cluster).line(at: index)
     }
 
-    /// Whether some log of a cluster has had an entry of a term at an index.
+    /// Returns whether any member's log has ever contained an entry with this index and term.
     func hasSeen(_ index: LogIndex, _ term: Term, of cluster: ClusterID) -> Bool {
         truth(of: cluster).hasSeen(index, term)
     }
 
-    /// Whether a server on a node has led its cluster in a term after `term`.
+    /// Returns whether the cluster's member on `node` has been the leader in a term after `term`.
     func hasLed(on node: NodeName, after term: Term, of cluster: ClusterID) -> Bool {
         world.computers.contains { $0.name == node && truth(of: cluster).hasLed(on: $0.number, after: term) }
     }

@@ -3,16 +3,17 @@ import FlotillaKernel
 import FlotillaStorage
 import FlotillaWire
 
-/// Checks that no move or repair lowers the size of a cluster: its members minus its open moves. Only an operator may do that.
+/// Checks that moving or repairing a member never reduces a cluster's size, which is the number of members minus the
+/// number of moves in progress. Only an operator may reduce the size.
 struct ClusterSizes {
-    /// The configuration that each leader had when it was last seen, and its term.
+    /// Each leader's term and configuration at its last check.
     private var leaders: [ServerUID: (term: Term, configuration: ClusterConfiguration)] = [:]
     /// The members whose removal an operator has asked for.
     private var removals: Set<ServerID> = []
     /// The members that an operator has asked to add as voters.
     private var additions: Set<ServerID> = []
 
-    /// An operator asks a server for a change of its members.
+    /// Records a membership change that an operator has requested.
     mutating func note(_ change: MemberChange, of server: HostedServer) {
         switch change {
         case .remove(let member): removals.insert(member)
@@ -21,12 +22,13 @@ struct ClusterSizes {
         }
     }
 
-    /// Records a server's configuration without checking it, since an operator may have changed it.
+    /// Records a member's configuration without checking it, because an operator may have changed the configuration.
     mutating func accept(_ server: HostedServer) {
         leaders[server.uid] = server.core.role == .leader ? (server.core.term, server.core.configuration) : nil
     }
 
-    /// Checks a server whose role, term or configuration has changed.
+    /// Checks that a leader has not reduced its cluster's size without a request. Called when a member's role, term or
+    /// configuration has changed.
     mutating func check(_ server: HostedServer) throws(Violation) {
         defer { accept(server) }
         let after = server.core.configuration
@@ -34,7 +36,8 @@ struct ClusterSizes {
             after.size < before.size, !after.isManaged
         else { return }
         let gone = before.members.filter { after.member($0.uid) == nil }
-        // A leader undoes the addition of a voter if the new voter's node refuses it.
+        // Allow requested removals, and also the rollback of a requested addition, which happens if the new voter's
+        // node rejects the member.
         guard !gone.contains(where: { removals.contains($0.id) || !$0.isVoter && additions.contains($0.id) }) else {
             return
         }

@@ -1,12 +1,13 @@
 import FlotillaWire
 
-/// What is known to be true of one cluster, whatever its members believe.
+/// The checker's authoritative record of one cluster's leaders and log entries, independent of any single member's
+/// view.
 final class ClusterTruth {
     /// A committed entry.
     struct Line {
         var term: Term
         var checksum: UInt32
-        /// The term in which a server first knew the entry to be committed.
+        /// The term in which any member first knew the entry to be committed.
         var committedIn: Term
     }
 
@@ -19,16 +20,17 @@ final class ClusterTruth {
     private(set) var committed: [Line] = []
     private var campaigned: Set<Term> = []
     private var leaders: [Term: (uid: ServerUID, host: Int)] = [:]
-    /// For each index and term: the entry's checksum, and the term of the entry before it. Two logs that agree on an
-    /// index and term are identical up to there (log matching), so both values are unique.
+    /// For each index and term: the entry's checksum, and the term of the preceding entry. By the log matching
+    /// property, both values must be the same in every log.
     private var entries: [Place: (checksum: UInt32, previous: Term)] = [:]
 
     /// The timestamps of the cluster's entries.
     var times = EntryTimes()
-    /// The entry that ended the cluster, according to a node that deleted one of its servers.
+    /// The index and term of the entry that deleted the cluster, as reported by a node that deleted one of the
+    /// cluster's members.
     private var end: (index: LogIndex, term: Term)?
 
-    /// Returns the truth for a cluster that starts with this one's entries through `index`.
+    /// Returns a record for a cluster that starts with this cluster's committed entries through `index`.
     func copy(through index: LogIndex) -> ClusterTruth {
         let copy = ClusterTruth()
         copy.committed = Array(committed.prefix(Int(clamping: index.rawValue)))
@@ -36,8 +38,8 @@ final class ClusterTruth {
         return copy
     }
 
-    /// Records that a server was deleted because its cluster ended. Some log must have an end entry at that index and
-    /// term, and no other entry may ever be committed there.
+    /// Records that a member was deleted together with its cluster. Some log must contain the cluster's deletion entry
+    /// at this index and term, and no other entry may ever be committed at that index.
     func ends(at index: LogIndex, in term: Term, on host: Int) throws(Violation) {
         guard hasEnd(at: index, in: term) else {
             throw Violation(
@@ -50,23 +52,23 @@ final class ClusterTruth {
         end = (index, term)
     }
 
-    /// Whether some log has had an entry that ends the cluster at this index and term.
+    /// Returns whether any log has contained the cluster's deletion entry (`endOfLife`) at this index and term.
     func hasEnd(at index: LogIndex, in term: Term) -> Bool {
         entries[Place(index: index.rawValue, term: term.rawValue)]?.checksum == Self.endChecksum
     }
 
-    /// Whether the entry that ends the cluster is committed. A server may be deleted in the same turn as it commits
-    /// that entry.
+    /// Whether the entry that deletes the cluster is committed. `end` is checked too, because a member may be deleted
+    /// in the same event-loop turn in which it commits the entry, before the checker sees the commit.
     var hasEnded: Bool { end != nil || committed.contains { $0.checksum == Self.endChecksum } }
 
     private static let endChecksum = UInt32(EntryKind.endOfLife.rawValue) << 24
 
-    /// Whether some log has had an entry of a term at an index.
+    /// Returns whether any member's log has ever contained an entry with this index and term.
     func hasSeen(_ index: LogIndex, _ term: Term) -> Bool {
         entries[Place(index: index.rawValue, term: term.rawValue)] != nil
     }
 
-    /// The entry of a term that some log has had at an index.
+    /// Returns the entry with this index and term, or `nil` if no member's log has contained such an entry.
     func entry(at index: LogIndex, of term: Term) -> LogLine? {
         entries[Place(index: index.rawValue, term: term.rawValue)].map { LogLine(term: term, checksum: $0.checksum) }
     }
@@ -78,19 +80,19 @@ final class ClusterTruth {
 
     var lastCommitted: LogIndex { LogIndex(UInt64(committed.count)) }
 
-    /// Records that a server campaigns, or has campaigned, in a term.
+    /// Records that a member has been a candidate in `term`.
     func campaigns(in term: Term) { campaigned.insert(term) }
 
-    /// Whether somebody has campaigned in a term.
+    /// Returns whether any member has been a candidate in `term`.
     func hasCampaign(in term: Term) -> Bool { campaigned.contains(term) }
 
-    /// Checks the term that a server has entered: some server must have campaigned in it.
+    /// Checks a term that a member has entered. Some member must have been a candidate in that term.
     func enters(_ term: Term, on host: Int) throws(Violation) {
         guard term > .zero, !campaigned.contains(term) else { return }
         throw Violation(.electionSafety, "n\(host + 1) is in term \(term), in which nobody has campaigned")
     }
 
-    /// Notes who leads a term.
+    /// Records the leader of a term, and checks that the term has no other leader.
     func leads(_ uid: ServerUID, on host: Int, in term: Term) throws(Violation) {
         if let known = leaders[term], known.uid != uid {
             throw Violation(.electionSafety, "n\(known.host + 1) and n\(host + 1) both lead term \(term)")
@@ -98,12 +100,12 @@ final class ClusterTruth {
         leaders[term] = (uid, host)
     }
 
-    /// Whether a server on a host has led in a term after `term`.
+    /// Returns whether the member on `host` has been the leader in a term after `term`.
     func hasLed(on host: Int, after term: Term) -> Bool {
         leaders.contains { $0.key > term && $0.value.host == host }
     }
 
-    /// Records an entry of some log, and checks log matching.
+    /// Records an entry seen in a member's log, and checks the log matching property.
     func holds(_ entry: LogLine, at index: LogIndex, previous: Term, on host: Int) throws(Violation) {
         let place = Place(index: index.rawValue, term: entry.term.rawValue)
         guard let known = entries[place] else {
@@ -118,7 +120,8 @@ final class ClusterTruth {
         }
     }
 
-    /// Records that a server in `term` considers an entry committed.
+    /// Records that a member in `term` considers an entry committed, and checks that no different entry was committed
+    /// at that index.
     func commits(_ entry: LogLine, at index: LogIndex, by host: Int, in term: Term) throws(Violation) {
         let position = Int(index.rawValue) - 1
         guard position < committed.count else {

@@ -3,57 +3,66 @@ import FlotillaKernel
 import FlotillaStorage
 import FlotillaWire
 
-/// Checks that a member is deleted only with its whole cluster, or on an operator's request. In particular, it must not
-/// be deleted because some node does not know its cluster. Membership follows the latest configuration that any server
-/// has known to be committed.
+/// Checks that a member is deleted only with its whole cluster, or on an operator's request. In particular, a member
+/// must not be deleted because some node does not know the cluster. The check uses the latest configuration that any
+/// member has known to be committed.
 struct Departures {
-    /// Each cluster's configuration, with the index after its entry. The index is zero while nothing is committed.
+    /// Each cluster's latest committed configuration, with the index that follows the configuration's entry. The index
+    /// is zero while nothing is committed.
     private var members: [ClusterID: (index: LogIndex, configuration: ClusterConfiguration)] = [:]
-    /// Servers that their nodes have recorded as lost. Other servers replace them, and a replacement may be undone.
+    /// The members that their nodes have marked as `lost`. These may be deleted, because other members replace them,
+    /// even though a replacement can be rolled back.
     private var lost: Set<ServerUID> = []
-    /// The clusters in which an operator deletes individual servers.
+    /// The clusters in which an operator may delete any individual member.
     private var permitted: Set<ClusterID> = []
-    /// Servers that an operator deletes, while the rest of their clusters must stay.
+    /// The individual members that an operator may delete. The other members of their clusters must remain.
     private var condemned: Set<ServerUID> = []
-    /// Clusters whose rival histories were given up. None of their members has a damaged disk.
+    /// The clusters that were split into several histories, of which the operator keeps one. No voter of the kept
+    /// history has a corrupted disk, so none may become `lost`.
     private var kept: Set<ClusterID> = []
 
-    /// Records a server's committed configuration, if it is newer than the known one.
+    /// Records a member's committed configuration if it is newer than the recorded configuration.
     mutating func note(_ server: HostedServer) {
-        // A census replaces a whole catalogue.
+        // Allow the deletion of catalogue members, because the fleet can replace the whole catalogue with a new one
+        // built from a census of the nodes.
         if server.isCatalogue { permit(server.creation.clusterID) }
-        // Two attempts to start a cluster may have different initial members. The one that commits something counts.
+        // Two attempts to start a cluster may have different initial members. Rank an attempt that has committed an
+        // entry above an attempt that has not.
         let index = server.core.commitIndex > .zero ? server.core.committedConfigurationIndex.next : .zero
         if let known = members[server.creation.clusterID], known.index >= index { return }
         members[server.creation.clusterID] = (index, server.core.committedConfiguration)
     }
 
-    /// An operator is about to delete individual servers of a cluster.
+    /// Allows any individual member of a cluster to be deleted. Called before an operator deletes such members.
     mutating func permit(_ cluster: ClusterID) { permitted.insert(cluster) }
 
-    /// An operator is about to delete one server.
+    /// Allows one member to be deleted. Called before an operator deletes that member.
     mutating func permit(_ server: ServerUID) { condemned.insert(server) }
 
-    /// An operator keeps one of several histories of a cluster. Its members must not be lost to a rival history.
+    /// Records that an operator keeps one of a cluster's several histories. Contact with another history must not cause
+    /// the kept history's voters to become `lost`.
     mutating func keep(_ cluster: ClusterID) { kept.insert(cluster) }
 
-    /// Whether a server is a voter in the kept history of its cluster.
+    /// Returns whether a member is a voter in the cluster's latest committed configuration, ignoring histories that the
+    /// operator discards.
     func isVoter(_ server: ServerUID, of cluster: ClusterID) -> Bool {
         members[cluster]?.configuration.isVoter(server) ?? false
     }
 
-    /// Whether a server is a member that is not lost, and that no operator deletes.
+    /// Returns whether deleting a member would be a violation: the member is in the committed configuration, is not
+    /// `lost`, and no operator is deleting it.
     func mustStay(_ server: ServerUID, in cluster: ClusterID) -> Bool {
         members[cluster]?.configuration.member(server) != nil && !permitted.contains(cluster) && !lost.contains(server)
             && !condemned.contains(server)
     }
 
-    /// Forgets a cluster's members, because it continues with a configuration that they did not commit.
+    /// Discards a cluster's recorded configuration, because the cluster continues with a forced configuration that its
+    /// former members did not commit.
     mutating func forget(_ cluster: ClusterID) { members[cluster] = nil }
 
-    /// Checks a record that a node writes about one of its servers.
+    /// Checks a write-ahead log record that deletes a member or marks it as `lost`.
     ///
-    /// - Parameter wasWhole: whether the checker has seen a server running since its node started.
+    /// - Parameter wasWhole: Returns whether the checker has seen the member running since its node last started.
     mutating func check(_ record: WALRecord, on host: Int, wasWhole: (ServerUID) -> Bool) throws(Violation) {
         switch record {
         case .serverLost(let uid):

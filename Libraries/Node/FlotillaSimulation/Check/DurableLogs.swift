@@ -2,10 +2,10 @@ import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
-/// Tracks each server's durable state, independently of what the server believes. It uses only the records that a node
-/// hands to its write-ahead log, and the notices that the log returns.
+/// Tracks each member's durable state independently of the member's own bookkeeping. The only inputs are the records
+/// that a node submits to its write-ahead log and the durability notices that the log returns.
 struct DurableLogs {
-    /// Entries on their way to the disk.
+    /// A batch of entries that has been submitted to the write-ahead log but is not yet durable.
     private struct Written {
         var epoch: LogEpoch
         var first: LogIndex
@@ -17,20 +17,21 @@ struct DurableLogs {
     private struct Server {
         var hardState: HardState
         var lines: [LogLine]
-        /// The index of the newest snapshot that was recovered, or whose record is durable.
+        /// The last index covered by the member's newest snapshot that was either recovered from disk or durably
+        /// recorded in the write-ahead log.
         var snapshot = LogIndex.zero
-        /// In the order in which they were handed over.
+        /// The batches that are not yet durable, in submission order.
         var written: [Written] = []
 
         /// Marks the first `count` entries of the oldest batch as durable.
         mutating func land(_ count: Int) {
             let batch = written[0]
-            // After a snapshot that superseded the log, the entries resume at a later index.
+            // Fill the gap that arises when a snapshot has replaced the log and the entries resume at a later index.
             while UInt64(lines.count) + 1 < batch.first.rawValue { lines.append(.covered) }
             let start = Int(batch.first.rawValue) - 1
             let landed = batch.lines.prefix(count)
-            // Entries that are rewritten into a later file don't truncate the entries after them, even if only part of
-            // the batch is durable.
+            // Entries that are merely rewritten into a later write-ahead log file do not truncate the entries that
+            // follow them, even if only part of the batch is durable.
             let isRepeated =
                 start + count <= lines.count
                 && zip(lines[start...], landed).allSatisfy { $0 == $1 || $0 == .covered }
@@ -46,9 +47,9 @@ struct DurableLogs {
 
     private var servers: [ServerUID: Server] = [:]
 
-    /// A process has read a server from its disk.
+    /// Resets a member's durable state to the state that its node has recovered from disk.
     ///
-    /// - Parameter stored: the entries before those in the server's in-memory table.
+    /// - Parameter stored: The entries that precede those in the member's memory table.
     mutating func recovered(_ server: RecoveredServer, stored: [LogLine]) {
         servers[server.creation.uid] = Server(
             hardState: server.hardState,
@@ -60,7 +61,7 @@ struct DurableLogs {
             snapshot: server.snapshot.index)
     }
 
-    /// Records were handed to the log.
+    /// Records the new members and entries that were submitted to the write-ahead log.
     mutating func handedOver(_ records: [WALRecord]) {
         for record in records {
             switch record {
@@ -73,7 +74,7 @@ struct DurableLogs {
         }
     }
 
-    /// The log has said what is durable.
+    /// Updates the durable state from the write-ahead log's durability notices.
     mutating func became(_ notices: [DurableNotice]) {
         for notice in notices {
             switch notice {
@@ -87,7 +88,8 @@ struct DurableLogs {
 
     private mutating func landed(_ uid: ServerUID, epoch: LogEpoch, through: LogIndex) {
         while let batch = servers[uid]?.written.first {
-            // Records of one server stay in order, so those of earlier epochs are there too.
+            // A member's records are written in order, so batches from before its last log truncation (an earlier
+            // epoch) are durable too.
             if batch.epoch < epoch || (batch.epoch == epoch && batch.last <= through) {
                 servers[uid]?.land(batch.lines.count)
             } else if batch.epoch == epoch, batch.first <= through {
@@ -98,13 +100,13 @@ struct DurableLogs {
         }
     }
 
-    /// The term and vote of a server as they are on disk.
+    /// Returns the member's durable term and vote.
     func hardState(of server: ServerUID) -> HardState? { servers[server]?.hardState }
 
-    /// The index through which a snapshot replaces a server's log on disk.
+    /// Returns the last index that the member's durable snapshot covers, or zero if there is no snapshot.
     func snapshot(of server: ServerUID) -> LogIndex { servers[server]?.snapshot ?? .zero }
 
-    /// The entry that a server has on disk at an index.
+    /// Returns the member's durable entry at `index`, or `nil` if there is none or a snapshot covers it.
     func line(of server: ServerUID, at index: LogIndex) -> LogLine? {
         guard let lines = servers[server]?.lines, index > .zero, index.rawValue <= UInt64(lines.count) else {
             return nil

@@ -3,9 +3,9 @@ import FlotillaKernel
 import FlotillaStorage
 import FlotillaWire
 
-/// Checks the answers on which operators base irreversible steps. After "deleted", a cluster acknowledges nothing,
-/// unless an operator shrinks what is left of it. After "has no members", a node has none and gets none, unless an
-/// operator makes it active again.
+/// Checks the responses on which operators base irreversible steps. After a cluster is reported as deleted, it must
+/// acknowledge no commands, unless an operator runs `server shrink` on a remaining member. After a node is reported as
+/// empty, it must host no members, unless an operator makes it active again.
 struct FinalAnswers {
     /// A request to delete a cluster.
     private struct Deletion {
@@ -13,17 +13,17 @@ struct FinalAnswers {
         var members: [ServerUID]
     }
 
-    /// The deletion requests, by the server that was asked.
+    /// The cluster deletion requests, by the member that received each request.
     private var deletions: [ServerUID: Deletion] = [:]
     /// The members of the clusters that were reported as deleted.
     private var deletedServers: Set<ServerUID> = []
-    /// The nodes that have said that they have no members.
+    /// The nodes that have been reported to an operator as hosting no members.
     private var emptyNodes: Set<NodeID> = []
 
-    /// Whether an operator was told that the cluster of a server is deleted.
+    /// Returns whether the member's cluster has been reported to an operator as deleted.
     func isDeleted(_ server: ServerUID) -> Bool { deletedServers.contains(server) }
 
-    /// An operator sends a request to a node.
+    /// Records an operator's request to delete a cluster, shrink a cluster or reactivate a node.
     mutating func note(_ request: ClientRequest, to kernel: Kernel?) {
         switch request {
         case .deleteCluster(let uid, _):
@@ -36,9 +36,10 @@ struct FinalAnswers {
         }
     }
 
-    /// An operator gets an answer.
+    /// Records and checks the response to an operator's request. A cluster may be reported as deleted only if its
+    /// deletion is committed.
     ///
-    /// - Parameter hasEnded: whether the end of a server's cluster is committed.
+    /// - Parameter hasEnded: Returns whether the entry that deletes the member's cluster is committed.
     mutating func check(
         _ response: ClientResponse, to request: ClientRequest, hasEnded: (ServerUID, ClusterID) -> Bool
     ) throws(Violation) {
@@ -57,7 +58,8 @@ struct FinalAnswers {
         }
     }
 
-    /// Checks a node after each of its turns.
+    /// Checks that a node that was reported as empty hosts no members other than the catalogue's. Called after each
+    /// turn of the node's event loop.
     func check(_ kernel: Kernel, of computer: Computer) throws(Violation) {
         guard !emptyNodes.isEmpty, emptyNodes.contains(computer.lastNodeID),
             let server = kernel.hostedServers.first(where: { !$0.isCatalogue })

@@ -3,37 +3,39 @@ import FlotillaKernel
 import FlotillaStorage
 import FlotillaWire
 
-/// Checks that no cluster gets its first leader while a responsive node holds the same name for another cluster.
+/// Checks that no cluster elects its first leader while a responsive node hosts a different cluster with the same name.
 ///
-/// A node is responsive if the new leader's node saw it as up during the whole campaign, and the campaign was too short
-/// for a request to time out.
+/// A node is responsive if the new leader's node considered it up during the whole campaign, and the campaign was too
+/// short for a request to time out.
 struct FirstElections {
-    /// A server, and when its node has created it.
+    /// The host and cluster of a member that uses a cluster name, and the time at which the member started.
     private struct Holder {
         var host: Int
         var cluster: ClusterID
         var since: UInt64
     }
 
-    /// The servers that hold each cluster name.
+    /// The members that use each cluster name.
     private var holders: [String: [Holder]] = [:]
-    /// For each host, since when it has seen each other node as up.
+    /// For each host, the time since which it has considered each peer to be up.
     private var upSince: [Int: [NodeName: UInt64]] = [:]
-    /// When the latest campaign of a server with an empty log has begun.
+    /// The time at which each member began its latest pre-vote. Recorded only until the member's cluster has its first
+    /// leader.
     private var campaigns: [ServerUID: UInt64] = [:]
     private var led: Set<ClusterID> = []
-    /// The clusters of one member that are not private.
+    /// The clusters that were started in a mode other than `.private`. Their names must be unique even if they have
+    /// only one member.
     private var publicSingles: Set<ClusterID> = []
 
     /// Whether a cluster has had a leader.
     func wasLed(_ cluster: ClusterID) -> Bool { led.contains(cluster) }
 
-    /// An operator asks for the start of a cluster.
+    /// Records the mode of an operator's request to start a cluster.
     mutating func note(_ request: ClientRequest.StartCluster) {
         if request.mode ?? .private != .private { publicSingles.insert(request.cluster) }
     }
 
-    /// Notes the new servers of a node, and which other nodes it counts as up.
+    /// Records that a node has started a member, or has seen a peer go up or down.
     mutating func note(_ event: KernelEvent, on host: Int, at time: UInt64) {
         switch event {
         case .peerUp(let name, _): upSince[host, default: [:]][name] = time
@@ -45,10 +47,11 @@ struct FirstElections {
         }
     }
 
-    /// The process of a host has ended.
+    /// Discards a host's view of which peers are up. Called when the host's process exits.
     mutating func forget(_ host: Int) { upSince[host] = nil }
 
-    /// Checks a server whose role or term has changed.
+    /// If the member has become its cluster's first leader, checks that the cluster's name is unique. Called when a
+    /// member's role or term has changed.
     mutating func check(_ server: HostedServer, on host: Int, in world: World) throws(Violation) {
         let (creation, now) = (server.creation, world.scheduler.now)
         guard !led.contains(creation.clusterID) else { return }
@@ -56,11 +59,13 @@ struct FirstElections {
         guard server.core.role == .leader else { return }
         led.insert(creation.clusterID)
         let isPrivate = creation.initial.members.count == 1 && !publicSingles.contains(creation.clusterID)
-        // A shrink does not count as an election.
+        // Skip private stores, which may share a name, and leaders created by `server shrink`, which skips many terms
+        // and holds no election.
         guard !isPrivate, server.core.term.rawValue < RaftServer.termsSkipped, let began = campaigns[server.uid] else {
             return
         }
-        // A node's clock may run at double speed.
+        // Double the campaign's duration before comparing it with the timeout, because a node's clock may run at double
+        // speed.
         let isShort = 2 * (now - began) < world.plan.options.kernelConfiguration.suspicionCeiling.wholeNanoseconds
         for holder in holders[creation.id.name] ?? [] where holder.cluster != creation.clusterID && holder.since < began
         {
@@ -75,8 +80,8 @@ struct FirstElections {
 }
 
 extension Kernel {
-    /// Whether this node has a running, stopped or lost server of a cluster. A server that was removed, or that has
-    /// committed its cluster's end, holds no name.
+    /// Returns whether this node has a running, stopped or `lost` member of the cluster. A member that has been
+    /// removed, or that has committed its cluster's deletion, no longer reserves the cluster's name.
     fileprivate func holdsName(for cluster: ClusterID) -> Bool {
         guard let server = hostedServers.first(where: { $0.creation.clusterID == cluster }) else {
             return hasAnything(of: cluster)

@@ -3,23 +3,25 @@ import FlotillaKernel
 import FlotillaStorage
 import FlotillaWire
 
-/// Checks the rules of a healing fleet that hold at each step.
+/// Checks the invariants of automatic healing that must hold after every simulation step.
 struct HealingRules {
-    /// The clusters whose creation was acknowledged, and which nobody has deleted.
+    /// The ID of each cluster whose creation was acknowledged and that has not been deleted, by name.
     var names: [ClusterName: ClusterID] = [:]
-    /// Counts the changes of leaders and of their configurations.
+    /// The number of times that a leader has been elected or has changed its configuration.
     private(set) var changes = 0
     private var leaders: [ServerUID: (term: Term, configuration: ClusterConfiguration)] = [:]
-    /// All servers that a leader of each cluster has counted as members.
+    /// For each cluster, every member that has appeared in a leader's configuration.
     private(set) var everMembers: [ClusterID: Set<ServerUID>] = [:]
-    /// The new members of the moves that an operator has requested.
+    /// The replacement members of the moves that an operator has requested. These moves are exempt from the checks on
+    /// automatic moves.
     private var permitted: Set<ServerUID> = []
-    /// Further checks in a world with random faults.
+    /// Additional checks of healing decisions, used in simulations with random faults.
     var oracle: FleetOracle?
 
     mutating func permitMove(to member: ServerUID) { permitted.insert(member) }
 
-    /// Checks a node after each of its turns.
+    /// Checks that a node belongs to at most one fleet and is not connected to two nodes with the same name. Called
+    /// after each turn of the node's event loop.
     func check(_ kernel: Kernel) throws(Violation) {
         guard kernel.roster.fleets.count <= 1 else {
             throw Violation(.separateFleets, "\(kernel.name) belongs to two fleets that nobody has joined")
@@ -28,7 +30,8 @@ struct HealingRules {
         guard Set(up).count == up.count else { throw Violation(.oneDisk, "\(kernel.name) is connected with \(up)") }
     }
 
-    /// Checks a leader whose term or configuration has changed.
+    /// Checks the healing rules for a leader whose term or configuration has changed. A pinned cluster must keep its
+    /// members, and an automatic move must neither reduce fault tolerance nor put more members into one zone.
     mutating func check(leader server: HostedServer, in world: World) throws(Violation) {
         let (id, after) = (server.creation.id, server.core.configuration)
         changes += 1
@@ -50,7 +53,8 @@ struct HealingRules {
         throw Violation(.safeMove, "\(id) begins a move that crowds a zone: \(after.members.map(\.id.node))")
     }
 
-    /// A move must survive each failure that the configurations before and after it survive.
+    /// Checks that a configuration with a move in progress tolerates every set of failed voters that both the
+    /// configuration before the move and the configuration after it tolerate.
     private func checkFailures(of members: ClusterConfiguration, _ id: ServerID) throws(Violation) {
         guard members.move != nil else { return }
         let voters = members.voters.map(\.uid)

@@ -2,8 +2,8 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-/// Checks the notices that `AppendList` sends to a client's sessions. Each leader sends at most one for each command,
-/// in log order, and only for commands that were sent and committed.
+/// Checks the notices that the `AppendList` state machine sends to a client's sessions. Each leader must send at most
+/// one notice for each command, in log order, and only for commands that the client sent and that were committed.
 struct HeardMessages {
     private struct Source: Hashable {
         var server: ServerUID
@@ -12,24 +12,25 @@ struct HeardMessages {
 
     private struct Sent {
         var cluster: ClusterID
-        /// The command's log index, once a notice has named it.
+        /// The command's log index, or `nil` until a notice has reported the index.
         var place: LogIndex?
     }
 
     private var commands: [UInt64: Sent] = [:]
-    /// For each node, the index in the last notice from each source on the current connection.
+    /// For each node, the log index in the last notice that each member sent to each session on the current connection.
     private var last: [Int: [Source: LogIndex]] = [:]
 
-    /// A command was sent in a session of a cluster.
+    /// Records that the client has sent a command with this element to a cluster, in a session.
     mutating func sent(_ element: UInt64, to cluster: ClusterID) { commands[element] = Sent(cluster: cluster) }
 
-    /// Called for a new connection to a node. The node may have restarted, and may then repeat earlier notices.
+    /// Resets the ordering check when the client opens a new connection to a node, because a restarted node may repeat
+    /// earlier notices.
     mutating func connected(to node: Int) { last[node] = nil }
 
-    /// Records and checks the messages that a server has sent to a session.
+    /// Records and checks the messages that a member has sent to a session.
     ///
-    /// - Parameter committed: how far a cluster is known to be committed.
-    /// - Returns: how many messages there were.
+    /// - Parameter committed: Returns the last index that is known to be committed in a cluster.
+    /// - Returns: The number of messages.
     mutating func hear(
         _ told: SessionEvents, from node: Int, committed: (ClusterID) -> LogIndex
     ) throws -> Int {

@@ -5,9 +5,9 @@ import FlotillaWire
 package final class LockHolds {
     private struct Hold {
         var session: UInt64
-        /// The entry that has granted the lock.
+        /// The index of the entry that granted the lock, which is also the fencing token.
         var token: LogIndex
-        /// The last entry at which the session is known to have held it.
+        /// The last log index at which the session is known to have held the lock.
         var last: LogIndex
     }
 
@@ -15,9 +15,9 @@ package final class LockHolds {
 
     package init() {}
 
-    /// Notes that a session has held a lock from the entry that granted it through a later one.
+    /// Records that a session held a lock from log index `token`, where the lock was granted, through log index `last`.
     ///
-    /// - Throws: `Violation` if another session has held the lock in between.
+    /// - Throws: `Violation` if another session held the lock at any index in that range.
     package func note(
         _ lock: String, heldBy session: UInt64, from token: LogIndex, through last: LogIndex
     ) throws(Violation) {

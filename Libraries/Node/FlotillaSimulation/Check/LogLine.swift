@@ -1,7 +1,7 @@
 import FlotillaWire
 import NIOCore
 
-/// The checker's summary of an entry in a server's log.
+/// The checker's summary of an entry in a member's Raft log.
 struct LogLine: Equatable {
     var term: Term
     /// A checksum of the entry's kind and body.
@@ -9,7 +9,7 @@ struct LogLine: Equatable {
 }
 
 extension LogLine {
-    /// Stands for an entry that nobody can see any more, because a snapshot covers it.
+    /// A placeholder for an entry that is no longer available because a snapshot covers it.
     static let covered = LogLine(term: .zero, checksum: 0)
 
     /// Summarises an entry from its header.

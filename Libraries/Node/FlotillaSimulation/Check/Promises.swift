@@ -1,25 +1,26 @@
 import FlotillaStorage
 import FlotillaWire
 
-/// The votes and acknowledgements that servers have sent each other. If a crash loses such a promise, the check finds
-/// that when the server restarts, long before it causes harm.
+/// Records the votes and acknowledgements (promises) that members have sent each other. If a crash loses the state
+/// behind a promise, the loss is detected when the member restarts, long before it causes harm.
 struct Promises {
     private struct Made {
-        /// The highest term in which it promised anything.
+        /// The highest term in which the member has voted or acknowledged entries.
         var term = Term.zero
-        /// Whom it voted for in that term.
+        /// The candidate for which the member voted in `term`.
         var vote: ServerUID?
-        /// How far it acknowledged entries to the leader of `acknowledgedIn`.
+        /// The highest index that the member acknowledged to the leader of the term `acknowledgedIn`.
         var acknowledged = LogIndex.zero
         var acknowledgedIn = Term.zero
     }
 
     private var made: [ServerUID: Made] = [:]
     private var votes: [ServerUID: [Term: ServerUID]] = [:]
-    /// How far each server acknowledged entries, by the term in which it did.
+    /// The highest index that each member has acknowledged in each term.
     private var acknowledged: [ServerUID: [Term: LogIndex]] = [:]
 
-    /// Whether messages of a type promise something, or are about what was promised.
+    /// Returns whether frames of this type carry a vote, an acknowledgement or a leadership confirmation, or request a
+    /// vote or confirmation.
     static func concern(_ type: FrameType) -> Bool {
         switch type {
         case .voteReply, .voteRequest, .appendReply, .readRound, .readRoundReply: true
@@ -27,7 +28,8 @@ struct Promises {
         }
     }
 
-    /// Notes what a message between servers promises.
+    /// Records the vote or acknowledgement in a Raft message, and checks that no member votes for two candidates in one
+    /// term.
     mutating func hear(_ message: ConsensusMessage, _ address: ConsensusAddress) throws(Violation) {
         switch message {
         case .voteReply(let reply) where reply.granted && reply.kind != .preVote:
@@ -67,20 +69,21 @@ struct Promises {
         made[server] = all
     }
 
-    /// The highest term in which a server has promised anything.
+    /// Returns the highest term in which the member has voted or acknowledged entries.
     func term(of server: ServerUID) -> Term? { made[server]?.term }
 
-    /// Whether a server has granted a candidate its vote.
+    /// Returns whether `voter` has voted for `candidate` in `term`.
     func hasVoted(_ voter: ServerUID, for candidate: ServerUID, in term: Term) -> Bool {
         votes[voter]?[term] == candidate
     }
 
-    /// Whether a server has acknowledged an entry to the leader of a term.
+    /// Returns whether the member has acknowledged the entries through `index` to the leader of `term`.
     func hasAcknowledged(_ server: ServerUID, _ index: LogIndex, in term: Term) -> Bool {
         (acknowledged[server]?[term] ?? .zero) >= index
     }
 
-    /// Compares what a server has after a crash with what it had promised.
+    /// Checks that a member's recovered state includes the term, vote and entries that the member had confirmed to
+    /// others before the restart.
     func check(_ server: RecoveredServer) throws(Violation) {
         guard let made = made[server.creation.uid] else { return }
         let name = server.creation.id

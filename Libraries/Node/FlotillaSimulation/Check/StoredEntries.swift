@@ -3,8 +3,8 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Reads segments straight from a simulated disk, for the checker. It bypasses the node's reader and takes no simulated
-/// time.
+/// Reads segment files directly from a simulated disk for the checker. Reads bypass the node's own reader and take no
+/// simulated time.
 struct StoredEntries {
     let disk: SimulatedDisk
 
@@ -17,7 +17,7 @@ struct StoredEntries {
         return found
     }
 
-    /// Returns one encoded entry, from whichever segment has it.
+    /// Returns the encoded entry at `index`, or `nil` if no segment contains it.
     func entry(of segments: SegmentSet, at index: LogIndex) -> ByteBuffer? {
         segments.lookUp(index).flatMap { entries(of: $0).first { $0.index == index }?.bytes }
     }
@@ -35,14 +35,15 @@ struct StoredEntries {
             {
                 entries.append((header.index, entry))
             } else {
-                // The length of a damaged entry is unknown, so search byte by byte. The entries after it may be intact,
-                // and the node finds them through its own index.
+                // The length of a corrupted entry is unknown, so search byte by byte for the next valid header. Later
+                // entries may be intact, and the node can find them through the segment's index.
                 rest.moveReaderIndex(forwardBy: 1)
             }
         }
         return entries
     }
 
-    /// Returns `nil` for a damaged header. Such an entry is not part of the log, since any reader detects the damage.
+    /// Parses an entry header, or returns `nil` if the header is corrupted. The checker treats such an entry as absent,
+    /// because every reader would detect the corruption.
     private static func header(_ bytes: UnsafeRawBufferPointer) -> EntryHeader? { try? EntryHeader.load(from: bytes) }
 }

@@ -57,6 +57,6 @@ package struct Violation: Error, Equatable, Sendable, CustomStringConvertible {
         self.text = text
     }
 
-    /// The rule and what happened.
+    /// The name of the violated rule, followed by the description of the violation.
     package var description: String { "\(rule.rawValue): \(text)" }
 }

@@ -1,12 +1,12 @@
 import FlotillaWire
 import NIOCore
 
-/// The server, priority and connection with which a command is sent. Commands that share all three are applied in the
-/// order in which they were sent.
+/// The target member, priority and connection with which a command is sent. Commands that share all three are applied
+/// in the order in which they were sent.
 struct CommandPath: Equatable {
     var server: ServerUID
     var priority: CommandPriority
-    /// The number that identifies the connection among those of its client.
+    /// The number that identifies the connection among the client's connections.
     var connection: Int
 }
 
@@ -16,27 +16,28 @@ package final class Attempt {
     package let cluster: Int
     package let work: ClientWork
     package let invoked: UInt64
-    /// The cluster's ID and last committed index at the invocation; `nil` if no such cluster was known.
+    /// The cluster's ID and last committed index at the time of the invocation, or `nil` if the cluster was not known
+    /// then.
     var committedBefore: (cluster: ClusterID, index: LogIndex)?
-    /// When the answer came; `nil` while there is none.
+    /// The time at which the response arrived, or `nil` if none has arrived.
     package private(set) var returned: UInt64?
     package private(set) var answer: ClientAnswer?
-    /// The index that the answer names.
+    /// The log index reported in the response.
     package private(set) var index: LogIndex?
     /// Whether the client has stopped waiting.
     package private(set) var isOver = false
-    /// Whether it is certain that it had no effect.
+    /// Whether the operation is known to have had no effect.
     package private(set) var hadNoEffect = false
-    /// The correlation number under which it is in flight; `nil` while it is not.
+    /// The correlation ID of the request that is in flight, or `nil` if no request is in flight.
     var correlation: UInt64?
-    /// Its session and serial number, once it has been sent in a session.
+    /// The command's session and serial number, or `nil` if the command has not been sent in a session.
     var place: CommandPrefix.Session?
-    /// How many copies of it were sent that may take effect.
+    /// The number of copies of the command that have been sent and may still take effect.
     var copies = 0
-    /// How often it was sent. `path` says how it was sent last.
+    /// The number of times that the operation has been sent. `path` describes the most recent send.
     var sends = 0
     var path: CommandPath?
-    /// The body of the command's log entry, and its checksum. They are the same for every copy.
+    /// The body of the command's log entry. The body and `checksum` are the same for every retry.
     var body = ByteBuffer()
     var checksum: UInt32 = 0
 
@@ -54,7 +55,8 @@ package final class Attempt {
         isOver = true
     }
 
-    /// Gives up. A command with a copy in flight may still take effect; any other attempt will not.
+    /// Records that the client has stopped waiting. A command with a copy in flight may still take effect. Any other
+    /// operation is marked as having had no effect.
     func givenUp() {
         isOver = true
         hadNoEffect = copies == 0 || work.isQuery

@@ -1,25 +1,27 @@
 import FlotillaWire
 import NIOCore
 
-/// Receives the frames of connections to nodes, and learns when they end.
+/// A simulated client that receives the frames of its connections to nodes, and is notified when a connection closes.
 package protocol ClientConnectionOwner: AnyObject {
-    /// A whole frame has come.
+    /// Called when a complete frame has arrived.
     func received(_ type: FrameType, correlation: UInt64, body: ByteBuffer, on connection: ClientConnection)
-    /// The connection could not be made or is gone.
+    /// Called when the connection could not be established or has been lost.
     func ended(_ connection: ClientConnection)
 }
 
-/// A client's connection to one node. It dials, sends a hello, and then carries frames.
+/// A simulated client's connection to one node. The connection dials the node and sends a hello frame before it carries
+/// other frames.
 package final class ClientConnection: Party {
     package let node: Int
-    /// Identifies the connection among those of its owner; 0 if the owner does not number them.
+    /// The number that identifies this connection among its owner's connections, or 0 if the owner does not number
+    /// them.
     let number: Int
     private unowned let world: World
     private unowned let owner: any ClientConnectionOwner
-    /// The role that it claims in its hello.
+    /// The role, client or peer, that the connection announces in its hello frame.
     private let role: Hello.Role
     private var end: ConnectionEnd?
-    /// Whether the node's welcome has arrived. Until then, only the hello is sent.
+    /// Whether the node's welcome frame has arrived. Until then, only the hello frame is sent.
     package private(set) var isReady = false
     package private(set) var isOver = false
     package var isGone: Bool { isOver }
@@ -74,7 +76,8 @@ package final class ClientConnection: Party {
     }
 
     package func received(_ bytes: ByteBuffer, on end: ConnectionEnd) {
-        // Owners keep slices of the buffer, so appending would copy all earlier frames.
+        // Drop the bytes that were already read. The owner keeps slices of the buffer, so appending would otherwise
+        // copy all earlier frames.
         if arrived.readerIndex > 0 { arrived = arrived.slice() }
         arrived.writeImmutableBuffer(bytes)
         while !isOver, let frame = FrameChaos.nextFrame(of: &arrived) {

@@ -3,20 +3,21 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 
-/// What a simulated client asks of a cluster.
+/// A command or query that a simulated client sends to a cluster.
 package enum ClientWork: Equatable, Sendable {
-    /// Stores a unique value under a key. With `ifIndex`, it replaces only the value that was stored at that index.
+    /// Stores a unique value under a key. If `ifIndex` is set, the command succeeds only if the current value was
+    /// stored at that log index.
     case put(key: Int, value: UInt64, ifIndex: UInt64?)
     case get(key: Int)
     case delete(key: Int)
-    /// Adds to the cluster's counter. The mark makes each command's bytes unique.
+    /// Adds `amount` to the cluster's counter. `mark` makes each command's bytes unique.
     case add(amount: Int64, mark: UInt64)
     case total
     /// Appends a unique number to the list of a key.
     case append(key: Int, element: UInt64)
     case read(key: Int)
 
-    /// Whether it only reads, and so gets no log entry.
+    /// Whether the operation is a query, which only reads and therefore adds no log entry.
     package var isQuery: Bool {
         switch self {
         case .get, .total, .read: true
@@ -24,13 +25,14 @@ package enum ClientWork: Equatable, Sendable {
         }
     }
 
-    /// Appends the machine's encoding of the command or query.
+    /// Appends the command or query to `buffer`, encoded as the state machine expects.
     func encode(into buffer: inout ByteBuffer) {
         switch self {
         case .put(let key, let value, let ifIndex):
             var bytes = ByteBuffer()
             bytes.writeLittle(value)
-            // Lengths vary, so that batches and frames end at any offset, and some span several disk sectors.
+            // Pad values to varying lengths, so that batches and frames end at arbitrary offsets and some span several
+            // disk sectors.
             bytes.writeRepeatingByte(0x2e, count: Int(value % 7) * (value % 5 == 0 ? 280 : 40))
             KeyValue.Command.put(Self.key(key), bytes, ifIndex: ifIndex.map { LogIndex($0) }).encode(into: &buffer)
         case .get(let key): KeyValue.Query.get(Self.key(key)).encode(into: &buffer)
@@ -48,7 +50,7 @@ package enum ClientWork: Equatable, Sendable {
 
     private static func key(_ number: Int) -> KeyValue.Key { KeyValue.Key("key\(number)") }
 
-    /// Reads what the machine answered.
+    /// Decodes the state machine's response to this command or query.
     func answer(in bytes: ByteBuffer, index: LogIndex) throws(WireError) -> ClientAnswer {
         var reader = WireReader(bytes)
         switch self {
@@ -96,7 +98,7 @@ extension ClientWork: CustomStringConvertible {
     }
 }
 
-/// What a cluster answered.
+/// A cluster's decoded response to a `ClientWork` command or query.
 package enum ClientAnswer: Equatable, Sendable {
     case stored(index: UInt64)
     case conflict(current: UInt64?)
@@ -108,8 +110,8 @@ package enum ClientAnswer: Equatable, Sendable {
 }
 
 extension ClientAnswer: CustomStringConvertible {
-    /// A short description. For a list, which may have thousands of elements, it gives only the length and the last
-    /// one.
+    /// A short description of the response. A list may have thousands of elements, so only its length and last element
+    /// are shown.
     package var description: String {
         switch self {
         case .stored(let index): "stored at \(index)"

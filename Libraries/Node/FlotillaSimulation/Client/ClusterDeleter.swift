@@ -4,27 +4,27 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Starts clusters that no client uses, and deletes them while faults happen. Once a deletion has begun, the cluster
-/// must eventually be gone from every node.
+/// Starts clusters that no client uses, and deletes them while faults are being injected. Once a deletion has begun,
+/// the cluster must eventually disappear from every node.
 final class ClusterDeleter: ClientConnectionOwner {
-    /// A cluster that is there only to be deleted.
+    /// A cluster that is started only in order to be deleted.
     private struct Doomed {
         var name: ClusterName
-        /// Whether a leader has appended the entry that ends the cluster.
+        /// Whether a leader has appended the entry that deletes the cluster.
         var isEnding = false
-        /// How many more clusters were started under its name.
+        /// The number of further clusters that have been started under the same name.
         var successors = 0
     }
 
     private unowned let world: World
-    /// A separate random stream, so that its draws affect nothing else in the world.
+    /// A separate random stream, so that this client's draws do not change the rest of the simulation.
     private var random: Randomness
-    /// Decides when names are reused, and with which members.
+    /// The random stream that decides when a cluster name is reused, and which members the new cluster gets.
     private var luck: Randomness
     private var reusesNames = false
     private var doomed: [Doomed] = []
     private var connections: [ClientConnection] = []
-    /// The servers that it has asked for an election.
+    /// The members on which an election has already been triggered.
     private var triggered: Set<ServerUID> = []
 
     init(world: World) {
@@ -35,17 +35,18 @@ final class ClusterDeleter: ClientConnectionOwner {
 
     static let host = SimulatedNetwork.clientsStart + 98
 
-    /// The names of its clusters.
+    /// The names of the clusters that this client has started.
     var names: [String] { doomed.map(\.name.description) }
 
-    /// Schedules starts and deletions during the faults, in one world out of four. Does nothing in a world without
-    /// faults.
+    /// Schedules the creation and deletion of clusters during the fault phase, in one simulation out of four. Does
+    /// nothing if the plan has no faults.
     func plan() {
         guard random.chance(perMille: 250), !world.plan.faults.isEmpty else { return }
         for _ in 0..<random.number(1...3) {
             world.scheduler.after(random.time(0...world.plan.options.activeNanoseconds / 2)) { [self] in start() }
         }
-        // A reused name looks like a membership change, and after one of those no disk may be lost.
+        // Reuse names only if the plan destroys or corrupts no disk. A reused name looks like a membership change,
+        // after which the simulation must not lose a disk.
         reusesNames = !losesDisks && luck.chance(perMille: 600)
         let pause = random.pick([100_000_000, 700_000_000, 3_000_000_000] as [UInt64])
         deletionInterval(pause)
@@ -76,7 +77,8 @@ final class ClusterDeleter: ClientConnectionOwner {
         start(name, settings: "", using: &random)
     }
 
-    /// Starts another cluster under the name of one that is ending, at once or some seconds later.
+    /// Starts a new cluster with the name of a cluster that is being deleted, after a random delay of up to five
+    /// seconds.
     private func useAgain(_ position: Int) {
         guard reusesNames, doomed[position].successors < 3 else { return }
         doomed[position].successors += 1
@@ -105,8 +107,8 @@ final class ClusterDeleter: ClientConnectionOwner {
         }
     }
 
-    /// Asks the leader of each cluster to delete it. Earlier requests are repeated, since the end entry may have been
-    /// lost.
+    /// Asks the leader of each cluster to delete the cluster. Earlier requests are repeated, because the deletion entry
+    /// may have been lost.
     private func beginDeletion() {
         for position in doomed.indices {
             let name = doomed[position].name
@@ -121,10 +123,10 @@ final class ClusterDeleter: ClientConnectionOwner {
         }
     }
 
-    /// Deletes the remaining clusters. A cluster may lack the majority for that if it was started on a damaged disk, or
-    /// lost a disk before anybody knew of the cluster.
+    /// Deletes the remaining clusters. A cluster may lack the majority that a deletion needs if it was started on a
+    /// corrupted disk, or if a disk was wiped before the cluster became known.
     ///
-    /// - Returns: whether every cluster that can be deleted is gone.
+    /// - Returns: Whether every cluster that can be deleted has been deleted.
     func finish() -> Bool {
         beginDeletion()
         triggerFirstElections()
@@ -136,8 +138,9 @@ final class ClusterDeleter: ClientConnectionOwner {
         }
     }
 
-    /// Once its start request has ended, a new cluster waits while too many nodes are silent. Nodes that have lost
-    /// their disks stay silent, so the operator has to trigger the election.
+    /// Triggers the first election of each cluster that is still waiting for the check that its name is unique. After
+    /// its start request has finished, a new cluster waits while too many nodes are unreachable. Nodes that have lost
+    /// their disks stay unreachable, so an operator has to intervene.
     private func triggerFirstElections() {
         guard world.computers.contains(where: { $0.wasWiped || $0.isRefusing }) else { return }
         for (host, server) in names.flatMap(world.servers(ofClusterNamed:)) where server.core.isAtGate {
@@ -146,8 +149,8 @@ final class ClusterDeleter: ClientConnectionOwner {
         }
     }
 
-    /// Returns the hosts that deleted their members because the start of a server's cluster was given up. A server that
-    /// had already voted stays, since a leader may count on it.
+    /// Returns the hosts that deleted their members because the start of `server`'s cluster was abandoned. A member
+    /// that had already voted is not deleted, because a leader may depend on it.
     private func hostsThatGaveUp(on server: HostedServer) -> [Int] {
         guard server.core.term > .zero, world.checker.lastCommitted(of: server.creation.clusterID) == .zero else {
             return []
@@ -159,7 +162,7 @@ final class ClusterDeleter: ClientConnectionOwner {
         }
     }
 
-    /// A description of the servers that remain.
+    /// A description of the members that have not been deleted yet.
     var remains: String {
         names.flatMap { name in
             world.servers(ofClusterNamed: name).map { "\n  \(name) on n\($0.host + 1): \($0.server.core)" }

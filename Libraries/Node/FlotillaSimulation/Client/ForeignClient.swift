@@ -5,23 +5,23 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// A client that does not behave like the SDK. It sends commands that change nothing, in every reply mode, and queries
-/// that wait for a given entry. Now and then it sends a frame that nodes must refuse. It uses each connection for one
-/// frame.
+/// A client that uses the protocol differently from the SDK. The client sends no-op commands in every reply mode,
+/// queries that wait for a given log entry, and occasional invalid frames that nodes must reject. Each frame uses a new
+/// connection.
 final class ForeignClient: ClientConnectionOwner {
-    /// What was sent over a connection.
+    /// The request that was sent on a connection, with the facts needed to check the response.
     private struct SentRequest {
         var cluster: ClusterID
         /// The entry that must be applied before the query is answered.
         var after: AppliedEntry?
-        /// Whether the answer says that a command was applied.
+        /// Whether the command's reply mode is `.leader`, in which a response means that the command has been applied.
         var isForReply = false
-        /// Whether the request is invalid, so that the node must refuse it.
+        /// Whether the request is invalid, so that the node must reject it.
         var isBroken = false
     }
 
     private unowned let world: World
-    /// A separate random stream, so that its draws affect nothing else in the world.
+    /// A separate random stream, so that this client's draws do not change the rest of the simulation.
     private var random: Randomness
     private var connections: [Int: ClientConnection] = [:]
     private var requests: [Int: SentRequest] = [:]
@@ -33,10 +33,10 @@ final class ForeignClient: ClientConnectionOwner {
     }
 
     static let host = SimulatedNetwork.clientsStart + 94
-    /// How long it waits for an answer.
+    /// How long the client waits for a response, in nanoseconds.
     private static let patience: UInt64 = 6_000_000_000
 
-    /// Starts sending requests, and continues while faults happen.
+    /// Starts sending requests, and continues until the fault phase ends.
     func start() {
         guard world.plan.options.hasRequestFuzzer else { return }
         world.scheduler.after(random.time(0...200_000_000)) { [self] in

@@ -2,12 +2,12 @@ import FlotillaKernel
 import FlotillaWire
 import NIOCore
 
-/// A client whose rights allow it only to see who is in the fleet. Now and then it tries to write, to read, or to pose
-/// as a node other than the one that its certificate names. It uses each connection for one attempt, and none may
-/// succeed.
+/// A client that only has permission to list the fleet's nodes. The client periodically tries to write, to read, or to
+/// impersonate a node other than the one named in its certificate. Each attempt uses a new connection and must be
+/// rejected.
 final class Intruder: ClientConnectionOwner {
     private unowned let world: World
-    /// A separate random stream, so that its draws affect nothing else in the world.
+    /// A separate random stream, so that this client's draws do not change the rest of the simulation.
     private var random: Randomness
     private var connection: ClientConnection?
 
@@ -17,13 +17,13 @@ final class Intruder: ClientConnectionOwner {
     }
 
     static let host = SimulatedNetwork.clientsStart + 92
-    /// The host from which it connects with a node's certificate.
+    /// The simulated host from which the intruder connects with a node's certificate.
     static let nodeHost = SimulatedNetwork.clientsStart + 91
-    /// No other client writes this number. If it got into a state, the check of the history would fail on others'
-    /// reads.
+    /// The value that the intruder tries to write. No other client writes this value, so if a write succeeded, other
+    /// clients' reads would fail the linearizability check.
     private static let mark: UInt64 = 1 << 60
 
-    /// Starts its attempts, and continues while the clients work.
+    /// Starts making unauthorized requests, and continues for as long as the workload runs.
     func start() {
         guard world.plan.options.hasAccessFile else { return }
         world.scheduler.after(random.time(300_000_000...1_500_000_000)) { [self] in
@@ -34,7 +34,7 @@ final class Intruder: ClientConnectionOwner {
         }
     }
 
-    /// Sends a hello that claims to come from a node of the fleet with a new disk.
+    /// Sends a hello frame that impersonates a node of the fleet with a new data directory.
     private func greet() {
         let target = random.number(0...(world.computers.count - 1))
         let other = world.computers[(target + 1) % world.computers.count]
@@ -92,12 +92,12 @@ final class Intruder: ClientConnectionOwner {
     func received(_ type: FrameType, correlation: UInt64, body: ByteBuffer, on connection: ClientConnection) {
         do throws(WireError) {
             switch type {
-            // This is how a node refuses a hello.
+            // An error frame before the welcome frame means that the node rejected the hello, as expected.
             case .error where !connection.isReady: break
             case .rejections:
                 var reader = WireReader(body)
                 let error = try Rejections(from: &reader).error
-                // The server may have been deleted meanwhile.
+                // Accept `unknownServer` too, because the member may have been deleted since the request was sent.
                 guard error.code != .forbidden, error.code != .unknownServer else { break }
                 world.fail(.kernel, "n\(connection.node + 1) does not forbid what an intruder asks, but says: \(error)")
             default: world.fail(.kernel, "n\(connection.node + 1) lets an intruder in, and sends it \(type)")

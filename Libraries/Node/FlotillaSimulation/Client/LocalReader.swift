@@ -4,11 +4,11 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 
-/// Sends local queries to random members, even to one that is installing a snapshot. A member may answer with a stale
-/// state or say that it is busy, but must never report an internal error.
+/// Sends local queries to random members, including members that are installing a snapshot. A member may return stale
+/// data or report that it is busy, but must never report an internal error.
 final class LocalReader: ClientConnectionOwner {
     private unowned let world: World
-    /// A separate random stream, so that its draws affect nothing else in the world.
+    /// A separate random stream, so that this client's draws do not change the rest of the simulation.
     private var random: Randomness
     private var connections: [Int: ClientConnection] = [:]
     private var last: UInt64 = 0
@@ -21,7 +21,7 @@ final class LocalReader: ClientConnectionOwner {
 
     static let host = SimulatedNetwork.clientsStart + 97
 
-    /// Starts reading, and continues while the clients work.
+    /// Starts sending local queries, and continues for as long as the workload runs.
     func start() {
         guard world.plan.options.hasLocalReader else { return }
         lookAgain(every: random.pick([10_000_000, 60_000_000, 300_000_000]))
@@ -63,7 +63,8 @@ final class LocalReader: ClientConnectionOwner {
                 var answers: [(UInt64, LogIndex, ByteBuffer)] = []
                 _ = try ResultBatch.decode(body) { answers.append(($0, $1, $2)) }
                 for (number, index, bytes) in answers {
-                    // The answer only has to decode. The members' states are compared at the end of the run.
+                    // Check only that the result can be decoded. The members' states are compared at the end of the
+                    // run.
                     _ = try asked.removeValue(forKey: number)?.work.answer(in: bytes, index: index)
                     world.report.localReads += 1
                 }
@@ -81,7 +82,8 @@ final class LocalReader: ClientConnectionOwner {
         for number in rejections.correlations {
             guard let (cluster, work) = asked.removeValue(forKey: number) else { continue }
             world.report.refusedLocalReads += 1
-            // A removed member has no peer from which it could fetch damaged data.
+            // Tolerate an internal error if the cluster has a removed member, because that member has no peer from
+            // which to repair corrupted data.
             let isLeft = world.servers(of: cluster).contains { $0.server.core.isRemoved }
             guard rejections.error.code == .internalError, !isLeft else { continue }
             world.fail(

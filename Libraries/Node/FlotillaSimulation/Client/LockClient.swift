@@ -5,12 +5,14 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 
-/// A client that takes a cluster's locks, one at a time. Each reply proves how long it has held a lock.
+/// A client that acquires a cluster's locks, one at a time, and records the range of log indexes for which each reply
+/// proves that it held a lock.
 ///
-/// It polls for the state of its claim, so it needs no messages from the machine. It never resends an unanswered
-/// command, but sends a new one. It also checks that its session does not end while it may still rely on the lease.
+/// The client polls for the state of its lock request, so it needs no messages from the state machine. It replaces an
+/// unanswered command with a new command instead of resending it. It also checks that its session does not expire while
+/// the session lease is still valid from the client's point of view.
 final class LockClient: ClientConnectionOwner {
-    /// What the last reply has said about the lock.
+    /// The state of the client's lock request, according to the last reply.
     private enum Claim {
         case none
         /// The session is waiting for the lock, or the outcome is unknown.
@@ -21,7 +23,7 @@ final class LockClient: ClientConnectionOwner {
     private struct Sent {
         var number: UInt64
         var time: UInt64
-        /// The token under which the lock was held, if this command releases it.
+        /// If this command releases a held lock, the fencing token with which the lock was held.
         var token: LogIndex?
     }
 
@@ -34,29 +36,32 @@ final class LockClient: ClientConnectionOwner {
     private var session: UInt64?
     /// The lease of the session, in nanoseconds.
     private var lease: UInt64 = 0
-    /// The time until which a real client would rely on its lock.
+    /// The time until which a real client would assume that its session, and therefore its lock, is still valid.
     private var certainUntil: UInt64 = 0
     private var serial: UInt64 = 0
-    /// The request for a session, the last keep-alive, and the last command.
+    /// The outstanding request to open a session. `keepAlive` and `command` hold the last keep-alive and the
+    /// outstanding command.
     private var opening: Sent?
     private var keepAlive: Sent?
     private var command: Sent?
     private var lock = ""
-    /// The ticket of the claim; 0 if the cluster's machine version had no tickets when the claim began.
+    /// The ticket number that identifies the current lock request, or 0 if the cluster's state machine version did not
+    /// support tickets when the request began.
     private var ticket: UInt64 = 0
     private var claim = Claim.none
-    /// Whether it sleeps and gives up waiting now and then.
+    /// Whether the client occasionally pauses, or withdraws a request for a lock that it is waiting for.
     private var isRestless = true
-    /// The client does nothing before this time.
+    /// The time at which the client's current pause ends. Until then, the client sends no commands or keep-alives.
     private var sleepEnd: UInt64 = 0
     private var isOver = false
-    /// How many locks it was granted.
+    /// The number of times that the client has been granted a lock.
     private(set) var grants = 0
 
     static let host = SimulatedNetwork.clientsStart + 93
     private static let locks = ["a", "b"]
     private static let patience: UInt64 = 1_000_000_000
-    /// Sessions with a longer lease would not end within a trial.
+    /// The longest pause, in nanoseconds. The client pauses only if twice its session lease fits in this limit, because
+    /// a longer lease would not expire before the test scenario ends.
     private static let longestSleep: UInt64 = 6_000_000_000
 
     init(_ cluster: ClusterID, _ holds: LockHolds, seed: UInt64, world: World) {
@@ -66,7 +71,7 @@ final class LockClient: ClientConnectionOwner {
         random = Randomness(seed: seed)
     }
 
-    /// Begins to work.
+    /// Starts acquiring and releasing locks at random intervals.
     func start() {
         world.scheduler.after(random.time(2_000_000...60_000_000)) { [self] in
             guard !isOver, world.isRunning else { return }
@@ -76,13 +81,13 @@ final class LockClient: ClientConnectionOwner {
         }
     }
 
-    /// From now on it neither sleeps nor gives up waiting.
+    /// Stops the client from pausing and from withdrawing its lock requests.
     func calmDown() {
         isRestless = false
         sleepEnd = 0
     }
 
-    /// Stops and closes its connections. Its session ends when the lease expires.
+    /// Stops the client and closes its connections. The session is left to expire.
     func close() {
         isOver = true
         for node in connections.keys.sorted() { connections[node]?.close() }
@@ -104,7 +109,7 @@ final class LockClient: ClientConnectionOwner {
 
     private func act() {
         let now = world.scheduler.now
-        // A deposed leader may not know that yet.
+        // Several members may be in the leader role, because a deposed leader may not have learnt of the new term yet.
         let leaders = world.servers(of: cluster).filter { $0.server.core.role == .leader }
         guard sleepEnd <= now, !leaders.isEmpty else { return }
         let (node, server) = random.pick(leaders)
@@ -160,13 +165,14 @@ final class LockClient: ClientConnectionOwner {
         var sent = Sent(number: lastNumber, time: world.scheduler.now)
         switch (releasing, claim) {
         case (false, .held): break
-        // Until there is a reply, nobody knows whether the session has the lock.
+        // Treat the lock's state as unknown until the reply to the release arrives.
         case (true, .held(let token)):
             sent.token = token
             claim = .open
         default: claim = .open
         }
-        // The client waits for no earlier command, so none of them may be applied after this one.
+        // Set `lowestOpenSerial` to this command's serial number. The client has abandoned all earlier commands, so
+        // none of them may be applied after this command.
         let place = CommandPrefix.Session(id: session, serial: serial, lowestOpenSerial: serial)
         connection(to: node).send { buffer in
             buffer.writeFrame(.commands) { buffer in
@@ -238,7 +244,7 @@ final class LockClient: ClientConnectionOwner {
         case .released:
             claim = .none
             guard let token = command.token, token < index else { return }
-            // At the index of the release, the next session already holds the lock.
+            // Exclude the index of the release, because the next session already holds the lock at that index.
             try holds.note(lock, heldBy: session, from: token, through: LogIndex(index.rawValue - 1))
         case .notHeld: claim = .none
         case .full, .noSession: world.fail(.client, "session \(session) can't have lock \(lock)")

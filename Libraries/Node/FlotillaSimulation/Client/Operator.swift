@@ -1,14 +1,15 @@
 import FlotillaWire
 import NIOCore
 
-/// The client that starts the world's clusters, and retries until they are started.
+/// The client that starts the simulation's clusters, and retries until all of them have started.
 final class Operator: ClientConnectionOwner {
     private unowned let world: World
     private var random: Randomness
     /// The connection of each cluster's latest request.
     private var connections: [Int: ClientConnection] = [:]
     private var correlation: UInt64 = 0
-    /// The clusters that are not started yet: their identities, how often they were given up, and the open request.
+    /// For each cluster that has not started yet: its ID, the number of abandoned attempts, and the correlation ID of
+    /// the outstanding request.
     private var pending: [Int: (id: ClusterID, givenUp: Int, request: UInt64?)] = [:]
 
     init(world: World) {
@@ -43,7 +44,7 @@ final class Operator: ClientConnectionOwner {
                 machineConfiguration: world.machineSettings,
                 nodes: options.members.map { world.computers[$0].name }, timeoutMilliseconds: 2_000))
         let node = random.pick(options.members)
-        // Each request has its own connection, so that giving one up does not cut off the others.
+        // Use a separate connection for each request, so that abandoning one request does not interrupt the others.
         connections.removeValue(forKey: cluster)?.close()
         let connection = ClientConnection(from: Self.host, to: node, owner: self, world: world)
         connections[cluster] = connection
@@ -52,7 +53,7 @@ final class Operator: ClientConnectionOwner {
         }
         world.scheduler.after(3_000_000_000) { [self] in
             guard world.isRunning, pending[cluster]?.request == number else { return }
-            // A node that is silent for longer than the request's timeout is presumed to be gone.
+            // The node has not responded within the request's timeout, so assume that it is down and retry.
             self.request(cluster)
         }
     }
@@ -72,11 +73,13 @@ final class Operator: ClientConnectionOwner {
         }
         switch response {
         case .clusterStarted: pending[cluster] = nil
-        // Members that the node could not reach have elected a leader, and clients may use the cluster. So it keeps its name.
+        // Retry under the same name if the cluster has committed an entry. Members that the contacted node could not
+        // reach have elected a leader, and clients may already be using the cluster.
         case .error where pending[cluster].map { world.checker.lastCommitted(of: $0.id) > .zero } == true:
             retry(cluster, correlation, after: 200_000_000)
         case .error(let error) where error.code == .clusterNotFormed || error.code == .deleted:
-            // The node that was asked keeps nothing of the cluster, but others may. So it gets another name.
+            // Retry under a new name. The contacted node has discarded the cluster, but other nodes may still have
+            // members with the old name.
             let givenUp = (pending[cluster]?.givenUp ?? 0) + 1
             world.rename(cluster, attempt: givenUp)
             pending[cluster] = (newID(), givenUp, correlation)

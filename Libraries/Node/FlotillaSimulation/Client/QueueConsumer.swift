@@ -5,11 +5,11 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 
-/// A process that takes messages from a queue, and settles them or gives them back.
+/// A simulated worker that receives messages from a queue, and either settles them or returns them to the queue.
 ///
-/// It sends a keep-alive to all members at least every 100 ms, so its session must never expire.
+/// The worker sends a keep-alive to all members at least every 100 ms, so its session must never expire.
 final class QueueConsumer {
-    /// A command of the session. It is sent again until it is answered.
+    /// A command in the consumer's session, which is resent until a reply arrives.
     private struct OpenCommand {
         var command: any WireCodable
         var copies: [UInt64] = []
@@ -25,7 +25,7 @@ final class QueueConsumer {
     private var opening: UInt64?
     private var keepAlives: [UInt64] = []
     private var open: OpenCommand?
-    /// When it last asked for a session or sent a command.
+    /// The time at which the consumer last requested a session or sent a command.
     private var sentAt: UInt64 = 0
     private var held: [UInt64] = []
     private var isOver = false
@@ -40,7 +40,7 @@ final class QueueConsumer {
         random = Randomness(seed: seed)
     }
 
-    /// Begins to work.
+    /// Starts consuming messages.
     func start() {
         world.scheduler.after(random.time(20_000_000...100_000_000)) { [self] in
             guard !isOver, world.isRunning else { return }
@@ -49,9 +49,9 @@ final class QueueConsumer {
         }
     }
 
-    /// Stops at once, without settling or giving back the messages that it holds.
+    /// Stops the consumer immediately, without settling or returning the messages that it holds.
     ///
-    /// - Returns: its session, which has not ended yet.
+    /// - Returns: The ID of the consumer's session, which has not expired yet.
     func giveUp() -> UInt64? {
         isOver = true
         trialClient.close()

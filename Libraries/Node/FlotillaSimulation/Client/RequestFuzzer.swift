@@ -5,16 +5,16 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Sends random requests, other than commands and queries, to all nodes while faults happen. Their answers must decode
-/// and be true.
+/// Sends random requests, other than commands and queries, to all nodes during the fault phase. Each response must be
+/// decodable and consistent with the checker's record.
 final class RequestFuzzer: ClientConnectionOwner {
     private unowned let world: World
-    /// A separate random stream, so that its draws affect nothing else in the world.
+    /// A separate random stream, so that this client's draws do not change the rest of the simulation.
     private var random: Randomness
     private var connections: [Int: ClientConnection] = [:]
     private var last: UInt64 = 0
     private var open: [UInt64: Inquiry] = [:]
-    /// The sessions that it has opened, by the server that it asked.
+    /// The sessions that the fuzzer has opened, by the member that received the request.
     private var sessions: [ServerUID: [UInt64]] = [:]
 
     init(world: World) {
@@ -24,7 +24,7 @@ final class RequestFuzzer: ClientConnectionOwner {
 
     static let host = SimulatedNetwork.clientsStart + 95
 
-    /// Starts sending requests, and continues while faults happen.
+    /// Starts sending requests, and continues until the fault phase ends.
     func start() {
         guard world.plan.options.hasRequestFuzzer else { return }
         askAgain(every: random.pick([10_000_000, 60_000_000, 300_000_000]))
@@ -59,7 +59,8 @@ final class RequestFuzzer: ClientConnectionOwner {
 
     private var patience: UInt32 { UInt32(random.number(0...2_000)) }
 
-    /// Draws an entry of a cluster: one that is committed, one that may be committed later, or one that never will be.
+    /// Returns a random index and term for the member's cluster. The entry may be committed already, may be committed
+    /// later, or may never exist.
     private func drawEntry(of server: HostedServer) -> AppliedEntry {
         let last = world.checker.lastCommitted(of: server.creation.clusterID).rawValue
         let index = LogIndex(random.time(1...last + 3))
@@ -67,7 +68,7 @@ final class RequestFuzzer: ClientConnectionOwner {
         return AppliedEntry(index: index, term: random.pick([term, term, term.next, .zero]))
     }
 
-    /// Draws a request that only reads.
+    /// Returns a random read-only request.
     private func drawInspection(at server: HostedServer) -> ClientRequest {
         let (uid, name) = (server.uid, server.creation.clusterName)
         let entry = drawEntry(of: server)
@@ -94,7 +95,7 @@ final class RequestFuzzer: ClientConnectionOwner {
             ? .file(offset: random.pick([0, 0, 100, 1 << 20])) : .entries(after: random.pick([.zero, index]))
     }
 
-    /// Draws a request that makes a node act.
+    /// Returns a random request with side effects, such as a leadership transfer or a snapshot.
     private func drawAction(with server: HostedServer) -> ClientRequest {
         let uid = server.uid
         let other = world.computers[random.number(0...(world.computers.count - 1))]

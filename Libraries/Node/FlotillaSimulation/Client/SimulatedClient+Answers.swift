@@ -42,7 +42,8 @@ extension SimulatedClient {
         if round.allSatisfy(\.isOver) { endRound() }
     }
 
-    /// Checks that commands sent by the same path are applied in the order of sending, even those of low priority.
+    /// Checks that commands sent to the same member with the same priority and connection are applied in the order in
+    /// which they were sent, even at low priority.
     private func checkOrder(of attempt: Attempt) {
         guard !attempt.work.isQuery, attempt.sends == 1, let number = attempt.correlation, let index = attempt.index
         else { return }
@@ -57,7 +58,8 @@ extension SimulatedClient {
 
     private func rejected(_ rejections: Rejections) {
         let code = rejections.error.code
-        // A leader halts if its machine has failed or is too old. Other members may still apply what it had appended.
+        // Treat `halted` as an unknown outcome. A leader halts if its state machine has failed or is too old, but other
+        // members may still apply the entries that it had appended.
         let isUnknown = code == .outcomeUnknown || code == .halted
         var isConcerned = false
         for correlation in rejections.correlations {
@@ -67,7 +69,8 @@ extension SimulatedClient {
             if code == .replyGone {
                 world.fail(.client, "the reply to \(attempt.work) is gone, which its client waits for")
             }
-            // Without a session, the client will never learn the command's outcome.
+            // Leave the command outstanding until it times out. Without a session, the client cannot safely resend a
+            // command whose outcome is unknown.
             if isUnknown, attempt.place == nil { continue }
             if !isUnknown { attempt.copies -= 1 }
             if code == .sessionExpired { expired(attempt) }
@@ -114,7 +117,8 @@ extension SimulatedClient {
                 attempt.correlation = nil
                 attempt.copies = 0
             } else {
-                // The node may have accepted the command, and the client will never find out.
+                // Give up with an unknown outcome. The node may have accepted the command, and without a session the
+                // client cannot safely resend it.
                 attempt.givenUp()
                 world.givenUp(attempt)
             }

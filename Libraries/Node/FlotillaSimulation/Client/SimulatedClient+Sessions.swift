@@ -1,10 +1,10 @@
 import FlotillaWire
 import NIOCore
 
-/// A session of a client with a cluster.
+/// A simulated client's session with one cluster.
 struct SimulatedSession {
     var id: UInt64
-    /// The cluster's ID. Another cluster may later take the same name.
+    /// The ID of the session's cluster. The name is not sufficient, because another cluster may reuse the name later.
     var cluster: ClusterID
     private var next: UInt64 = 1
     private var open: Set<UInt64> = []
@@ -25,12 +25,13 @@ struct SimulatedSession {
     mutating func close(_ place: CommandPrefix.Session) { open.remove(place.serial) }
 }
 
-/// Client sessions. A command in a session is resent until it is answered, to any member that may accept it, and
-/// sometimes again much later. It must take effect only once.
+/// Session handling for the simulated client. A command in a session is resent, to any member that may accept it, until
+/// a reply arrives, and is sometimes sent again much later. The command must take effect only once.
 extension SimulatedClient {
     // MARK: Opening
 
-    /// Whether the client has a session or needs none. Otherwise it asks for one.
+    /// Returns `true` if the client has a session with the current cluster or does not use sessions. Otherwise requests
+    /// a session from `target` and returns `false`.
     func hasSession(at target: (uid: ServerUID, node: Int)) -> Bool {
         guard world.plan.options.sessions != nil else { return true }
         if let session = sessions[cluster] {
@@ -51,7 +52,8 @@ extension SimulatedClient {
         return false
     }
 
-    /// Drops a session whose cluster was recreated under the same name. Its ID means nothing in the new cluster.
+    /// Discards a session whose cluster was recreated under the same name, because the session ID is not valid in the
+    /// new cluster.
     private func leave(_ session: SimulatedSession) {
         sessions[cluster] = nil
         for attempt in round where !attempt.isOver && attempt.place?.id == session.id {
@@ -59,7 +61,7 @@ extension SimulatedClient {
         }
     }
 
-    /// Handles the answer to the request for a session; `nil` if none will come.
+    /// Handles the response to a request to open a session. `response` is `nil` if the connection closed first.
     func sessionAnswered(_ response: ClientResponse?) {
         opening = nil
         switch response {
@@ -82,7 +84,8 @@ extension SimulatedClient {
 
     // MARK: Keep-alives
 
-    /// Sends keep-alives to the leaders periodically. The gap between two of them may still exceed the lease.
+    /// Sends a keep-alive for each session to the cluster's leader, four times per session lease. A session can still
+    /// expire if keep-alives do not get through.
     func keepSessions() {
         guard let options = world.plan.options.sessions else { return }
         let lease = UInt64(options.leaseMilliseconds) * 1_000_000
@@ -101,8 +104,8 @@ extension SimulatedClient {
 
     // MARK: Resending
 
-    /// Returns the commands of a burst to send now. The rest are sent later, when others may have been answered, so
-    /// they carry a different lowest open serial.
+    /// Returns the commands of a burst that are to be sent now. The rest are sent later, when earlier commands may have
+    /// been answered, so that commands carry different values of `lowestOpenSerial`.
     func partToSend(of waiting: [Attempt]) -> [Attempt] {
         guard !waiting[0].work.isQuery, sessions[cluster] != nil, sessionRandom.chance(perMille: 500) else {
             return waiting
@@ -110,8 +113,8 @@ extension SimulatedClient {
         return Array(waiting.prefix(sessionRandom.number(1...waiting.count)))
     }
 
-    /// Resends the unanswered commands after a pause, even if they are still in flight. The pauses grow, since clients
-    /// can send more than a cluster can accept.
+    /// Resends the unanswered commands after a delay, even if they are still in flight. The delay grows exponentially,
+    /// because the clients could otherwise overload the cluster.
     func repeatSoon(_ times: Int = 0) {
         guard let options = world.plan.options.sessions else { return }
         let mine = roundNumber
@@ -158,7 +161,8 @@ extension SimulatedClient {
         }
     }
 
-    /// Records that the client is done with a command, and keeps the command to resend it later.
+    /// Records that the client no longer waits for a command, and saves the command so that `sendAbandonedCommand` can
+    /// send a late duplicate.
     func close(_ attempt: Attempt) {
         guard let place = attempt.place, sessions[cluster]?.id == place.id else { return }
         sessions[cluster]?.close(place)
@@ -183,7 +187,7 @@ extension SimulatedClient {
     }
 }
 
-/// A command that the client no longer waits for, kept so that it can be sent once more.
+/// A command that the client no longer waits for, saved so that a late duplicate can be sent.
 struct AbandonedCommand {
     var session: CommandPrefix.Session
     var cluster: ClusterID

@@ -1,10 +1,10 @@
 import FlotillaWire
 import NIOCore
 
-/// A client that works in rounds, each with one request or a burst of them. Like the SDK, it looks for the leader,
-/// resends requests that were certainly not accepted, and gives up after a timeout.
+/// A simulated client that works in rounds, each of which consists of one request or a burst of requests. Like the SDK,
+/// the client locates the leader, resends requests that were definitely not accepted, and gives up after a timeout.
 final class SimulatedClient: ClientConnectionOwner {
-    /// What it knows about a cluster.
+    /// The client's cached view of a cluster's leader and members.
     struct Route {
         var cluster: ClusterID
         var leader: ServerUID?
@@ -14,7 +14,8 @@ final class SimulatedClient: ClientConnectionOwner {
     let number: Int
     unowned let world: World
     var random: Randomness
-    /// The random stream for sessions. It is separate, so that its draws affect nothing else.
+    /// The random stream for decisions about sessions. It is separate so that these draws do not change the rest of the
+    /// simulation.
     var sessionRandom: Randomness
     /// The random stream that decides which commands get low priority.
     var priorityRandom: Randomness
@@ -23,20 +24,20 @@ final class SimulatedClient: ClientConnectionOwner {
     private var connectionNumber = 0
     var routes: [Int: Route] = [:]
     var correlation: UInt64 = 0
-    /// The attempts in flight, by correlation number. It holds only those of the current round.
+    /// The current round's operations that are in flight, by correlation ID.
     var open: [UInt64: Attempt] = [:]
     var round: [Attempt] = []
     var roundNumber: UInt64 = 0
     var cluster = 0
     var wantsFollower = false
-    /// The outstanding request to locate the leader, and the node that it went to.
+    /// The outstanding request to locate the leader, and the node to which the request was sent.
     var locating: (correlation: UInt64, node: Int)?
-    /// The outstanding request for a session, and the node that it went to.
+    /// The outstanding request to open a session, and the node to which the request was sent.
     var opening: (correlation: UInt64, node: Int)?
-    /// The sessions by the clusters' numbers.
+    /// The client's sessions, keyed by the cluster's index in the simulation's options.
     var sessions: [Int: SimulatedSession] = [:]
     var abandonedCommands: [AbandonedCommand] = []
-    /// Work that the world has ordered. It is sent before any random work.
+    /// Commands and queries queued by `order(_:of:done:)`. They are sent before any randomly generated work.
     var orders: [(cluster: Int, work: ClientWork, done: (Attempt) -> Void)] = []
     var orderDone: ((Attempt) -> Void)?
     var isResting = true
@@ -51,18 +52,20 @@ final class SimulatedClient: ClientConnectionOwner {
 
     var host: Int { SimulatedNetwork.clientsStart + number }
 
-    /// How long a client rests between rounds once the history is long enough to check.
+    /// The pause between rounds, in nanoseconds, once the history contains enough operations for the linearizability
+    /// check.
     private static let longRest: ClosedRange<UInt64> = 100_000_000...600_000_000
 
     // MARK: Rounds
 
-    /// Begins to work.
+    /// Starts sending rounds of requests and session keep-alives.
     func start() {
         rest()
         keepSessions()
     }
 
-    /// Queues work for the next free round. `done` receives the finished attempt.
+    /// Queues a command or query to be sent in a round of its own. `done` is called when the operation has been
+    /// answered or abandoned.
     func order(_ work: ClientWork, of cluster: Int, done: @escaping (Attempt) -> Void) {
         orders.append((cluster, work, done))
     }
@@ -103,11 +106,13 @@ final class SimulatedClient: ClientConnectionOwner {
         let machine = world.plan.options.clusters[cluster].machine
         let count = random.number(1...world.plan.options.burst)
         let works = (0..<count).map { _ in world.drawer.draw(for: machine, cluster: cluster, progress: world.progress) }
-        // One frame holds commands or queries, not both.
+        // Keep only the operations of the same kind as the first, because one frame cannot hold both commands and
+        // queries.
         return works.filter { $0.isQuery == works[0].isQuery }
     }
 
-    /// Gives up a round that has timed out.
+    /// Abandons the unanswered operations of round `number` when the round times out. Does nothing if the round has
+    /// already finished.
     func impatient(_ number: UInt64) {
         guard number == roundNumber, !isResting else { return }
         let isStuck = !open.isEmpty
@@ -116,7 +121,8 @@ final class SimulatedClient: ClientConnectionOwner {
             world.givenUp(attempt)
             close(attempt)
         }
-        // A silent node may stay silent, so the next round looks for the leader again.
+        // Discard the cached route so that the next round locates the leader again, because the unresponsive node may
+        // stay down.
         routes[cluster] = nil
         if let locating { connections.removeValue(forKey: locating.node)?.close() }
         if let opening { connections.removeValue(forKey: opening.node)?.close() }
@@ -124,8 +130,8 @@ final class SimulatedClient: ClientConnectionOwner {
         endRound()
     }
 
-    /// Stops using a cluster whose start was given up. Members that have voted may still elect a leader, and its
-    /// answers would be checked against the cluster that takes its place.
+    /// Stops using a cluster whose start was abandoned. Members that have voted may still elect a leader, whose
+    /// responses would wrongly be checked against the cluster that replaces the abandoned cluster.
     func leave(_ abandoned: Int) {
         routes[abandoned] = nil
         if cluster == abandoned { impatient(roundNumber) }
@@ -143,7 +149,8 @@ final class SimulatedClient: ClientConnectionOwner {
 
     // MARK: Sending
 
-    /// Sends the attempts that are neither in flight nor over.
+    /// Sends the current round's operations that are neither finished nor in flight. First locates the leader or opens
+    /// a session if necessary.
     func pursue() {
         guard !isResting, world.isRunning else { return }
         let waiting = round.filter { !$0.isOver && $0.correlation == nil }
@@ -196,7 +203,7 @@ final class SimulatedClient: ClientConnectionOwner {
 
     var sentTo = -1
 
-    /// Encodes a command's body, which is the same for every copy.
+    /// Assigns the command a serial number if the client has a session, and encodes the body that every retry sends.
     private func seal(_ attempt: Attempt) {
         attempt.place = sessions[cluster] != nil ? sessions[cluster]?.allocateSerial() : nil
         attempt.body = ByteBuffer()
@@ -230,7 +237,7 @@ final class SimulatedClient: ClientConnectionOwner {
         CommandBatch.setCount(attempts.count, from: start, in: &buffer)
     }
 
-    /// Asks some node where the leader is.
+    /// Asks a random node for the location of the current cluster's leader.
     func locate() {
         guard locating == nil else { return }
         correlation += 1
@@ -243,7 +250,8 @@ final class SimulatedClient: ClientConnectionOwner {
         world.scheduler.after(800_000_000) { [self] in
             guard locating?.correlation == number else { return }
             locating = nil
-            // A live node would at least answer that it knows no leader, so this one may be gone.
+            // Close the connection, because the node is probably down. A running node would at least have replied that
+            // it knows no leader.
             connections.removeValue(forKey: node)?.close()
             pursue()
         }

@@ -1,11 +1,11 @@
-/// Draws random work for clients. It provokes conflicts with few keys, unique values, and conditions on the index that
-/// was seen last.
+/// Generates random commands and queries for the simulated clients. To provoke and expose conflicts, the workload uses
+/// few keys, unique values, and conditional puts on the index that was seen last.
 final class WorkDrawer {
     private var random: Randomness
     private let keys: Int
     private var lastValue: UInt64 = 0
-    /// How many amounts were drawn for each counter. Each is a different power of two, so a total shows which of them
-    /// were applied.
+    /// The number of amounts generated so far for each counter cluster. Each amount is a different power of two, so a
+    /// total shows which additions were applied.
     private var amounts: [Int: Int] = [:]
     /// The indexes at which clients last saw a key's value, by cluster and key.
     private var seen: [Int: [Int: UInt64]] = [:]
@@ -17,7 +17,9 @@ final class WorkDrawer {
 
     private static let amountsMax = 60
 
-    /// - Parameter progress: how much of the time is over, in thousandths.
+    /// Returns a random command or query for a cluster that runs the named state machine.
+    ///
+    /// - Parameter progress: The elapsed part of the run, in thousandths.
     func draw(for machine: String, cluster: Int, progress: Int) -> ClientWork {
         lastValue += 1
         let key = random.number(0...(keys - 1))
@@ -25,7 +27,7 @@ final class WorkDrawer {
         switch machine {
         case "counter":
             let used = amounts[cluster] ?? 0
-            // There are few amounts, so spread them over the whole run.
+            // Only 60 distinct powers of two are available, so spread the additions over the whole run.
             guard die < 60, used < max(4, Self.amountsMax * progress / 1_000), used < Self.amountsMax else {
                 return .total
             }
@@ -39,7 +41,7 @@ final class WorkDrawer {
         }
     }
 
-    /// Records the index of a key from an answer, for use in later conditional puts.
+    /// Records the log index of a key's value from a response, for use in later conditional puts.
     func learn(_ work: ClientWork, _ answer: ClientAnswer, cluster: Int) {
         switch (work, answer) {
         case (.put(let key, _, _), .stored(let index)), (.get(let key), .item(_, let index)),
@@ -55,7 +57,7 @@ final class WorkDrawer {
     func lastWrite(to machine: String) -> ClientWork {
         lastValue += 1
         switch machine {
-        // Larger than every drawn amount, so a total that includes it comes from the end of the run.
+        // This amount exceeds all the random amounts, so any total that includes it was read at the end of the run.
         case "counter": return .add(amount: 1 << 61, mark: lastValue)
         case "list": return .append(key: 0, element: lastValue)
         default: return .put(key: 0, value: lastValue, ifIndex: nil)

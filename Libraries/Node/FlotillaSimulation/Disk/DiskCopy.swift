@@ -1,6 +1,6 @@
-/// A copy of a disk as readers saw it, which can be restored later.
+/// A copy of a simulated disk's visible contents, including unsynced data, which can be restored later.
 package struct DiskCopy {
-    /// The contents of each file by its path, and `nil` for a directory, in the order of the paths.
+    /// The path and contents of each file and directory, sorted by path. `bytes` is `nil` for a directory.
     fileprivate var contents: [(path: String, bytes: [UInt8]?)]
 }
 
@@ -13,7 +13,7 @@ extension SimulatedDisk {
             })
     }
 
-    /// Ends all processes, and durably replaces the contents of the disk with a copy.
+    /// Terminates all processes that use the disk, and durably replaces the disk's contents with `copy`.
     package func restore(_ copy: DiskCopy) {
         endProcesses()
         names = DiskNames(

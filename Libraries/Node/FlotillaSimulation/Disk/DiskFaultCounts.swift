@@ -1,42 +1,42 @@
 /// How often each kind of fault has happened on a simulated disk.
 package struct DiskFaultCounts: Equatable, Sendable {
-    /// Syncs and durable writes that failed.
+    /// The number of fsyncs and synchronous writes that failed.
     package var failedSyncs = 0
-    /// Writes that failed.
+    /// The number of writes that failed.
     package var failedWrites = 0
-    /// Reads that failed.
+    /// The number of reads that failed.
     package var failedReads = 0
-    /// Sectors that can't be read any more, and segments that are gone.
+    /// The number of sectors that became unreadable. `lostFiles` counts the files that disappeared.
     package var badSectors = 0
     package var lostFiles = 0
-    /// Operations on servers' files that were delayed.
+    /// The number of operations on members' segment and snapshot files that were delayed.
     package var lateOperations = 0
-    /// Operations that were refused because the disk was full.
+    /// The number of operations that failed because the disk was full.
     package var refusedForSpace = 0
-    /// Times that the disk stalled.
+    /// The number of times that the disk stalled.
     package var stalls = 0
-    /// Operations that were in flight when their process ended.
+    /// The number of operations that were in flight when their process exited.
     package var cutOffOperations = 0
-    /// Power failures.
+    /// The number of power failures.
     package var powerLosses = 0
-    /// Sectors that a power failure reverted to their durable contents.
+    /// The number of sectors that a power failure reverted to their durable contents.
     package var lostSectors = 0
-    /// Sectors that a power failure left half new.
+    /// The number of sectors that a power failure left partially written.
     package var tornSectors = 0
-    /// Creations, renames and removals that a power failure undid.
+    /// The number of file creations, renames and removals that a power failure undid.
     package var lostNameChanges = 0
-    /// Times that the disk was emptied.
+    /// The number of times that the disk was erased.
     package var wipes = 0
-    /// Bits that flipped in stored data.
+    /// The number of bits that were flipped in stored data.
     package var flippedBits = 0
-    /// Ranges that turned out never to have been written.
+    /// The number of acknowledged writes that were silently undone.
     package var lostWrites = 0
-    /// Ranges that were overwritten with data meant for another offset.
+    /// The number of ranges that were overwritten with data meant for another offset.
     package var misdirectedWrites = 0
 
-    /// Whether stored data was damaged or lost.
+    /// Whether any stored data was corrupted or lost.
     var hasHarmedFiles: Bool { badSectors + lostFiles + flippedBits + lostWrites + misdirectedWrites > 0 }
 
-    /// All counts are zero.
+    /// Creates a value with all counts set to zero.
     package init() {}
 }

@@ -1,33 +1,33 @@
-/// The contents of one file, in two versions: the cached one that readers see, and the durable one.
+/// The contents of one simulated file, in two versions: the page cache, which readers see, and the durable contents.
 ///
-/// Both are complete arrays, which share memory while they are equal. A cached sector that is not durable is either
-/// dirty or stale. The next sync writes a dirty sector. No sync writes a stale one: the operating system marked it
-/// clean after a failed sync.
+/// Both versions are complete arrays, which share memory while they are equal. A cached sector that is not durable is
+/// either *dirty* or *stale*. The next fsync writes a dirty sector. No fsync writes a stale sector, because the
+/// operating system marked it clean after a failed fsync.
 final class DiskFile {
     static let sectorBytes = 512
 
     /// A unique number, assigned in order of creation.
     let number: Int
-    /// What readers see.
+    /// The contents in the page cache, which are what reads return.
     private(set) var cached: [UInt8] = []
     /// The contents that are sure to survive a power failure.
     private(set) var durable: [UInt8] = []
-    /// The sectors that the next sync will write.
+    /// The sectors that the next fsync will write.
     private(set) var dirty = SectorSet()
-    /// The sectors that no sync will write though they are not durable.
+    /// The sectors that are not durable but were marked clean after a failed fsync, so that no later fsync writes them.
     private(set) var stale = SectorSet()
-    /// The sectors that can't be read any more, until they are written again.
+    /// The bad sectors, which cannot be read until they are written again.
     private(set) var unreadable = SectorSet()
     /// The ranges that were written completely since the file was last zeroed or reused, in the order of writing.
     private(set) var writes: [Range<Int>] = []
     /// The contents of the file before it was reused; empty if they were zeros.
     private var earlier: [UInt8] = []
-    /// The open file that holds the lock.
+    /// The descriptor of the open file that holds the lock on this file, or `nil` if the file is not locked.
     var lock: Int32?
 
     init(number: Int) { self.number = number }
 
-    /// The sectors that a range of bytes touches.
+    /// Returns the numbers of the sectors that a byte range overlaps.
     static func sectors(_ bytes: Range<Int>) -> Range<Int> {
         bytes.isEmpty ? 0..<0 : bytes.lowerBound / sectorBytes..<(bytes.upperBound + sectorBytes - 1) / sectorBytes
     }
@@ -40,7 +40,7 @@ final class DiskFile {
         touch(offset..<offset + bytes.count)
     }
 
-    /// Fills the beginning of the file with zeros.
+    /// Fills the first `count` bytes of the cached file with zeros, growing the file if necessary.
     func putZeros(count: Int) {
         if count >= cached.count {
             cached = [UInt8](repeating: 0, count: count)
@@ -66,29 +66,31 @@ final class DiskFile {
         return gone
     }
 
-    /// Remembers that a range was written whole.
+    /// Records that a write covered its whole range, so that a later fault can target that write.
     func noteWrite(_ range: Range<Int>) { writes.append(range) }
 
-    /// Forgets all writes. Called when the file is filled with zeros.
+    /// Clears the record of completed writes. Called when the file is filled with zeros.
     func forgetWrites() {
         writes = []
         earlier = []
     }
 
-    /// Forgets all writes. Called when the file is reused with its old contents still in it.
+    /// Clears the record of completed writes and saves the current contents for `undoWrite`. Called when the file is
+    /// reused without being zeroed.
     func beginReuse() {
         writes = []
         earlier = cached
     }
 
-    /// Silently restores what a range held before it was written, to simulate a lost write.
+    /// Simulates a lost write by silently restoring the previous contents of a range.
     func undoWrite(_ range: Range<Int>) {
         let before = range.map { $0 < earlier.count ? earlier[$0] : 0 }
         damage(range) { $0.copyBytes(from: before) }
     }
 
-    /// Turns the result of a cached read into that of a direct read. Stale sectors get their durable contents, because
-    /// the operating system does not write them out first.
+    /// Converts the result of a cached read into the result of a direct read. Stale sectors, which were marked clean
+    /// after a failed fsync, get their durable contents, because the operating system does not write them back before
+    /// the read.
     func copyPastCache(_ range: Range<Int>, into memory: UnsafeMutableRawPointer) {
         for sector in stale.members {
             let part = extent(of: sector, limit: cached.count).clamped(to: range)
@@ -99,7 +101,7 @@ final class DiskFile {
         }
     }
 
-    /// Makes the cached contents of these sectors durable, and the length of the file too.
+    /// Makes the cached contents of these sectors, and the file's length, durable.
     func makeDurable(_ sectors: SectorSet) {
         if sectors.count == Self.sectors(0..<cached.count).count {
             durable = cached
@@ -110,7 +112,7 @@ final class DiskFile {
         dirty.subtract(sectors)
     }
 
-    /// Makes a range durable that was written just now.
+    /// Makes a byte range that has just been written durable, rounded out to whole sectors.
     func makeDurable(_ range: Range<Int>) {
         let sectors = Self.sectors(range)
         let whole = sectors.lowerBound * Self.sectorBytes..<sectors.upperBound * Self.sectorBytes
@@ -120,13 +122,13 @@ final class DiskFile {
         dirty.remove(sectors)
     }
 
-    /// Marks dirty sectors as stale, so that no sync writes them.
+    /// Marks dirty sectors as clean without writing them, as the operating system may do after a failed fsync.
     func forgetDirty(_ sectors: SectorSet) {
         stale.formUnion(sectors)
         dirty.subtract(sectors)
     }
 
-    /// Whether a range is durable as it is in the cache.
+    /// Returns whether the cached contents of a byte range are durable.
     func isDurable(_ range: Range<Int>) -> Bool {
         let sectors = Self.sectors(range)
         return range.upperBound <= durable.count && !dirty.intersects(sectors) && !stale.intersects(sectors)
@@ -135,19 +137,19 @@ final class DiskFile {
     /// Makes a sector unreadable.
     func spoil(_ sector: Int) { unreadable.insert(sector..<sector + 1) }
 
-    /// Silently changes bytes, both in the cache and on the disk.
+    /// Corrupts a byte range by calling `body` on it. The change affects both the cache and the durable contents.
     func damage(_ range: Range<Int>, _ body: (UnsafeMutableRawBufferPointer) -> Void) {
         cached.withUnsafeMutableBytes { body(UnsafeMutableRawBufferPointer(rebasing: $0[range])) }
         let part = range.clamped(to: 0..<durable.count)
         if part == range { copyToDurable(range) }
     }
 
-    /// Reduces the file to what survives a power failure.
+    /// Discards the contents that do not survive a power failure.
     ///
     /// - Parameters:
-    ///   - size: the resulting length of the file, between the durable and the cached length.
-    ///   - kept: the dirty sectors that reached the disk.
-    ///   - torn: a dirty sector of which only the first `bytes` reached the disk.
+    ///   - size: The resulting length of the file, between the durable and the cached length.
+    ///   - kept: The dirty sectors that reached the disk.
+    ///   - torn: A dirty sector of which only the first `bytes` bytes reached the disk.
     func losePower(size: Int, kept: SectorSet, torn: (sector: Int, bytes: Int)?) {
         let before = cached
         let doubtful = writes.filter { !isDurable($0) }

@@ -5,32 +5,34 @@ struct DiskHandle {
     let file: DiskFile
     let path: String
     let options: OpenOptions
-    /// The number of the mount that it was opened through.
+    /// The number of the `DiskMount` through which the file was opened.
     let mount: Int
 }
 
-/// An operation in flight.
+/// A file operation that has been submitted to a simulated disk and has not completed yet.
 struct DiskJob {
     let operation: FileOperation
     let token: UInt64
-    /// The number of the mount that it was submitted through.
+    /// The number of the `DiskMount` through which the operation was submitted.
     let mount: Int
     let handler: FileCompletionHandler
-    /// When it was submitted.
+    /// The time at which the operation was submitted.
     let submitted: UInt64
-    /// The open file that it operates on; `nil` unless that was opened through the same mount.
+    /// The open file that the operation uses, or `nil` if the operation has no file that was opened through the same
+    /// mount.
     let handle: DiskHandle?
-    /// The sectors that were dirty when a sync was submitted.
+    /// For an fsync, the sectors that were dirty when it was submitted.
     var dirty = SectorSet()
-    /// The number of the last name change at submission. A directory sync covers the changes up to it.
+    /// The sequence number of the last change to a directory entry when the operation was submitted. A directory fsync
+    /// makes only the changes up to this number durable.
     var lastChange = 0
 
-    /// Whether it is a write that returns only when it is durable.
+    /// Whether the operation is a synchronous write, which completes only when the data is durable.
     var isDurableWrite: Bool {
         if case .write = operation { handle?.options.contains(.dataSync) ?? false } else { false }
     }
 
-    /// Whether it makes something durable.
+    /// Whether the operation is an fsync of a file or directory, or a synchronous write.
     var isSync: Bool {
         switch operation {
         case .syncData, .syncAll, .syncDirectory: true
@@ -38,7 +40,7 @@ struct DiskJob {
         }
     }
 
-    /// The path that errors name.
+    /// The path to include in error messages.
     var path: String {
         switch operation {
         case .open(let path, _), .syncDirectory(let path), .rename(let path, _), .remove(let path), .list(let path),
@@ -49,7 +51,7 @@ struct DiskJob {
         }
     }
 
-    /// Returns the completion to deliver for a result.
+    /// Wraps the operation's result in the `FileCompletion` that is delivered to the process.
     func completion(_ result: Result<FileValue, DiskError>, at time: UInt64) -> FileCompletion {
         FileCompletion(
             token: token,

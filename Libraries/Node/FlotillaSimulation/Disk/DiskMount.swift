@@ -1,8 +1,9 @@
 import FlotillaStorage
 
-/// A handle through which one part of a process uses a disk. It ends with the process, while the disk lives on.
+/// A handle through which one part of a simulated process uses a disk. The handle becomes invalid when the process
+/// exits, but the disk keeps its contents.
 ///
-/// `@unchecked Sendable` is safe because a world runs on one thread.
+/// `@unchecked Sendable` is safe because a simulation runs on one thread.
 package final class DiskMount: FileSystem, @unchecked Sendable {
     private let disk: SimulatedDisk
     private let handler: FileCompletionHandler
@@ -14,11 +15,11 @@ package final class DiskMount: FileSystem, @unchecked Sendable {
         self.handler = handler
     }
 
-    /// Starts an operation, which the scheduler completes later. It fails if the process has ended.
+    /// Starts an operation, which the scheduler completes later. The operation fails if the process has exited.
     package func submit(_ operation: FileOperation, token: UInt64) {
         disk.submit(operation, token: token, mount: number, handler: handler)
     }
 
-    /// Cuts off this mount's operations and closes its files; see `SimulatedDisk.processEnded`.
+    /// Aborts this mount's operations and closes its files. See `SimulatedDisk.processEnded`.
     package func end() { disk.processEnded(self) }
 }

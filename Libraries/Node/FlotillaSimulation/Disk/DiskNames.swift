@@ -1,14 +1,15 @@
-/// The directories of a disk: what is visible, what is durable, and the changes in between.
+/// The directory tree of a simulated disk: the visible entries, the durable entries, and the changes that are not yet
+/// durable.
 ///
-/// Paths are absolute. A change becomes durable with the next sync of its directory. For a rename across directories, a
-/// sync of either one is enough.
+/// Paths are absolute. A change becomes durable with the next fsync of its directory. For a rename across directories,
+/// an fsync of either directory is enough.
 struct DiskNames {
-    /// What a name stands for.
+    /// The file or directory to which a path refers.
     enum Entry {
         case directory
         case file(DiskFile)
 
-        /// Whether both are the same file, or both are directories.
+        /// Returns whether both entries are the same file, or both are directories.
         func isSame(_ other: Entry?) -> Bool {
             switch (self, other) {
             case (.directory, .directory): true
@@ -43,7 +44,7 @@ struct DiskNames {
     private var visible: [String: Entry] = ["/": .directory]
     private var durable: [String: Entry] = ["/": .directory]
     private var pending: [(number: Int, change: Change)] = []
-    /// The number of the last change.
+    /// The sequence number of the last creation, removal or rename.
     private(set) var lastChange = 0
 
     /// The directory that holds `path`.
@@ -52,7 +53,7 @@ struct DiskNames {
         return String(path[..<slash])
     }
 
-    /// The last part of a path.
+    /// Returns the last component of a path.
     static func name(of path: String) -> String {
         String(path[(path.utf8.lastIndex(of: UInt8(ascii: "/")) ?? path.startIndex)...].dropFirst())
     }
@@ -72,12 +73,12 @@ struct DiskNames {
         }.sorted()
     }
 
-    /// Everything that readers see, in the order of the paths.
+    /// All visible files and directories, sorted by path.
     var all: [(path: String, entry: Entry)] {
         visible.keys.sorted().compactMap { path in visible[path].map { (path, $0) } }
     }
 
-    /// All files in the order of their paths, except those of deleted servers, which are never read.
+    /// All visible files, sorted by path, except the files of deleted members, which are never read.
     var files: [(path: String, file: DiskFile)] {
         visible.keys.sorted().filter { !$0.hasPrefix("/data/discarded/") }.compactMap { path in
             if case .file(let file) = visible[path] { (path, file) } else { nil }
@@ -93,19 +94,19 @@ struct DiskNames {
         return files.values.sorted { $0.number < $1.number }
     }
 
-    /// Adds a name. It must not exist yet.
+    /// Adds a directory entry at `path`, which must not exist yet.
     mutating func make(_ path: String, _ entry: Entry) {
         visible[path] = entry
         add(.made(path, entry))
     }
 
-    /// Takes a name away.
+    /// Removes the directory entry at `path`. The removal is not durable until the directory is synced.
     mutating func remove(_ path: String) {
         guard let entry = visible.removeValue(forKey: path) else { return }
         add(.removed(path, entry))
     }
 
-    /// Removes a name durably, as if it had never existed.
+    /// Removes the directory entry at `path` durably, as if the entry had never existed.
     mutating func lose(_ path: String) {
         visible[path] = nil
         durable[path] = nil
@@ -119,7 +120,8 @@ struct DiskNames {
         add(.renamed(from: old, to: new, entry))
     }
 
-    /// Makes the changes in a directory durable, up to `last`: the last change before the sync was submitted.
+    /// Makes the changes in a directory durable up to sequence number `last`, which is the last change before the fsync
+    /// was submitted.
     mutating func sync(_ directory: String, through last: Int) {
         pending.removeAll { number, change in
             guard number <= last, change.concerns(directory) else { return false }
@@ -128,10 +130,10 @@ struct DiskNames {
         }
     }
 
-    /// Loses changes that are not durable.
+    /// Simulates a power failure by undoing some of the changes that are not durable.
     ///
-    /// - Parameter mode: 0 keeps none of them, 1 all, 2 the first few, 3 any.
-    /// - Returns: how many were undone.
+    /// - Parameter mode: Which changes survive: 0 for none, 1 for all, 2 for a random prefix, 3 for a random subset.
+    /// - Returns: The number of changes that were undone.
     mutating func losePower(mode: Int, _ random: inout Randomness) -> Int {
         let prefix = random.number(0...pending.count)
         var lost = 0
@@ -174,7 +176,7 @@ struct DiskNames {
 }
 
 extension DiskNames {
-    /// Names that are all durable.
+    /// Creates a directory tree in which all the given entries are durable.
     init(_ entries: [(path: String, entry: Entry)]) {
         self.init()
         for (path, entry) in entries { visible[path] = entry }

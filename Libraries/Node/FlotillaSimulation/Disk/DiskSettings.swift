@@ -1,14 +1,15 @@
 import FlotillaStorage
 
-/// How a simulated disk behaves when nothing is wrong with it.
+/// The latencies and properties of a simulated disk in the absence of faults.
 package struct DiskSettings: Equatable, Sendable {
-    /// How long it takes to look up, open, close, name, rename, remove or lock something.
+    /// The duration of a metadata operation, such as listing a directory or opening, closing, renaming, removing or
+    /// locking a file.
     package var metadataNanoseconds: ClosedRange<UInt64> = 2_000...40_000
     /// How long a read takes.
     package var readNanoseconds: ClosedRange<UInt64> = 5_000...100_000
     /// How long a write into the cache takes.
     package var writeNanoseconds: ClosedRange<UInt64> = 5_000...60_000
-    /// How long a sync, a durable write or the filling of a file with zeros takes.
+    /// The duration of an fsync, a synchronous write, or filling a file with zeros.
     package var syncNanoseconds: ClosedRange<UInt64> = 50_000...2_000_000
     /// Whether files can be opened for direct I/O. If not, the attempt fails with EINVAL.
     package var takesDirect = true
@@ -17,7 +18,7 @@ package struct DiskSettings: Equatable, Sendable {
     /// Whether a power failure may leave a sector half old and half new.
     package var tearsSectors = true
 
-    /// An ordinary disk.
+    /// Creates the settings of an ordinary disk.
     package init() {}
 
     /// The range that the duration of an operation is drawn from.

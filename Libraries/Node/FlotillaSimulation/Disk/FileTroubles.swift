@@ -1,18 +1,18 @@
-/// Temporary faults that affect only the files of servers: segments, snapshots and their temporary files. They spare
-/// the write-ahead log, because that is often on a disk of its own.
+/// Temporary faults that affect only members' own files: segments, snapshots and their temporary files. These faults do
+/// not affect the write-ahead log, which is often on a separate disk.
 package struct FileTroubles: Equatable, Sendable {
-    /// How many of a thousand reads are refused.
+    /// The probability, per thousand, that a read fails.
     package var refusedReads = 0
-    /// How many of a thousand operations take longer, and how much longer they take at most, in nanoseconds.
+    /// The probability, per thousand, that an operation is delayed. `lateness` is the longest delay in nanoseconds.
     package var lateOperations = 0
     package var lateness: UInt64 = 0
-    /// How many of a thousand operations that need space fail with ENOSPC.
+    /// The probability, per thousand, that an operation that needs disk space fails with ENOSPC.
     package var fullMoments = 0
-    /// How many of a thousand syncs of a directory are refused.
+    /// The probability, per thousand, that the fsync of a directory fails.
     package var refusedNames = 0
-    /// Whether there is no room at all.
+    /// Whether every operation that needs disk space fails.
     package var isFull = false
 
-    /// No troubles.
+    /// Creates a value with no faults enabled.
     package init() {}
 }

@@ -1,8 +1,8 @@
-/// The operations of a disk that are to fail next.
+/// One-shot faults that make a simulated disk's next fsync, write or read fail.
 struct PlannedFaults {
-    /// How a sync fails.
+    /// The state in which a failed fsync leaves the unsynced sectors.
     enum Sync {
-        /// What was to be synced stays dirty, and the next sync writes it.
+        /// The sectors stay dirty, so the next fsync writes them.
         case staysDirty
         /// The unsynced sectors are marked clean, so no sync ever writes them.
         case marksClean

@@ -1,14 +1,14 @@
-/// A set of sectors of one file, by their numbers; its members come in ascending order.
+/// A set of sector numbers within one file, stored as a bitmap.
 struct SectorSet: Equatable {
     private var words: [UInt64] = []
 
-    /// Whether there is none.
+    /// Whether the set contains no sectors.
     var isEmpty: Bool { words.allSatisfy { $0 == 0 } }
 
-    /// How many there are.
+    /// The number of sectors in the set.
     var count: Int { words.reduce(0) { $0 + $1.nonzeroBitCount } }
 
-    /// All of them, in ascending order.
+    /// The sector numbers in ascending order.
     var members: [Int] {
         var members: [Int] = []
         for (place, word) in words.enumerated() {
@@ -21,12 +21,12 @@ struct SectorSet: Equatable {
         return members
     }
 
-    /// Whether a sector is in it.
+    /// Returns whether the set contains a sector.
     func contains(_ sector: Int) -> Bool {
         sector >> 6 < words.count && words[sector >> 6] & (1 << UInt64(sector & 63)) != 0
     }
 
-    /// Whether any sector of a range is in it.
+    /// Returns whether the set contains any sector in the range.
     func intersects(_ sectors: Range<Int>) -> Bool { sectors.contains { contains($0) } }
 
     /// Adds a range of sectors.
@@ -36,7 +36,7 @@ struct SectorSet: Equatable {
         for sector in sectors { words[sector >> 6] |= 1 << UInt64(sector & 63) }
     }
 
-    /// Takes a range of sectors out.
+    /// Removes a range of sectors.
     mutating func remove(_ sectors: Range<Int>) {
         for sector in sectors.clamped(to: 0..<words.count * 64) { words[sector >> 6] &= ~(1 << UInt64(sector & 63)) }
     }
@@ -47,7 +47,7 @@ struct SectorSet: Equatable {
         for place in other.words.indices { words[place] |= other.words[place] }
     }
 
-    /// Takes all sectors of another set out.
+    /// Removes all sectors that `other` contains.
     mutating func subtract(_ other: SectorSet) {
         for place in words.indices where place < other.words.count { words[place] &= ~other.words[place] }
     }

@@ -23,7 +23,7 @@ extension SimulatedDisk {
     ) throws(DiskError) {
         guard needsSpaceForCopies else { return }
         if sparedBytes >= bytes.count {
-            // A buffered write uses its space only when it is synced.
+            // Charge only synchronous writes here, because a buffered write consumes its space when it is synced.
             if job.isDurableWrite { sparedBytes -= bytes.count }
             return
         }
@@ -39,7 +39,8 @@ extension SimulatedDisk {
 
     /// Fails a sync if there is no space for it. The sectors may then be marked clean, and never be written.
     func allocateSpace(forSyncOf handle: DiskHandle, _ job: DiskJob) throws(DiskError) {
-        // Only log files are overwritten. Other files got their space when they grew.
+        // Check only write-ahead log files, because no other files are overwritten. Other files were charged for their
+        // space when they grew.
         guard needsSpaceForCopies, Self.isLogFile(handle.path) else { return }
         let count = job.dirty.count * DiskFile.sectorBytes
         guard sparedBytes < count else {

@@ -2,27 +2,27 @@ import FlotillaStorage
 
 /// What a power failure does to data that is not durable.
 package enum UnsyncedFate: Sendable {
-    /// Each power failure loses all, none or parts of it.
+    /// Each power failure randomly loses all, none or part of the unsynced data.
     case byChance
-    /// All of it is lost, and no sector is torn.
+    /// All unsynced data is lost, and no sector is torn.
     case lost
 }
 
 /// Process crashes and power failures.
 extension SimulatedDisk {
-    /// Ends a process's use of a mount. Each operation in flight takes effect or not, and a write may take effect in
-    /// part. These operations and all later ones report failure. The files are closed and their locks released. Written
-    /// data stays in the cache.
+    /// Simulates the exit of the process that uses a mount. Each operation in flight may or may not take effect, and a
+    /// write may take effect in part. These operations and all later operations report failure. The mount's files are
+    /// closed and their locks released. Written data stays in the page cache.
     package func processEnded(_ mount: DiskMount) { end([mount.number]) }
 
-    /// Ends all processes that use the disk.
+    /// Simulates the exit of all processes that use the disk.
     package func endProcesses() { end(livingMounts) }
 
-    /// Cuts the power: ends all processes, and loses what is not durable, or parts of it.
+    /// Simulates a power failure, which terminates all processes and loses some or all of the data that is not durable.
     package func losePower(unsynced: UnsyncedFate = .byChance) {
         endProcesses()
         counts.powerLosses += 1
-        // Handle the contents first, while the names still lead to all files that may survive.
+        // Process file contents before directory entries, while every file that may survive can still be found by name.
         switch unsynced {
         case .byChance:
             loseContents(mode: random.number(0...2), torn: chooseTorn(names.allFiles))
@@ -33,7 +33,7 @@ extension SimulatedDisk {
         }
     }
 
-    /// Replaces the disk by an empty one; ends all processes.
+    /// Terminates all processes and erases the disk.
     package func wipe() {
         endProcesses()
         counts.wipes += 1
@@ -57,7 +57,8 @@ extension SimulatedDisk {
         }
     }
 
-    /// Decides at random whether an operation takes effect whose process ended while it was in flight.
+    /// Randomly decides whether an operation that was in flight when its process exited takes effect fully, in part or
+    /// not at all.
     private func leaveToChance(_ job: DiskJob) {
         let luck = random.number(0...2)
         guard luck > 0 else { return }
@@ -76,7 +77,8 @@ extension SimulatedDisk {
         }
     }
 
-    /// An interrupted write reaches only the cache, even if it was meant to be durable.
+    /// Applies all or part of an interrupted write. The data reaches only the page cache, even if the write was
+    /// synchronous.
     private func leaveToChance(_ job: DiskJob, _ bytes: UnsafeRawBufferPointer, at offset: Int, isWhole: Bool) {
         guard let file = job.handle?.file, isAllowed(job, end: offset + bytes.count, in: file) else { return }
         if isWhole {
@@ -91,16 +93,18 @@ extension SimulatedDisk {
         job.handle?.options.contains(.write) == true && (!isFull || end <= file.cached.count)
     }
 
-    /// Performs an operation whose process has ended. It does not use up a planned fault.
+    /// Performs an operation whose process has exited, without consuming a planned fault.
     private func performIgnoringResult(_ job: DiskJob) {
         let kept = planned
         planned = PlannedFaults()
-        // No process is left to receive an error.
+        // Ignore any error, because the process that would receive it has exited.
         _ = try? perform(job)
         planned = kept
     }
 
-    /// - Parameter mode: 0 loses all dirty sectors, 1 keeps all, 2 decides for each at random.
+    /// Applies a power failure to the contents of every file.
+    ///
+    /// - Parameter mode: 0 loses all dirty sectors, 1 keeps all of them, and 2 decides randomly for each sector.
     private func loseContents(mode: Int, torn: (file: DiskFile, sector: Int)?) {
         for file in names.allFiles {
             var kept = SectorSet()

@@ -10,16 +10,16 @@ import FlotillaStorage
 
 /// Faults that tests and the fault injector cause on a disk.
 extension SimulatedDisk {
-    /// Lets the next sync, or durable write, fail with EIO.
+    /// Makes the next fsync or synchronous write fail with EIO.
     ///
-    /// - Parameter marksClean: whether the system forgets what it could not write: readers still see it, later syncs
-    ///   succeed without writing it, and a power failure loses it.
+    /// - Parameter marksClean: Whether the operating system marks the unwritten data as clean. Readers then still see
+    ///   the data, later fsyncs succeed without writing it, and a power failure loses it.
     package func failNextSync(marksClean: Bool) { planned.planSync(marksClean ? .marksClean : .staysDirty) }
 
-    /// Lets the next write fail; any of its sectors may have been written.
+    /// Makes the next write fail with `errno`. Any of the write's sectors may still be written.
     package func failNextWrite(_ errno: Int32 = EIO) { planned.planWrite(errno) }
 
-    /// Lets the next read fail with EIO.
+    /// Makes the next read fail with EIO.
     package func failNextRead() { planned.planRead() }
 
     /// Flips a bit, in the cache and on the disk. The offset must be within the file.
@@ -29,15 +29,15 @@ extension SimulatedDisk {
         counts.flippedBits += 1
     }
 
-    /// Restores a range to its earlier contents, as if the write had never arrived. Those are zeros, or data from the
-    /// file's previous use. The range must be within the file.
+    /// Simulates a lost write by restoring a range to its earlier contents, which are zeros or data from the file's
+    /// previous use. The range must be within the file.
     package func loseWrite(_ path: String, offset: Int, count: Int) {
         guard let file = file(at: path) else { return }
         file.undoWrite(offset..<offset + count)
         counts.lostWrites += 1
     }
 
-    /// Copies a range to another offset, as if it had been written there. Both ranges must be within the file.
+    /// Simulates a misdirected write by copying a range to another offset. Both ranges must be within the file.
     package func misdirect(_ path: String, from source: Int, to target: Int, count: Int) {
         guard let file = file(at: path) else { return }
         let bytes = Array(file.cached[source..<source + count])
@@ -46,22 +46,22 @@ extension SimulatedDisk {
     }
 }
 
-/// The ways in which durable data can be damaged.
+/// The ways in which durable data can be corrupted.
 package enum DiskDamage: CaseIterable, Sendable {
     /// One bit flips.
     case flippedBit
-    /// A write turns out never to have arrived.
+    /// A completed write is lost, so the range reverts to its earlier contents.
     case lostWrite
-    /// The start of one write lands at the offset of another.
+    /// The data of one write overwrites the range of a different write.
     case misdirectedWrite
 }
 
-/// Damage that can be distinguished from an interrupted write.
+/// Corruption that recovery can distinguish from an interrupted write.
 extension SimulatedDisk {
-    /// Damages a durable part of the write-ahead log, but never in or after the last write to a file. Damage there
-    /// would look like a power failure.
+    /// Corrupts a durable part of the write-ahead log, but never in or after the last write to a file. Corruption there
+    /// would be indistinguishable from a power failure.
     ///
-    /// - Returns: a description of the damage; `nil` if there is no suitable place.
+    /// - Returns: A description of the corruption, or `nil` if there is no suitable location.
     package func damageAtRest(_ kind: DiskDamage, using random: inout Randomness) -> String? {
         let victims = names.files.filter { Self.isLogFile($0.path) }.flatMap { path, file in
             Self.damageable(file).map { (path: path, file: file, range: $0) }
@@ -90,7 +90,7 @@ extension SimulatedDisk {
 
     /// Flips a random bit in the durable part of a segment or a snapshot.
     ///
-    /// - Returns: a description of the damage; `nil` if there is no such file.
+    /// - Returns: A description of the corruption, or `nil` if there is no such file.
     package func damageServerFile(using random: inout Randomness) -> String? {
         let victims = names.files.filter { Self.isSegmentOrSnapshot($0.path) }.flatMap { path, file in
             file.writes.filter { file.isDurable($0) && !$0.isEmpty }.map { (path: path, range: $0) }
@@ -107,7 +107,8 @@ extension SimulatedDisk {
         path.hasSuffix(".wal") && DiskNames.name(of: DiskNames.parent(of: path)) == "wal"
     }
 
-    /// Returns the durable writes to a file after its header, except the last. That one proves the others were durable.
+    /// Returns the ranges of a file's durable writes, excluding the header and the last write. The last write must stay
+    /// intact, because it proves to recovery that the earlier writes were durable.
     private static func damageable(_ file: DiskFile) -> [Range<Int>] {
         let durable = file.writes.filter { file.isDurable($0) && $0.lowerBound >= 4_096 }
         guard let last = durable.last else { return [] }

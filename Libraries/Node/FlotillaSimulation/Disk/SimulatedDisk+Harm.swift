@@ -1,11 +1,11 @@
-/// Damage that `Doctor` must find.
+/// Kinds of corruption that `Doctor`, the offline checker of data directories, must detect.
 extension SimulatedDisk {
-    /// The length of a log file's header.
+    /// The length of a write-ahead log file's header.
     private static let blockBytes = 4_096
 
-    /// Does one random kind of detectable damage.
+    /// Corrupts the data directory in one randomly chosen, detectable way.
     ///
-    /// - Returns: a description of the damage; `nil` if there is nothing to damage.
+    /// - Returns: A description of the corruption, or `nil` if the disk has no suitable file.
     func harmAnything(using random: inout Randomness) -> String? {
         switch random.number(0...11) {
         case 0, 1: damageAtRest(random.pick(DiskDamage.allCases), using: &random)
@@ -20,7 +20,7 @@ extension SimulatedDisk {
         }
     }
 
-    /// The files that the doctor examines. It skips temporary files and the kept files of deleted servers.
+    /// The files that `Doctor` examines. Temporary files and the retained files of deleted members are excluded.
     private var examined: [(path: String, file: DiskFile)] {
         names.files.filter { !$0.path.hasPrefix("/data/discarded/") && !$0.path.hasSuffix(".tmp") }
     }
@@ -32,14 +32,16 @@ extension SimulatedDisk {
     private func flipSmallFile(using random: inout Randomness) -> String? {
         guard !smallFiles.isEmpty else { return nil }
         let (path, file) = random.pick(smallFiles)
-        // Nothing depends on the minor version, which comes before byte 12.
+        // Skip the first 12 bytes, which end with the minor format version. A change to the minor version would not be
+        // detected.
         let place = random.number(12...file.cached.count - 1)
         flipBit(path, offset: place, bit: random.number(0...7))
         return "a bit of byte \(place) of \(path) flipped"
     }
 
     private func loseSmallFile(using random: inout Randomness) -> String? {
-        // The doctor accepts a missing approvals file or roster, because the first release creates neither.
+        // Do not delete the approvals file or the fleet's node list. `Doctor` accepts their absence, because the first
+        // release creates neither.
         let needed = smallFiles.filter { !["/data/approved", "/data/fleet"].contains($0.path) }
         guard !needed.isEmpty else { return nil }
         let path = random.pick(needed).path
@@ -57,7 +59,8 @@ extension SimulatedDisk {
         return "\(path) ends after \(size) bytes"
     }
 
-    /// Deletes either both files that name the directory's owner, or the whole log directory.
+    /// Deletes either both files that identify the node that owns the data directory, or the whole write-ahead log
+    /// directory.
     private func loseIdentities(using random: inout Randomness) -> String {
         let paths = random.pick([
             ["/data/node", "/data/wal/owner"], names(in: "/data/wal").map { "/data/wal/\($0)" } + ["/data/wal"],
@@ -72,9 +75,10 @@ extension SimulatedDisk {
         return "somebody has made \(path)"
     }
 
-    /// Damages the header that identifies a file: its format version, or its first block.
+    /// Corrupts the header of a random file: changes its format version, zeroes its first block, or makes its first
+    /// sector unreadable.
     private func harmHead(using random: inout Randomness) -> String? {
-        // Skip log files that are prepared but still unused.
+        // Skip write-ahead log files that are preallocated but still unused.
         let victims = examined.filter { path, file in
             Self.isLogFile(path) ? file.cached.dropFirst(Self.blockBytes).first ?? 0 != 0 : file.cached.count > 12
         }

@@ -8,7 +8,7 @@ import FlotillaStorage
     import Darwin
 #endif
 
-/// What each operation does.
+/// The implementation of each file operation on the simulated disk.
 extension SimulatedDisk {
     func perform(_ job: DiskJob) throws(DiskError) -> FileValue {
         switch job.operation {
@@ -47,7 +47,7 @@ extension SimulatedDisk {
         return handle
     }
 
-    /// Refuses what a full disk has no room for.
+    /// Throws ENOSPC if the operation needs disk space (`isNeeded`) and not enough is available.
     private func checkSpace(isNeeded: Bool, adding bytes: Int = 0, for path: String) throws(DiskError) {
         guard isNeeded, isFull || lacksSpace(for: path) || capacityBytes.map({ usedBytes + bytes > $0 }) == true else {
             return
@@ -101,13 +101,13 @@ extension SimulatedDisk {
         }
     }
 
-    /// Only files are renamed; no user of a disk renames directories.
+    /// Renames a file. Directories are not supported, because Flotilla never renames them.
     private func rename(_ old: String, to new: String) throws(DiskError) {
         let file = try existingFile(old)
         try checkParent(of: new)
         if case .directory = names[new] { throw DiskError(EISDIR) }
         names.rename(old, to: new)
-        // A log file is renamed only for reuse, so the earlier writes to it no longer count.
+        // A write-ahead log file is renamed only when it is recycled, so discard the record of its earlier writes.
         if Self.isLogFile(old) { file.beginReuse() }
     }
 
@@ -151,7 +151,8 @@ extension SimulatedDisk {
             counts.failedSyncs += 1
             throw DiskError(EIO)
         }
-        // A file system may find out only at the sync that a new name needs a block.
+        // A directory fsync can fail with ENOSPC too, because a file system may allocate the block for a new entry only
+        // then.
         try checkSpace(isNeeded: troubles.fullMoments > 0, for: path)
         if refusesName(in: path) { throw DiskError(EIO) }
         names.sync(path, through: job.lastChange)
@@ -169,7 +170,7 @@ extension SimulatedDisk {
 
     private func lock(_ number: OpenFile, _ job: DiskJob) throws(DiskError) {
         let file = try handle(job).file
-        // If the file was closed meanwhile, the lock could never be released.
+        // Fail if the file was closed after this operation was submitted, because the lock could never be released.
         guard handles[number.rawValue] != nil else { throw DiskError(EBADF) }
         guard file.lock == nil || file.lock == number.rawValue else { throw DiskError(EWOULDBLOCK) }
         file.lock = number.rawValue
@@ -221,8 +222,8 @@ extension SimulatedDisk {
         if job.isDurableWrite { handle.file.makeDurable(range) }
     }
 
-    /// Simulates a failed durable write. A direct write leaves a random subset of its sectors in the cache. A buffered
-    /// write leaves all of them in the cache, but none on the disk.
+    /// Simulates a failed synchronous write. A direct write leaves a random subset of its sectors in the cache. A
+    /// buffered write leaves all of its sectors in the cache, but makes none of them durable.
     func failDurableWrite(
         _ handle: DiskHandle, _ bytes: UnsafeRawBufferPointer, _ range: Range<Int>, _ fault: PlannedFaults.Sync
     ) {
@@ -251,7 +252,8 @@ extension SimulatedDisk {
         handle.file.putZeros(count: count)
     }
 
-    /// Makes nothing durable, but may report a planned sync failure.
+    /// Simulates a request to write back cached data. The request makes nothing durable, but fails if an fsync failure
+    /// is planned.
     private func writeOut(_ job: DiskJob) throws(DiskError) {
         let file = try writable(job).file
         guard let fault = planned.consumeSync() else { return }

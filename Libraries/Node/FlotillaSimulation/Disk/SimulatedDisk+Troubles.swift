@@ -1,12 +1,12 @@
 import FlotillaStorage
 
-/// Troubles with the files of servers, and damage to them.
+/// Transient faults and corruption that affect members' segment and snapshot files.
 extension SimulatedDisk {
     private static func isOfServers(_ path: String) -> Bool { path.contains("/servers/") }
 
     static func isSegmentOrSnapshot(_ path: String) -> Bool { path.hasSuffix(".seg") || path.hasSuffix(".snap") }
 
-    /// How much longer than usual an operation takes.
+    /// Returns a random extra delay for an operation on a member's file, or zero if the operation is not delayed.
     func extraTime(for job: DiskJob) -> UInt64 {
         guard troubles.lateOperations > 0, Self.isOfServers(job.path),
             troubleRandom.chance(perMille: troubles.lateOperations)
@@ -15,13 +15,13 @@ extension SimulatedDisk {
         return troubleRandom.time(0...troubles.lateness)
     }
 
-    /// Whether there is no room for a file of a server just now.
+    /// Returns whether an injected fault makes this operation on a member's file fail for lack of disk space.
     func lacksSpace(for path: String) -> Bool {
         guard Self.isOfServers(path) else { return false }
         return troubles.isFull || troubles.fullMoments > 0 && troubleRandom.chance(perMille: troubles.fullMoments)
     }
 
-    /// Whether the names in a directory of a server can't be made durable just now.
+    /// Returns whether an injected fault makes this fsync of a member's directory fail.
     func refusesName(in path: String) -> Bool {
         guard troubles.refusedNames > 0, Self.isOfServers(path), troubleRandom.chance(perMille: troubles.refusedNames)
         else { return false }
@@ -32,7 +32,7 @@ extension SimulatedDisk {
     /// Whether a read fails, either at random or permanently because of a bad sector.
     func refusesToRead(_ range: Range<Int>, of handle: DiskHandle) -> Bool {
         if handle.file.unreadable.intersects(DiskFile.sectors(range)) { return true }
-        // After a random failure, an immediate retry succeeds.
+        // A file gets no further random failure for 200 ms after each one, so that an immediate retry succeeds.
         guard troubles.refusedReads > 0, Self.isSegmentOrSnapshot(handle.path),
             scheduler.now >= sparedUntil[handle.path] ?? 0,
             troubleRandom.chance(perMille: troubles.refusedReads)
@@ -43,13 +43,13 @@ extension SimulatedDisk {
 
     /// Makes a random sector of a segment or a snapshot unreadable.
     ///
-    /// - Returns: a description of the damage; `nil` if there is no such file.
+    /// - Returns: A description of the fault, or `nil` if there is no such file.
     package func spoilServerFile(using random: inout Randomness) -> String? {
         let victims = names.files.filter { Self.isSegmentOrSnapshot($0.path) && !$0.file.cached.isEmpty }
         guard !victims.isEmpty else { return nil }
         let victim = random.pick(victims)
         let sectors = DiskFile.sectors(0..<victim.file.cached.count)
-        // Prefer the first sector: it holds the header, so it matters most.
+        // Choose the first sector more often, because it holds the file's header.
         let sector = random.chance(perMille: 300) ? 0 : random.number(0...sectors.count - 1)
         victim.file.spoil(sector)
         counts.badSectors += 1

@@ -8,13 +8,13 @@ import FlotillaStorage
     import Darwin
 #endif
 
-/// The disk of one simulated machine. It outlives the processes that mount it.
+/// The disk of one simulated host. The disk outlives the processes that mount it.
 ///
 /// Every operation completes after a random delay, so concurrent operations complete in any order. An operation takes
-/// effect when it completes. Contents and names are kept twice: as readers see them, and as a power failure would leave
-/// them.
+/// effect when it completes. File contents and directory entries are stored twice: as readers see them, and as a power
+/// failure would leave them.
 ///
-/// `@unchecked Sendable` is safe because a world runs on one thread.
+/// `@unchecked Sendable` is safe because a simulation runs on one thread.
 package final class SimulatedDisk: @unchecked Sendable {
     let scheduler: Scheduler
     var random: Randomness
@@ -22,7 +22,8 @@ package final class SimulatedDisk: @unchecked Sendable {
 
     var names = DiskNames()
     var handles: [Int32: DiskHandle] = [:]
-    /// The open files on which a write or a sync has failed. Later results for them can't be trusted.
+    /// The open files on which a write or an fsync has failed. The results of later writes and fsyncs on these files
+    /// cannot be trusted.
     private var poisoned: Set<Int32> = []
     /// The operations in flight. Iterate over them in the order of their numbers, to stay deterministic.
     var jobs: [Int: DiskJob] = [:]
@@ -32,13 +33,15 @@ package final class SimulatedDisk: @unchecked Sendable {
     private var lastMount = 0
     private var living: Set<Int> = []
 
-    /// The operations that are planned to fail next.
+    /// The one-shot faults that will make the next fsync, write or read fail.
     var planned = PlannedFaults()
-    /// What is wrong with the files of servers at the moment.
+    /// The transient faults that currently affect members' segment and snapshot files.
     package var troubles = FileTroubles()
-    /// Picks the operations that `troubles` affects. It is separate so that the disk's other draws don't change.
+    /// The random stream that selects the operations that `troubles` affects. It is separate so that the disk's other
+    /// draws do not change.
     var troubleRandom: Randomness
-    /// For each file that had a random read failure, the time until which it gets no further one.
+    /// For each file that has had a random read failure, the time until which its reads are exempt from further random
+    /// failures.
     var sparedUntil: [String: UInt64] = [:]
     private var stalledUntil: UInt64 = 0
     /// The operations held back by `standStill`; `nil` while the disk is running.
@@ -48,10 +51,11 @@ package final class SimulatedDisk: @unchecked Sendable {
     package internal(set) var counts = DiskFaultCounts()
     /// How many operations have taken effect.
     package internal(set) var operations = 0
-    /// Called before each operation takes effect, with its sequence number (from 1). It may end processes or cut the
-    /// power. The operation then takes effect or not, at random.
+    /// Called before each operation takes effect, with the operation's sequence number, starting at 1. The closure may
+    /// terminate processes or cut the power, in which case chance decides whether the operation takes effect.
     package var crashPoint: ((Int, FileOperation) -> Void)?
-    /// Called when a process writes or syncs a file again after a write or a sync of it has failed.
+    /// Called with a description of the operation when a process writes or syncs an open file on which an earlier write
+    /// or fsync has failed.
     package var mistrust: ((String) -> Void)?
     /// Whether the disk is full, so that nothing can be created and no file can grow. Existing data can still be
     /// overwritten, unless the disk copies on write.
@@ -59,14 +63,14 @@ package final class SimulatedDisk: @unchecked Sendable {
     /// The size of the disk; `nil` for a disk without a limit.
     var capacityBytes: Int?
     var usedBytes: Int { names.files.reduce(0) { $0 + $1.file.cached.count } }
-    /// The bytes that were freed since the disk became full, and have not been used again.
+    /// The number of bytes that have been freed since the disk became full and have not been reused.
     var sparedBytes = 0
     /// How many times slower than usual the disk is.
     package var slowness: UInt64 = 1 { didSet { if slowness > 1 { hasBeenSlow = true } } }
     /// Whether the disk was ever slowed down or stalled.
     private(set) var hasBeenSlow = false
 
-    /// An empty disk, with nothing but its root directory.
+    /// Creates an empty disk that contains only the root directory.
     package init(scheduler: Scheduler, random: Randomness, settings: DiskSettings = DiskSettings()) {
         self.scheduler = scheduler
         self.random = random
@@ -75,9 +79,9 @@ package final class SimulatedDisk: @unchecked Sendable {
         troubleRandom = .of("file troubles", seed: copy.bits())
     }
 
-    /// Makes the disk available to a process; a process may do this more than once.
+    /// Returns a handle through which a process can use the disk. A process may mount the disk more than once.
     ///
-    /// - Parameter handler: receives the completions. It is never called from inside `submit`.
+    /// - Parameter handler: Receives the completions of operations. The handler is never called from inside `submit`.
     package func mount(_ handler: @escaping FileCompletionHandler) -> DiskMount {
         lastMount += 1
         living.insert(lastMount)
@@ -116,10 +120,10 @@ package final class SimulatedDisk: @unchecked Sendable {
         return OpenFile(lastHandle)
     }
 
-    /// Marks a mount as ended. Returns `false` if it had already ended.
+    /// Marks a mount as closed. Returns `false` if the mount was already closed.
     func endMount(_ mount: Int) -> Bool { living.remove(mount) != nil }
 
-    /// The mounts that have not ended, in order of creation.
+    /// The mounts that are still open, in order of creation.
     var livingMounts: [Int] { living.sorted() }
 }
 
@@ -161,7 +165,7 @@ extension SimulatedDisk {
         }
         operations += 1
         crashPoint?(operations, job.operation)
-        // The crash point may have ended its process.
+        // Stop if `crashPoint` has terminated the process, which removes the process's operations.
         guard jobs.removeValue(forKey: number) != nil else { return }
         let result = Result { () throws(DiskError) in try perform(job) }
         if case .failure(let error) = result, error.errno == EIO, job.operation.changesContents,
@@ -172,7 +176,7 @@ extension SimulatedDisk {
         job.handler(job.completion(result, at: scheduler.now))
     }
 
-    /// Fails an operation of a process that has ended, so that its task does not wait for ever.
+    /// Fails an operation of a process that has exited, so that the task that awaits the operation does not hang.
     func deliverFailure(of job: DiskJob) {
         let scheduler = self.scheduler
         scheduler.after(1) { job.handler(job.completion(.failure(DiskError(EIO)), at: scheduler.now)) }
@@ -180,7 +184,7 @@ extension SimulatedDisk {
 }
 
 extension FileOperation {
-    /// Whether it changes what is in a file, or makes that durable.
+    /// Whether the operation changes a file's contents or flushes them to disk.
     fileprivate var changesContents: Bool {
         switch self {
         case .write, .zeroFill, .writeOut, .syncData, .syncAll: true
@@ -190,7 +194,7 @@ extension FileOperation {
         }
     }
 
-    /// The open file that it is about.
+    /// The open file that the operation uses, or `nil` if the operation takes a path.
     fileprivate var file: OpenFile? {
         switch self {
         case .close(let file), .read(let file, _, _, _), .write(let file, _, _, _), .zeroFill(let file, _),
@@ -201,19 +205,19 @@ extension FileOperation {
     }
 }
 
-// MARK: - What tests look at
+// MARK: - Inspection by tests
 
 extension SimulatedDisk {
-    /// What a reader of a file sees; `nil` when there is none.
+    /// Returns the contents of a file as a reader sees them, or `nil` if the file does not exist.
     package func contents(_ path: String) -> [UInt8]? { file(at: path)?.cached }
 
     /// Returns the durable contents of a visible file, even if its name is not durable; `nil` if there is no file.
     package func durableContents(_ path: String) -> [UInt8]? { file(at: path)?.durable }
 
-    /// Whether a name would survive a power failure that loses all unsynced changes.
+    /// Returns whether the directory entry at `path` would survive a power failure that loses all unsynced changes.
     package func isDurable(_ path: String) -> Bool { names.durableEntry(path) != nil }
 
-    /// Whether there is a file or directory.
+    /// Returns whether a file or directory exists at `path`.
     package func exists(_ path: String) -> Bool { names[path] != nil }
 
     /// The names in a directory in ascending order.

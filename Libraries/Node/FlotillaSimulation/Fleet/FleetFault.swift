@@ -1,5 +1,5 @@
-/// A fault or an operator's action in a fleet that heals. The hosts and clusters concerned are drawn when the fault
-/// happens, because earlier faults change which hosts exist.
+/// A fault or operator action in a simulation of automatic healing. The affected hosts and clusters are chosen when the
+/// fault happens, because earlier faults change which hosts exist.
 package enum FleetFault: String, Equatable, Sendable, CaseIterable {
     case outage = "host down for a while"
     case replacedHost = "host replaced under a new name"
@@ -12,10 +12,12 @@ package enum FleetFault: String, Equatable, Sendable, CaseIterable {
     case move = "move by an operator"
     case shrink = "shrink"
     case deletion = "deletion during an outage"
-    /// Clusters may lose their quorum, so this fault is always the last.
+    /// All seed nodes (the initial `peers`) lose their disks. Clusters may lose their quorum, so this fault always
+    /// comes last.
     case emptySeeds = "all seed nodes empty"
 
-    /// Draws the faults of a world. Each world uses a random subset of the kinds, so that faults of one kind accumulate.
+    /// Generates the faults for one simulation. Each simulation uses a random subset of the kinds, so that faults of
+    /// the same kind accumulate.
     static func draw(seed: UInt64) -> [PlannedFault] {
         var random = Randomness.of("faults of a fleet", seed: seed)
         let kinds = [.replacedHost] + allCases.filter { $0 != .emptySeeds && random.chance(perMille: 500) }

@@ -3,7 +3,8 @@ import FlotillaKernel
 import FlotillaStorage
 import FlotillaWire
 
-/// Checks the decisions of leaders against `FleetTruth` while faults happen.
+/// Checks the healing decisions of leaders against `FleetTruth`, the simulator's own record of hosts, links and
+/// resource use.
 final class FleetOracle {
     private unowned let world: World
     let truth: FleetTruth
@@ -11,9 +12,11 @@ final class FleetOracle {
     private let stableAfter: UInt64
     /// The latest configuration that a leader of each cluster has had.
     private(set) var configurations: [ClusterID: ClusterConfiguration] = [:]
-    /// New members that were sent into a reserve, each with a host that had capacity.
+    /// New members that were placed on a node that had to use its reserved memory or disk space, each with another host
+    /// that had enough free capacity.
     private var misplaced: [ServerUID: Int] = [:]
-    /// When each node last had a member of a cluster. A leader may avoid a node after a cancelled copy.
+    /// When each node last had a member of each cluster. A leader may avoid a node for a while after it has cancelled a
+    /// copy to that node.
     private var lastHosted: [ServerID: UInt64] = [:]
     private var fleet: FleetID?
 
@@ -26,9 +29,10 @@ final class FleetOracle {
 
     // MARK: Moves
 
-    /// Checks a leader whose term or configuration has changed.
+    /// Checks that a leader moves a member only for a valid reason, and avoids nodes that are low on capacity. Called
+    /// when the leader's term or configuration has changed.
     ///
-    /// - Parameter move: the automatic move that the leader has just begun, if any.
+    /// - Parameter move: The automatic move that the leader has just begun, if any.
     func check(leader server: HostedServer, began move: ClusterConfiguration.Move?) throws(Violation) {
         let (cluster, members) = (server.creation.clusterID, server.core.configuration)
         for member in configurations.updateValue(members, forKey: cluster)?.members ?? [] {
@@ -56,13 +60,14 @@ final class FleetOracle {
         }
     }
 
-    /// The hosts that a leader has certainly been connected to for a while, including its own host.
+    /// Returns the hosts to which the leader's node has been connected long enough to have noticed, including the
+    /// leader's own host.
     func hostsInReach(of leader: HostedServer) -> [Int] {
         guard let own = leader.core.configuration.member(leader.uid)?.nodeID else { return [] }
         return truth.running.filter { truth.timeLinked(own, world.computers[$0].lastNodeID) >= FleetTruth.noticeTime }
     }
 
-    /// The hosts that could certainly take a new member of a leader's cluster.
+    /// Returns the reachable hosts that have no member of the leader's cluster and clearly have the capacity for one.
     func freeHosts(for leader: HostedServer) -> [Int] {
         hostsInReach(of: leader).filter { host in
             !leader.core.configuration.members.contains { $0.id.node == world.computers[host].name }
@@ -70,7 +75,7 @@ final class FleetOracle {
         }
     }
 
-    /// How many members are in the zone of a host.
+    /// Returns the number of members of a configuration that are in the same zone as `host`.
     func neighbours(of host: Int, in members: ClusterConfiguration) -> Int {
         world.computers.count { other in
             other.zone == world.computers[host].zone && members.members.contains { $0.id.node == other.name }
@@ -79,7 +84,8 @@ final class FleetOracle {
 
     // MARK: Reports and identities
 
-    /// Checks all running nodes. Call it right after `FleetTruth.sample`.
+    /// Checks that all running nodes belong to one fleet, and that leaders report under-replication correctly. Call
+    /// this immediately after `FleetTruth.sample`.
     func checkNodes() throws(Violation) {
         for host in truth.hosts {
             guard let kernel = world.computers[host].serving?.kernel else { continue }

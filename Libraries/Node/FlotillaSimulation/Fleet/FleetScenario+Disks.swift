@@ -2,9 +2,10 @@ import FlotillaKernel
 import FlotillaStorage
 import FlotillaWire
 
-/// Nodes that start with an empty data directory.
+/// Faults in which a node starts with an empty data directory.
 extension FleetScenario {
-    /// Gives a host an empty disk and other limits. The operator then has its members rebuilt.
+    /// Gives a host an empty disk and new memory and disk limits, and then rebuilds its members as `flotilla node
+    /// rebuild` does. Returns whether the fault could be injected.
     func replaceDisk() -> Bool {
         guard let host = dispensableHost(), truth.isWellConnected(host) else { return false }
         drawLimits(of: host)
@@ -15,7 +16,8 @@ extension FleetScenario {
         return true
     }
 
-    /// Restarts a node without its disk, and later with its disk.
+    /// Restarts a node with an empty data directory, as if its disk were not mounted, and later restarts it with the
+    /// original disk.
     func unmountDisk() -> Bool {
         guard let host = pick(establishedHosts.filter(truth.isWellConnected)) else { return false }
         let computer = world.computers[host]
@@ -35,7 +37,8 @@ extension FleetScenario {
         return true
     }
 
-    /// All seed nodes lose their disks, and a client starts a cluster on them immediately.
+    /// Wipes the disks of all seed nodes (the initial `peers`), and checks that they reject an immediate request to
+    /// start a cluster.
     func emptySeeds() -> Bool {
         awaitEndOfFaults()
         let seeds = Self.seeds.filter(truth.hosts.contains)
@@ -56,7 +59,8 @@ extension FleetScenario {
         return true
     }
 
-    /// Waits until an empty node has joined the fleet, and returns a host that is connected to it.
+    /// Waits until a node with an empty data directory has joined the fleet, and returns a host that is connected to
+    /// that node.
     private func awaitAdmission(of host: Int) -> Int? {
         var witness: Int?
         _ = world.advance(for: World.healLimit) {
@@ -81,7 +85,8 @@ extension FleetScenario {
         world.wait(FleetTruth.second)
     }
 
-    /// Sends requests about the name of a node that runs on a candidate disk. None may succeed on that disk.
+    /// Checks that a candidate node, which runs under a known name with a data directory that the fleet has not
+    /// accepted yet, neither receives new members nor accepts administrative requests.
     private func sendRequests(toCandidate host: Int) {
         let computer = world.computers[host]
         if let member = moveMember(to: host), member.nodeID == computer.lastNodeID {

@@ -3,9 +3,11 @@ import FlotillaKernel
 import FlotillaStorage
 import FlotillaWire
 
-/// Faults of hosts and links, and what operators do to clusters.
+/// Faults of hosts and network links, and operator actions on clusters.
 extension FleetScenario {
-    /// - Returns: whether the fault was possible in the current state of the fleet.
+    /// Injects one fault into the fleet.
+    ///
+    /// - Returns: Whether the fault was possible in the current state of the fleet.
     func inject(_ fault: FleetFault) -> Bool {
         switch fault {
         case .outage: return pick(truth.running).map(interrupt) != nil
@@ -52,7 +54,8 @@ extension FleetScenario {
         }.map(\.0)
     }
 
-    /// Waits briefly for a host without which every cluster keeps a majority of its disks. Older hosts are preferred.
+    /// Waits up to 20 seconds for a host whose permanent loss would leave every cluster with a majority of its voters,
+    /// and returns such a host. The oldest host is chosen more often.
     func dispensableHost() -> Int? {
         var hosts: [Int] = []
         _ = world.advance(for: 20 * FleetTruth.second, every: FleetTruth.second) {
@@ -70,7 +73,7 @@ extension FleetScenario {
         return pick(hosts + hosts.prefix(1))
     }
 
-    /// Cuts a host off from one other host, or from all other hosts but one.
+    /// Partitions a host either from one other host, or from all other hosts except one.
     private func partition(lasts: Bool) -> Bool {
         let hosts = random.shuffled(establishedHosts)
         guard hosts.count >= 3, truth.hosts.allSatisfy(truth.isWellConnected) else { return false }
@@ -93,7 +96,7 @@ extension FleetScenario {
         }
         guard let (host, leader) = pick(leaders) else { return nil }
         let old = random.pick(leader.core.configuration.members)
-        // A refusal is a valid answer, for example from a node without enough memory.
+        // The leader may legitimately reject the move, for example because the target node lacks memory.
         guard
             let new = world.computers[host].serving?.act({ try? $0.moveMember(old.uid, to: name, by: leader) })??.server
         else { return nil }
@@ -101,12 +104,13 @@ extension FleetScenario {
         return leader.core.configuration.member(new)
     }
 
-    /// Deletes all members of a cluster but one, shrinks the cluster to that member, and has it grow again.
+    /// Shrinks a cluster to one of its members, deletes the other members, and then resizes the cluster to its former
+    /// number of voters.
     private func shrink(_ cluster: ClusterID) -> Bool {
         guard let leader = world.leader(of: cluster)?.server else { return false }
         let (name, members, last) = (leader.creation.clusterName, leader.core.configuration, leader.core.lastIndex)
         var servers = random.shuffled(world.servers(of: cluster).filter { members.isVoter($0.server.uid) })
-        // If the survivor refuses the shrink, the fault is skipped and not counted.
+        // If the surviving member rejects the shrink, the fault is skipped and not counted.
         guard members.move == nil, servers.count == members.members.count, servers.allSatisfy({ $1.applied == last }),
             let (host, survivor) = servers.popLast(),
             world.computers[host].serving?.act({ (try? $0.shrink(name)) != nil }) == true
@@ -115,7 +119,8 @@ extension FleetScenario {
         excluded.formUnion(world.checker.healing.everMembers[cluster, default: []].subtracting([survivor.uid]))
         for (other, server) in servers {
             world.checker.departures.permit(server.uid)
-            // A server that can't be deleted now is quarantined when the survivor reports the shrink.
+            // Ignore a failed deletion. A member that cannot be deleted now is quarantined when the surviving member
+            // reports the shrink.
             world.computers[other].serving?.act { try? $0.deleteServer(of: name) }
         }
         world.wait(FleetTruth.second)

@@ -3,10 +3,11 @@ import FlotillaKernel
 import FlotillaStorage
 import FlotillaWire
 
-/// What must hold once the temporary faults have ended.
+/// Checks that the fleet has healed once the temporary faults have ended.
 extension FleetScenario {
     func checkOutcome() -> Bool {
-        // A failed handover is repeated after a minute.
+        // If a partition remains, require more than a minute without changes, because a failed leadership transfer is
+        // retried after a minute.
         let quietTime = (truth.hosts.allSatisfy(truth.isWellConnected) ? 14 : 65) * FleetTruth.second
         var last = (changes: -1, at: world.scheduler.now)
         let isAtRest = world.advance(for: 400 * FleetTruth.second, every: FleetTruth.second) {
@@ -70,13 +71,14 @@ extension FleetScenario {
         return nil
     }
 
-    /// Five voters, unless there are too few hosts or one of three zones would need a majority of the five.
+    /// Returns the expected number of catalogue voters on these hosts. That is five, or three if there are fewer than
+    /// five hosts or if one of three zones would have to hold a majority of the five.
     private func catalogueSize(on hosts: [Int]) -> Int {
         let zones = Dictionary(grouping: hosts) { world.computers[$0].zone }.values.map(\.count).sorted()
         return hosts.count >= 5 && (zones.count < 3 || zones[1] >= 2) ? 5 : 3
     }
 
-    /// Finds a server on a host that has not learnt of its removal or of its cluster's deletion.
+    /// Returns a violation if a member on the host has not learnt of its removal or of its cluster's deletion.
     private func leftover(on host: Int) -> Violation? {
         let servers = world.computers[host].serving?.kernel?.hostedServers ?? []
         for server in servers where !server.isCatalogue && !excluded.contains(server.uid) {
@@ -93,7 +95,8 @@ extension FleetScenario {
         return nil
     }
 
-    /// Whether a host reaches all others, and each cluster that names the host has a vote there or would fit there.
+    /// Returns whether a host's node is expected to become ready. The host must reach all other hosts, and each member
+    /// assigned to its name must either be a voter on the host's current disk or clearly fit on the host.
     private func mustBeReady(_ host: Int) -> Bool {
         truth.isWellConnected(host)
             && clusters.allSatisfy { cluster in

@@ -3,10 +3,10 @@ import FlotillaKernel
 import FlotillaStorage
 import FlotillaWire
 
-/// The world of a healing fleet with random faults. It has three phases: the fleet starts, the faults of the plan
-/// happen, and the fleet must heal.
+/// A simulation of automatic healing under random faults. In its three phases, the fleet starts, the planned faults are
+/// injected, and the fleet must heal.
 final class FleetScenario {
-    /// The hosts that the settings of the first nodes name as peers. They have capacity for all clusters.
+    /// The hosts that the initial nodes list in their `peers` setting. These hosts have capacity for all clusters.
     static let seeds = [0, 1, 2]
 
     unowned let world: World
@@ -16,7 +16,7 @@ final class FleetScenario {
     var random: Randomness
     /// The clusters that have not been deleted, without the catalogue.
     var clusters: [ClusterID] = []
-    /// The servers that a shrink has excluded from their cluster's history.
+    /// The members that were dropped from their cluster by `server shrink`.
     var excluded: Set<ServerUID> = []
     /// When the last temporary fault ends.
     private var faultsEnd: UInt64 = 0
@@ -29,7 +29,9 @@ final class FleetScenario {
         random = .of("fleet", seed: world.plan.seed)
     }
 
-    /// - Returns: whether all steps succeeded in time.
+    /// Runs all three phases of the scenario.
+    ///
+    /// - Returns: Whether all steps succeeded in time.
     func run() -> Bool {
         defer { client.close() }
         world.checker.healing.oracle = oracle
@@ -79,7 +81,8 @@ final class FleetScenario {
         return random.chance(perMille: 150) || manage(request.cluster, voters: random.pick([3, 3, 3, 5]))
     }
 
-    /// Does what `flotilla cluster resize` does.
+    /// Makes a cluster managed with the given number of voters, as `flotilla cluster resize` does, and waits until the
+    /// change is committed.
     func manage(_ cluster: ClusterID, voters: Int) -> Bool {
         let intent = Intent(voters: voters, isManaged: true)
         let isDone = world.advance(for: World.healLimit, every: FleetTruth.second / 5) {
@@ -91,7 +94,7 @@ final class FleetScenario {
         return isDone
     }
 
-    /// Starts a node under a new name, if an unused computer is left.
+    /// Starts a node with a new name on an unused host. Returns `false` if no unused host is left.
     func addHost(peers: [Int], zone: String? = nil) -> Bool {
         guard let computer = world.computers.first(where: { $0.lives == 0 }) else { return false }
         computer.peers = peers
@@ -102,13 +105,15 @@ final class FleetScenario {
         return true
     }
 
-    /// With 96 MiB of memory, the largest state fits only by using the reserve.
+    /// Gives a host random memory and disk limits. With 96 MiB of memory, the largest state fits only if the node uses
+    /// its reserved memory.
     func drawLimits(of host: Int) {
         world.computers[host].memoryBytes = random.pick([nil, 512 << 20, 512 << 20, 128 << 20, 96 << 20, 64 << 20])
         world.computers[host].diskBytes = random.pick([nil, 1 << 30, 1 << 30, 1 << 30, 60 << 20, 16 << 20])
     }
 
-    /// Ends a temporary fault, either before or after the fleet declares a node dead.
+    /// Schedules `end` to revert a temporary fault after a random delay, which may be shorter or longer than the fleet
+    /// takes to declare a node dead.
     func endLater(_ end: @escaping () -> Void) {
         let delay = random.time(FleetTruth.second...random.pick([10, 30]) * FleetTruth.second)
         faultsEnd = max(faultsEnd, world.scheduler.now + delay)

@@ -3,27 +3,27 @@ import FlotillaKernel
 import FlotillaStorage
 import FlotillaWire
 
-/// What the simulator knows about the hosts of a healing fleet: their processes, links, disks and resource use. Nothing
-/// here comes from a node's roster, failure detector or capacity estimates.
+/// The simulator's own record of the processes, links, disks and resource use of the hosts in a healing simulation.
+/// None of this information comes from a node's node list, failure detector or capacity estimates.
 final class FleetTruth {
     static let second: UInt64 = 1_000_000_000
-    /// The longest time that two nodes need to notice that their link has failed or returned.
+    /// The longest time that two nodes need to notice that their link has failed or recovered.
     static let noticeTime = 7 * second
     static let largestState = 50 << 20
 
     private unowned let world: World
-    /// The hosts that have joined the fleet and are not lost.
+    /// The hosts that have joined the fleet and have not failed permanently.
     var hosts: [Int] = []
-    /// The disk that each host's name stands for.
+    /// The node ID of the data directory that the fleet should currently accept for each host.
     var currentDisks: [Int: NodeID] = [:]
-    /// The disks that an operator has written off.
+    /// The node IDs of the data directories that an operator has replaced with `node rebuild`.
     var replacedDisks: Set<NodeID> = []
     /// The size of each cluster's state, both in memory and on disk.
     var stateBytes: [ClusterID: Int] = [:]
 
-    /// For each pair of disks, the latest period in which both were running and had a link.
+    /// For each pair of node IDs, the latest period in which both nodes were running and could reach each other.
     private var links: [Set<NodeID>: ClosedRange<UInt64>] = [:]
-    /// The end of the latest such period that lasted for `noticeTime`.
+    /// For each pair of node IDs, the last time at which the two nodes had been connected for at least `noticeTime`.
     private var contacts: [Set<NodeID>: UInt64] = [:]
     private var loads: [Int: (bytes: Int, since: UInt64)] = [:]
     private var starts: [Int: (life: Int, at: UInt64)] = [:]
@@ -33,7 +33,7 @@ final class FleetTruth {
 
     private var now: UInt64 { world.scheduler.now }
 
-    /// The hosts whose nodes run on their current disks.
+    /// The hosts whose nodes are running on the data directories recorded in `currentDisks`.
     var running: [Int] {
         hosts.filter { world.computers[$0].serving != nil && world.computers[$0].lastNodeID == currentDisks[$0] }
     }
@@ -65,15 +65,15 @@ final class FleetTruth {
 
     // MARK: Links
 
-    /// For how long two disks have had a link; zero if they have none.
+    /// Returns how long two nodes have been continuously connected, or zero if they are not connected.
     func timeLinked(_ left: NodeID, _ right: NodeID) -> UInt64 {
         links[[left, right]].flatMap { $0.upperBound == lastSample ? lastSample - $0.lowerBound : nil } ?? 0
     }
 
-    /// The longest time for which two nodes may have missed each other.
+    /// Returns an upper bound on how long either of two nodes has considered the other unreachable.
     func longestSilence(_ left: NodeID, _ right: NodeID) -> UInt64 { now - (contacts[[left, right]] ?? 0) }
 
-    /// The time for which the process on a host has certainly had no link to a disk.
+    /// Returns a lower bound on how long the process on `host` has been unable to reach the node with ID `disk`.
     func silence(of disk: NodeID, at host: Int) -> UInt64 {
         now - max(links[[world.computers[host].lastNodeID, disk]]?.upperBound ?? now, starts[host]?.at ?? now)
     }
@@ -88,7 +88,7 @@ final class FleetTruth {
             .reduce(0) { $0 + stateBytes[$1.creation.clusterID, default: 0] }
     }
 
-    /// Reports the disk usage to a node, as its runtime does at the start and then periodically.
+    /// Reports the disk usage to a node, as the real runtime does at startup and then periodically.
     func measureDisk(of computer: Computer) {
         guard let size = computer.diskBytes else { return }
         let written = usedBytes(on: computer.number) { $0.liveBytes > 0 }
@@ -96,15 +96,17 @@ final class FleetTruth {
         computer.process?.kernel?.measured(SystemReading(disk: (size, size - written)))
     }
 
-    /// Whether the members on a host fit into its memory, but a second copy of the largest state does not. An application's
-    /// state machine needs that copy to install a snapshot, so its member then halts, drops the old state and restarts.
+    /// Returns whether the members on a host fit into its memory, but a second copy of the largest state does not. An
+    /// application's state machine needs a second copy to install a snapshot, so in this case its member halts, drops
+    /// the old state and restarts.
     func lacksMemoryForSnapshot(_ host: Int) -> Bool {
         let used = usedBytes(on: host) { _ in true }
         return world.computers[host].memoryBytes.map { (used..<used + Self.largestState).contains($0 / 32 * 20) }
             ?? false
     }
 
-    /// Whether a new member of a cluster fits on a host with a wide margin, and has done so for a second.
+    /// Returns whether a new member of a cluster fits on a host with a wide margin, and the host's load has been
+    /// unchanged for a second.
     func hasAmpleCapacity(_ host: Int, for cluster: ClusterID) -> Bool {
         guard let bytes = stateBytes[cluster] else { return true }
         guard let load = loads[host], load.since + Self.second <= now else { return false }
@@ -113,7 +115,8 @@ final class FleetTruth {
             && world.computers[host].diskBytes.map { total + 2 * Self.largestState <= $0 / 2 } ?? true
     }
 
-    /// Whether a new member of a cluster certainly takes a host into its reserve.
+    /// Returns whether a new member of a cluster would definitely use the host's reserved capacity, which is the upper
+    /// half of its memory or the last quarter of its disk.
     func needsReserve(_ host: Int, for cluster: ClusterID) -> Bool {
         guard let bytes = stateBytes[cluster], bytes > 0 else { return false }
         let total = bytes + usedBytes(on: host) { $0.creation.clusterID != cluster && $0.core.leader != nil }

@@ -1,7 +1,9 @@
-/// The configurations that a search has visited. A configuration is a set of placed operations and the resulting state.
+/// The configurations that a linearizability search has visited. Here, a configuration is a set of linearized
+/// ("placed") operations and the resulting model state.
 ///
-/// The search can skip a configuration if a visited one has the same state, the same required operations, and a subset
-/// of its optional operations. Every continuation of the new one is also a continuation of the visited one.
+/// The search can skip a configuration if a visited configuration has the same state, the same required operations, and
+/// a subset of its optional operations (those with unknown outcome). Every continuation of the new configuration is
+/// also a continuation of the visited configuration.
 struct ConfigurationMemory<State: Hashable> {
     private let requiredWords: Int
     private let words: Int
@@ -10,16 +12,17 @@ struct ConfigurationMemory<State: Hashable> {
     private var states: [State] = []
     private var bits: [UInt64] = []
 
-    /// Creates an empty memory. Each bit set has `words` words. The first `requiredWords` are for required operations.
+    /// Creates an empty cache. Each set of linearized operations is a bitmap of `words` words, of which the first
+    /// `requiredWords` are for operations that must take effect.
     init(requiredWords: Int, words: Int) {
         self.requiredWords = requiredWords
         self.words = words
     }
 
-    /// Remembers a configuration unless one that is as good is known. `hash` must depend on the required operations
-    /// alone.
+    /// Records a search configuration, unless a visited configuration makes it redundant. `hash` must depend only on
+    /// the required operations in `placed`.
     ///
-    /// - Returns: whether it was remembered.
+    /// - Returns: Whether the configuration was recorded, and therefore needs to be explored.
     mutating func insert(_ state: State, placed: [UInt64], hash: UInt64) -> Bool {
         let slot = hash ^ UInt64(bitPattern: Int64(state.hashValue))
         var known = newest[slot] ?? -1

@@ -1,13 +1,14 @@
-/// A 64-bit number that can be added to and read. It starts at zero and wraps around.
+/// A linearizability model of a 64-bit counter that starts at zero and wraps around on overflow.
 ///
-/// Checks are fast if no amount is negative and the sum does not overflow, because the totals then give the order. They
-/// need almost no search if the amounts are distinct powers of two, because each total then shows its additions.
+/// Checks are fast if no amount is negative and the sum does not overflow, because the totals then determine the order.
+/// Checks need almost no search if the amounts are distinct powers of two, because each total then shows which
+/// additions it includes.
 package struct CounterModel: SequentialModel {
-    /// What is asked of a counter.
+    /// An operation that a client invokes on a counter.
     package enum Input: Hashable, Sendable, CustomStringConvertible {
-        /// Add an amount and answer with the new total.
+        /// Adds an amount and returns the new total.
         case add(Int64)
-        /// Answer with the total.
+        /// Returns the total.
         case get
 
         package var description: String {
@@ -18,13 +19,13 @@ package struct CounterModel: SequentialModel {
         }
     }
 
-    /// What has happened to a counter, with the total where it is known.
+    /// A counter operation together with the total that it returned, if the result is known.
     package enum Step: Hashable, Sendable {
         case add(Int64, total: Int64?)
         case get(Int64)
     }
 
-    /// The totals before the completed additions, in ascending order.
+    /// The counter's value just before each completed addition, in ascending order.
     private var beforeAdditions: [Int64] = []
     /// The totals that were read, in ascending order.
     private var read: [Int64] = []
@@ -74,7 +75,8 @@ package struct CounterModel: SequentialModel {
         }
     }
 
-    /// Returns `nil` for reads and additions of zero whose outcome is unknown, because they have no visible effect.
+    /// Converts an operation into the form that the search uses. Returns `nil` for a read or an addition of zero whose
+    /// outcome is unknown, because neither has a visible effect.
     private func prepared(_ operation: Operation<Input, Int64>, rank: UInt64?) -> PreparedOperation<Step>? {
         let completion = operation.completion
         let step: Step
@@ -88,9 +90,8 @@ package struct CounterModel: SequentialModel {
         return PreparedOperation(step: step, invoked: operation.invoked, returned: completion?.returned, rank: rank)
     }
 
-    /// Returns the highest total that an addition of unknown outcome may reach. If totals never fall, a total that was
-    /// passed does not come back. So the addition may not pass the total before a completed addition, or one that was
-    /// read.
+    /// Returns the highest total that an addition with unknown outcome may produce from `total`. The counter never
+    /// decreases, so the addition must not skip a total that a read returned or that a completed addition started from.
     private func ceiling(of total: Int64) -> Int64 {
         let addition = beforeAdditions.firstPlace { $0 >= total }
         let reading = read.firstPlace { $0 > total }

@@ -1,14 +1,16 @@
 /// The order of a counter's operations, as far as its totals imply it. The counter must never decrease.
 struct CounterRanks {
-    /// What is known of one operation.
+    /// What the returned totals imply about one operation's position in the order.
     enum Placement {
-        /// It has an answer, which gives it a rank unless the answer is impossible.
+        /// The operation returned a total, which determines its rank. `rank` is `nil` if the total is impossible.
         case completed(rank: UInt64?)
-        /// Its client got no answer, but other answers include it. The first of them returned at `returned`.
+        /// The addition got no response, but the totals of other operations include it. The first of those operations
+        /// returned at `returned`.
         case shown(rank: UInt64, returned: UInt64)
-        /// It may have taken effect or not.
+        /// The operation may or may not have taken effect.
         case open
-        /// If it took effect at all, it did so after all answered operations.
+        /// No returned total includes the addition, so if it took effect at all, it did so after all completed
+        /// operations.
         case unseen
     }
 
@@ -21,11 +23,11 @@ struct CounterRanks {
         var returned: UInt64
     }
 
-    /// One for each operation of the history.
+    /// The placement of each operation, in the order of the history.
     private(set) var placements: [Placement]
 
-    /// Computes the placements for a history without negative amounts. `showsParts` means that the amounts are distinct
-    /// powers of two, so that each total shows which additions it includes.
+    /// Computes the position of each operation in a history without negative amounts. `showsParts` means that the
+    /// amounts are distinct powers of two, so that each total shows which additions it includes.
     init(_ history: [Operation<CounterModel.Input, Int64>], showsParts: Bool) {
         var ranked: [Ranked] = []
         for (place, operation) in history.enumerated() {
@@ -46,8 +48,9 @@ struct CounterRanks {
         assign(&ranked)
     }
 
-    /// Ranks an addition of unknown outcome right before the lowest total that includes it. If several share that
-    /// place, nothing comes between them and their order does not matter. They are then ordered by invocation.
+    /// Ranks an addition with unknown outcome immediately before the lowest total that includes it, or returns `nil` if
+    /// no total includes it. Additions that share this position are adjacent and commute, so they are later ordered by
+    /// invocation time.
     private static func shown(
         _ amount: Int64, of operation: Operation<CounterModel.Input, Int64>, at place: Int, by ranked: [Ranked]
     ) -> Ranked? {

@@ -1,18 +1,19 @@
-/// The invocations and returns of the operations that are not yet placed, in time order. It is a doubly linked list.
-/// `lift` removes an operation's two events, and `unlift` restores them, in the reverse order of lifting.
+/// A doubly linked list, in time order, of the invocation and return events of the operations that the search has not
+/// linearized yet. `lift` removes an operation's two events, and `unlift` restores them in last-in, first-out order.
 ///
-/// At equal times invocations come before returns, so that operations which touch count as concurrent.
+/// At equal times, invocations come before returns, so two operations that meet at one instant are treated as
+/// concurrent.
 struct EventList {
-    /// The operation of each event. Event 0 is the head of the list and has none.
+    /// The index of the operation to which each event belongs. Event 0 is the head of the list and has no operation.
     private(set) var operation: [Int] = [-1]
-    /// Whether each event is a return.
+    /// For each event, whether it is a return rather than an invocation.
     private(set) var isReturn: [Bool] = [false]
     private var next: [Int]
     private var previous: [Int]
     private var invocation: [Int]
     private var completion: [Int]
 
-    /// The events of operations that were invoked and returned at these times.
+    /// Creates the list for operations with these invocation and return times.
     init(_ times: [(invoked: UInt64, returned: UInt64)]) {
         invocation = Array(repeating: 0, count: times.count)
         completion = invocation
@@ -47,7 +48,7 @@ struct EventList {
     /// Returns the event after an operation's invocation. The operation must be in the list.
     func afterInvocation(of operation: Int) -> Int { next[invocation[operation]] }
 
-    /// Takes an operation out.
+    /// Removes an operation's invocation and return events from the list.
     mutating func lift(_ operation: Int) {
         for event in [invocation[operation], completion[operation]] {
             next[previous[event]] = next[event]
@@ -55,7 +56,8 @@ struct EventList {
         }
     }
 
-    /// Restores an operation. It must be the most recently lifted one that is still out.
+    /// Puts an operation's events back into the list. Operations must be restored in the reverse order of their removal
+    /// by `lift`.
     mutating func unlift(_ operation: Int) {
         for event in [completion[operation], invocation[operation]] {
             next[previous[event]] = event

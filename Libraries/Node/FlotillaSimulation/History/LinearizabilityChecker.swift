@@ -1,28 +1,28 @@
-/// Checks whether a history is linearizable. It is if each operation can be given an instant between its invocation and
-/// its return, such that a single object that runs the operations in that order gives the same answers.
+/// Checks whether a history is linearizable: whether each operation can be assigned an instant between its invocation
+/// and its return, such that running the operations sequentially in that order gives the same results.
 ///
-/// Linearizability and its locality, by which each object can be checked by itself, are from Herlihy and Wing
-/// ("Linearizability: a correctness condition for concurrent objects", 1990). The search is that of Wing and Gong
-/// ("Testing and verifying concurrent objects", 1993) with the memory of Lowe ("Testing for linearizability", 2017);
-/// Horn and Kroening ("Faster linearizability checking via P-compositionality", 2015) measured what the division by
-/// objects gains.
+/// Linearizability and its locality property, which allows each object to be checked separately, are from Herlihy and
+/// Wing ("Linearizability: a correctness condition for concurrent objects", 1990). The search is that of Wing and Gong
+/// ("Testing and verifying concurrent objects", 1993) with the memoization of Lowe ("Testing for linearizability",
+/// 2017). Horn and Kroening ("Faster linearizability checking via P-compositionality", 2015) measured the benefit of
+/// partitioning by object.
 ///
-/// An operation precedes those that were invoked after it returned. If one is invoked at exactly the time at which
-/// another returns, the two are concurrent.
+/// An operation precedes all operations that were invoked after it returned. If an operation is invoked at exactly the
+/// time at which another returns, the two are concurrent.
 package struct LinearizabilityChecker<Model: SequentialModel> {
-    /// An operation on an object of the model.
+    /// One operation in a history, with the model's input and output types.
     package typealias Entry = Operation<Model.Input, Model.Output>
 
     private let model: Model
     private let limit: Int
 
-    /// Creates a checker for a model. It gives up on an object after `limit` configurations.
+    /// Creates a checker for a model. The checker gives up on an object after `limit` search steps.
     package init(model: Model, limit: Int = 1_000_000) {
         self.model = model
         self.limit = limit
     }
 
-    /// Checks a history. Its operations may be in any order.
+    /// Checks whether a history is linearizable. The operations may be listed in any order.
     package func check(_ history: [Entry]) -> LinearizabilityReport {
         LinearizabilityReport(
             parts: partition(history).map { positions in check(positions, of: history, key: history[positions[0]].key) }

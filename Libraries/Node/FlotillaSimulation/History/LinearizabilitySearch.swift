@@ -1,4 +1,4 @@
-/// How a search ended.
+/// The outcome of a search for a linearization.
 enum SearchResult<State> {
     case found
     case impossible(DeadEnd<State>)
@@ -9,20 +9,23 @@ enum SearchResult<State> {
 struct DeadEnd<State> {
     var placed: [Int]
     var unplaced: [Int]
-    /// An operation that must come before one of the unplaced but was not invoked in time.
+    /// An operation that, according to the results, must precede the next unplaced operation, but that was invoked too
+    /// late. `nil` if there is none.
     var awaited: Int?
     var state: State
 }
 
-/// Searches depth first for a valid order of the operations on one object, placing one operation at a time.
+/// Searches depth first for a linearization of the operations on one object, by appending ("placing") one operation at
+/// a time.
 ///
 /// These rules prune the search without missing a valid order:
-/// - A required read-only operation is placed as soon as it fits. If a valid order has it later, moving it here keeps
-///   its answer valid and affects no other operation.
+/// - A required read-only operation is placed as soon as its result matches the state. If a valid order has the
+///   operation later, moving it earlier keeps its result valid and affects no other operation.
 /// - Optional operations, whose outcome is unknown, are tried last, and only if they change the state.
-/// - Optional operations with equal steps are placed only in the order of their invocations. They are interchangeable
-///   in any valid order.
-/// - Ranks exclude the orders that the model rules out, and `ConfigurationMemory` those that have already failed.
+/// - Optional operations with equal steps are placed only in the order of their invocations, because they are
+///   interchangeable in any valid order.
+/// - Ranks exclude the orders that the model rules out, and `ConfigurationMemory` excludes the orders that have already
+///   failed.
 struct LinearizabilitySearch<Model: SequentialModel> {
     private struct Move {
         var operation: Int
@@ -31,7 +34,8 @@ struct LinearizabilitySearch<Model: SequentialModel> {
         var state: Model.State
     }
 
-    /// Where to resume: at the required operations from `event` on, then at the optional ones from `optional` on.
+    /// The position from which the search tries candidates: first the required operations from `event` onwards, then
+    /// the operations with unknown outcome from `optional` onwards.
     private struct Cursor {
         var event: Int?
         var optional = 0
@@ -44,7 +48,7 @@ struct LinearizabilitySearch<Model: SequentialModel> {
     private let optional: [PreparedOperation<Model.Step>]
     private let names: (required: [Int], optional: [Int])
     private let deadline: [UInt64]
-    /// For each optional operation, the previous one with an equal step.
+    /// For each operation with unknown outcome, the index of the previous such operation with an equal step, if any.
     private let twin: [Int?]
     private let requiredWords: Int
     private var events: EventList
@@ -55,10 +59,11 @@ struct LinearizabilitySearch<Model: SequentialModel> {
     private var missing: Int
     private var path: [(move: Move, before: Model.State)] = []
     private var longest: (missing: Int, end: DeadEnd<Model.State>)?
-    /// How many times an operation was placed.
+    /// The number of search steps so far. Each step appends one operation to the candidate order.
     private(set) var configurations = 0
 
-    /// Creates a search over the operations on one object. Those that the model left out are `nil`.
+    /// Creates a search over the operations on one object. An element of `operations` is `nil` if the model has omitted
+    /// that operation.
     init(model: Model, operations: [PreparedOperation<Model.Step>?], limit: Int) {
         self.model = model
         self.limit = limit
@@ -81,7 +86,7 @@ struct LinearizabilitySearch<Model: SequentialModel> {
         missing = required.count
     }
 
-    /// Searches to the end, or to the limit.
+    /// Searches until a linearization is found, all orders have been ruled out, or the step limit is reached.
     mutating func run() -> SearchResult<Model.State> {
         var state = model.initial
         var cursor = Cursor(event: events.after(0), isFresh: true)
@@ -114,7 +119,9 @@ struct LinearizabilitySearch<Model: SequentialModel> {
         return nextOptional(from: cursor.optional, in: state)
     }
 
-    /// On the first visit to a configuration, scans all candidates for a forced move. Later visits can't have one.
+    /// Returns the next required operation that can be linearized in `state`. On the first visit to a search state
+    /// (`isFresh`), scans all candidates for a matching read-only operation, which takes priority. Later visits cannot
+    /// have such an operation.
     private func nextRequired(from start: Int, in state: Model.State, isFresh: Bool) -> Move? {
         var event = start
         var first: Move?
@@ -146,7 +153,8 @@ struct LinearizabilitySearch<Model: SequentialModel> {
         return nil
     }
 
-    /// The unplaced required operation that returns first. Call it only while there is one.
+    /// The required operation with the earliest return time among those not yet linearized. At least one such operation
+    /// must remain.
     private var firstToReturn: Int {
         var event = events.after(0)
         while !events.isReturn[event] { event = events.after(event) }
@@ -192,7 +200,8 @@ struct LinearizabilitySearch<Model: SequentialModel> {
         if move.isRequired { hash ^= Self.mixed(UInt64(move.operation)) }
     }
 
-    /// Hashes an operation's number. The hash of a set is the XOR of these, so operations can be added and removed.
+    /// Hashes an operation's number. The hash of a set of operations is the XOR of these hashes, so it can be updated
+    /// incrementally.
     private static func mixed(_ number: UInt64) -> UInt64 {
         let once = (number &+ 1) &* 0x9e37_79b9_7f4a_7c15
         let twice = (once ^ (once >> 29)) &* 0xbf58_476d_1ce4_e5b9

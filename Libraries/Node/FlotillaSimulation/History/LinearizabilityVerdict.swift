@@ -1,42 +1,43 @@
-/// What the checker found out about the history of one object, or of all.
+/// The result of a linearizability check on one object or on a whole history.
 package enum LinearizabilityVerdict: Equatable, Sendable {
-    /// There is an order of the operations that explains each answer and breaks no real-time order.
+    /// Some sequential order of the operations explains every result and respects real-time order.
     case linearizable
-    /// There is no such order.
+    /// No sequential order of the operations explains every result and respects real-time order.
     case violated(LinearizabilityViolation)
-    /// The search gave up after this many configurations. The history may or may not be linearizable.
+    /// The search gave up after this many steps. The history may or may not be linearizable.
     case undecided(configurations: Int)
 }
 
 /// An explanation of why a history is not linearizable.
 package struct LinearizabilityViolation: Equatable, Sendable, CustomStringConvertible {
-    /// The object.
+    /// The key of the object whose history is not linearizable.
     package var key: String
     /// The longest valid order that was found, as positions in the history.
     package var placed: [Int]
-    /// The candidates for the next operation, none of which fits, as positions in the history. The one that returned
-    /// first comes first.
+    /// The history positions of the operations that could have come next in time, none of which is valid in the state
+    /// reached. The operation that returned first is listed first.
     package var unplaced: [Int]
-    /// A few lines with all of this.
+    /// A multi-line explanation that lists the last ordered operations and the operations that do not fit.
     package var description: String
 }
 
-/// The verdicts on a history.
+/// The results of a linearizability check, with one verdict for each object in the history.
 package struct LinearizabilityReport: Sendable {
-    /// The verdict on one object.
+    /// The result of the linearizability check for one object.
     package struct Part: Sendable {
-        /// The object.
+        /// The key that identifies the object.
         package var key: String
-        /// What was found out.
+        /// Whether the object's history is linearizable.
         package var verdict: LinearizabilityVerdict
-        /// How many configurations the search went through.
+        /// The number of steps that the search took for this object.
         package var configurations: Int
     }
 
-    /// One for each object, in the order in which the history first names them.
+    /// The result for each object, in the order in which the objects first appear in the history.
     package var parts: [Part]
 
-    /// The first violation; without one, the first object that is undecided; otherwise linearizable.
+    /// The overall verdict: the first violation if there is one, otherwise the first undecided verdict, otherwise
+    /// `.linearizable`.
     package var verdict: LinearizabilityVerdict {
         var verdict = LinearizabilityVerdict.linearizable
         for part in parts {
@@ -49,7 +50,7 @@ package struct LinearizabilityReport: Sendable {
         return verdict
     }
 
-    /// All violations.
+    /// The violations of all objects whose histories are not linearizable.
     package var violations: [LinearizabilityViolation] {
         parts.compactMap { part in
             guard case .violated(let violation) = part.verdict else { return nil }
@@ -57,6 +58,6 @@ package struct LinearizabilityReport: Sendable {
         }
     }
 
-    /// How many configurations the search went through in all objects.
+    /// The total number of search steps for all objects.
     package var configurations: Int { parts.reduce(0) { $0 + $1.configurations } }
 }

@@ -1,13 +1,14 @@
-/// A list that can be appended to and read as a whole. It starts empty. No element is appended by two operations.
+/// A linearizability model of an initially empty list that supports appending an element and reading the whole list. No
+/// two operations append the same element.
 ///
-/// The state is a node in the tree of all lists that were read, whose edges are elements. No read sees elements that
-/// are appended beyond the tree, so only their number matters.
+/// The state is a node in the prefix tree of all lists that were read, whose edges are elements. No read sees the
+/// elements that are appended beyond a leaf of the tree, so only their number matters.
 package struct ListModel: SequentialModel {
-    /// What is asked of a list.
+    /// An operation that a client invokes on a list.
     package enum Input: Hashable, Sendable, CustomStringConvertible {
-        /// Put an element at the end.
+        /// Appends an element to the list.
         case append(UInt64)
-        /// Answer with all elements.
+        /// Returns all elements of the list.
         case read
 
         package var description: String {
@@ -18,11 +19,11 @@ package struct ListModel: SequentialModel {
         }
     }
 
-    /// What a list answers.
+    /// The result of a list operation.
     package enum Output: Hashable, Sendable, CustomStringConvertible {
-        /// The length of the list after the append; `nil` if the answer does not include it.
+        /// The result of an append: the new length of the list, or `nil` if the reply does not include the length.
         case appended(length: Int?)
-        /// All elements in their order.
+        /// The result of a read: all elements in list order.
         case elements([UInt64])
 
         package var description: String {
@@ -37,9 +38,10 @@ package struct ListModel: SequentialModel {
         }
     }
 
-    /// A place in the tree of the lists that were read, or beyond it, with the length of the list.
+    /// A list's state, represented by its length and its node in `ListTree`, the prefix tree of all lists that were
+    /// read.
     package struct State: Hashable, Sendable, CustomStringConvertible {
-        /// `nil` beyond the tree.
+        /// The list's node in `ListTree`, or `nil` if the list ends in elements that no read has returned.
         var node: Int?
         var length: Int
 
@@ -48,13 +50,14 @@ package struct ListModel: SequentialModel {
         }
     }
 
-    /// What has happened to a list.
+    /// A list operation and its result, in the form that the linearizability search uses.
     package enum Step: Hashable, Sendable {
-        /// An element was appended. `seen` is its number if a read saw it, and `length` the new length if known.
+        /// An element was appended. `seen` is the element's number in `ListTree` if any read returned it, and `length`
+        /// is the list's new length if known.
         case append(seen: Int?, length: Int?)
-        /// The list at a node of the tree was read.
+        /// A read returned the list that corresponds to `node` in `ListTree`.
         case read(node: Int)
-        /// An operation whose answer is impossible.
+        /// An operation whose result is not valid in any state.
         case impossible
     }
 
@@ -82,7 +85,8 @@ package struct ListModel: SequentialModel {
             if let element, let child = tree.child(of: node, element) {
                 return State(node: child, length: state.length + 1)
             }
-            // Leaving the tree here would make the reads of longer lists impossible, and those are still to be placed.
+            // Reject the append if a longer list was read, because that read is still to be linearized and could never
+            // match afterwards.
             return tree.hasChildren(node) ? nil : State(node: nil, length: state.length + 1)
         }
     }
@@ -105,7 +109,8 @@ package struct ListModel: SequentialModel {
         }
     }
 
-    /// Reads of unknown outcome are left out, since they change nothing.
+    /// Prepares a read for the search. Returns `nil` for a read with unknown outcome, because such a read has no
+    /// effect.
     private func prepareRead(_ operation: Operation<Input, Output>) -> PreparedOperation<Step>? {
         guard let completion = operation.completion else { return nil }
         guard case .elements(let elements) = completion.output else {
@@ -116,8 +121,9 @@ package struct ListModel: SequentialModel {
             rank: UInt64(elements.count))
     }
 
-    /// An append whose element was read took effect before that read returned. Lists only grow, so its rank is the
-    /// length in its answer, or else the element's position in that read.
+    /// Prepares an append for the search. An append whose element was read must have taken effect before that read
+    /// returned. Lists only grow, so the append's rank is the length in its reply, or else the element's position in
+    /// that read.
     private func prepareAppend(
         of element: UInt64, _ operation: Operation<Input, Output>, isUnique: Bool
     ) -> PreparedOperation<Step>? {

@@ -1,21 +1,22 @@
-/// All lists that were read, as a tree: each node is a list, its children are those with one element more.
+/// A prefix tree of all lists that reads have returned. Each node is a list, and its children are the lists with one
+/// more element.
 ///
-/// In a linearizable history each read is a prefix of the longest one, so the tree is a single chain. The nodes of this
-/// chain are numbered by their length.
+/// In a linearizable history, every read is a prefix of the longest read, so the tree is a single chain. Each node of
+/// this chain is numbered with the length of its list.
 struct ListTree {
-    /// A list that was read.
+    /// The elements that one read returned, and the time at which the read returned.
     struct Read {
         var elements: [UInt64]
         var returned: UInt64
     }
 
-    /// What is known of an element that was read.
+    /// Facts about an element that at least one read has returned.
     struct Seen {
-        /// A unique number for the element.
+        /// A dense number that identifies the element within the tree.
         var number: Int
-        /// The earliest time at which a read that contains it returned.
+        /// The earliest time at which a read that contains the element returned.
         var returned: UInt64
-        /// Its position in the list; `nil` if reads disagree.
+        /// The element's position in the list, or `nil` if reads disagree.
         var place: Int?
     }
 
@@ -28,13 +29,14 @@ struct ListTree {
     private var seen: [UInt64: Seen] = [:]
     private var children: [Edge: Int] = [:]
     private var isParent: [Bool] = [false]
-    /// For each element number its node in the chain.
+    /// For each element number, the node at which the element first appears in the longest list that was read, or `nil`
+    /// if it does not appear there.
     private var chain: [Int?] = []
 
-    /// The tree of no reads: only the empty list.
+    /// Creates a tree that contains only the empty list.
     init() {}
 
-    /// The tree of some reads.
+    /// Creates the prefix tree of the given reads.
     init(_ reads: [Read]) {
         longest = reads.max { $0.elements.count < $1.elements.count }?.elements ?? []
         noteChain(reads)
@@ -45,21 +47,22 @@ struct ListTree {
     func node(of elements: [UInt64]) -> Int {
         if isBeginning(elements) { return elements.count }
         return elements.reduce(0) { node, element in
-            // Every element and every prefix of a read is in the tree.
+            // The fallback of 0 is never used, because the tree contains every prefix of every read.
             seen[element].flatMap { child(of: node, $0.number) } ?? 0
         }
     }
 
-    /// The list with one element more, if that was read.
+    /// Returns the node reached by appending `element` to the list at `node`, or `nil` if no read starts with the
+    /// resulting list.
     func child(of node: Int, _ element: Int) -> Int? {
         if chain[element] == node + 1 { return node + 1 }
         return children.isEmpty ? nil : children[Edge(parent: node, element: element)]
     }
 
-    /// Whether a list was read that begins with this one and is longer.
+    /// Returns whether any read returned a longer list that starts with the list at `node`.
     func hasChildren(_ node: Int) -> Bool { isParent[node] }
 
-    /// What is known of an element; `nil` when it was not read.
+    /// Returns where and when an element was first read, or `nil` if no read returned it.
     func seen(_ element: UInt64) -> Seen? { seen[element] }
 
     private func isBeginning(_ elements: [UInt64]) -> Bool { longest.starts(with: elements) }

@@ -1,20 +1,21 @@
 /// One operation of a client on one object, as the client saw it.
 ///
-/// An operation that is known to have had no effect, such as one that was refused before it reached the log, does not
-/// belong in a history.
+/// An operation that is known to have had no effect, such as a command that was rejected before it reached the Raft
+/// log, does not belong in a history.
 package struct Operation<Input, Output> {
-    /// The client. It is used only in descriptions; the times alone determine the order.
+    /// The number of the client, which is used only in descriptions. The order of operations depends only on their
+    /// times.
     package var client: Int
-    /// The object. Operations on different objects are independent.
+    /// The key that identifies the object. Operations on different objects are independent.
     package var key: String
-    /// What was asked.
+    /// The request that the client made.
     package var input: Input
-    /// What came back; `nil` when the outcome is unknown.
+    /// The result that the client received, or `nil` if the outcome is unknown.
     package var output: Output?
-    /// When the client asked, on the clock of the world.
+    /// The simulated time at which the client invoked the operation.
     package var invoked: UInt64
-    /// When the client had its answer; `nil` when the outcome is unknown, so that it may take effect at any time after
-    /// it was invoked, or never.
+    /// The simulated time at which the client received the result, or `nil` if the outcome is unknown. An operation
+    /// with unknown outcome may take effect at any time after its invocation, or never.
     package var returned: UInt64?
 
     /// Creates an operation. `returned` must not be before `invoked`.
@@ -29,7 +30,7 @@ package struct Operation<Input, Output> {
         self.returned = returned
     }
 
-    /// The answer and its time; `nil` when the outcome is unknown.
+    /// The result and the time at which the client received it, or `nil` if the outcome is unknown.
     package var completion: (output: Output, returned: UInt64)? {
         guard let output, let returned else { return nil }
         return (output, returned)

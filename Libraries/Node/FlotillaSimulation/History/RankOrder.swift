@@ -1,10 +1,12 @@
-/// The order that the ranks of operations demand, and how far the search has come in it.
+/// Restricts a linearizability search to orders in which the operations' ranks never decrease, and tracks the lowest
+/// rank that still has operations to linearize. A model derives the ranks from the operations' results.
 struct RankOrder {
     private let level: [Int?]
     private var missing: [Int]
     private var current = 0
 
-    /// Creates the order for operations with these ranks. None is placed yet.
+    /// Creates the order for operations with these ranks, none of which is linearized yet. An operation whose rank is
+    /// `nil` is unconstrained.
     init(_ ranks: [UInt64?]) {
         let sorted = ranks.compactMap { $0 }.sorted()
         var distinct: [UInt64] = []
@@ -20,24 +22,25 @@ struct RankOrder {
         level = ranks.map { rank in rank.map { Self.place(of: $0, in: distinct) } }
     }
 
-    /// Whether all operations of lower rank are placed.
+    /// Returns whether an operation may be linearized next, because it has no rank or all operations of lower rank are
+    /// already linearized.
     func allows(_ operation: Int) -> Bool { level[operation].map { $0 == current } ?? true }
 
-    /// Marks an operation as placed. `allows` must be true for it.
+    /// Marks an operation as linearized. `allows` must return `true` for the operation.
     mutating func place(_ operation: Int) {
         guard let level = level[operation] else { return }
         missing[level] -= 1
         while current < missing.count && missing[current] == 0 { current += 1 }
     }
 
-    /// Undoes the placement of the most recently placed operation.
+    /// Undoes the most recent call of `place`, which must have been for `operation`.
     mutating func undoPlacement(_ operation: Int) {
         guard let level = level[operation] else { return }
         missing[level] += 1
         current = level
     }
 
-    /// Whether an operation has the lowest rank that still has unplaced operations.
+    /// Returns whether an operation has the lowest rank that still has operations to linearize.
     func isNext(_ operation: Int) -> Bool { level[operation] == current }
 
     /// Returns the index of a rank in a sorted array that contains it.
@@ -45,8 +48,8 @@ struct RankOrder {
 }
 
 extension Array {
-    /// Binary search for the first element that satisfies `holds`; returns `count` if none does. All later elements
-    /// must satisfy it too.
+    /// Returns the index of the first element that satisfies `holds`, or `count` if none does. Uses binary search, so
+    /// all later elements must satisfy `holds` too.
     func firstPlace(where holds: (Element) -> Bool) -> Int {
         var low = 0
         var high = count

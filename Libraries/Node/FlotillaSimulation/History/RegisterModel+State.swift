@@ -1,26 +1,26 @@
 extension RegisterModel {
-    /// A register between two commands.
+    /// The state of a register: its value, if any, and what is known about the log indexes of the commands so far.
     package struct State: Hashable, Sendable {
-        /// A stored value.
+        /// A stored value, with what is known about the log index at which it was put.
         struct Content: Hashable, Sendable {
-            /// `nil` for any value that no get has seen.
+            /// The value, or `nil` for any value that no get has returned.
             var value: UInt64?
-            /// The log index at which it was put, if known.
+            /// The log index at which the value was put, if known.
             var index: UInt64?
-            /// An exclusive lower bound on the index, while that is unknown.
+            /// An exclusive lower bound on the log index of the put, used while `index` is unknown.
             var above: UInt64 = 0
-            /// An exclusive upper bound on the index, if any, while that is unknown.
+            /// An exclusive upper bound on the log index of the put, if any, used while `index` is unknown.
             var below: UInt64?
         }
 
-        /// `nil` when there is no value.
+        /// The stored value, or `nil` if the register is empty.
         var content: Content?
-        /// The highest index of a command up to here. Index 0 is before all commands.
+        /// The highest known log index of any command applied so far, or 0 if there is none.
         var highest: UInt64 = 0
 
-        /// Records that a command takes effect, at `index` if that is known.
+        /// Records that a command takes effect, at log index `index` if the index is known.
         ///
-        /// - Returns: whether the index is possible: it must be higher than all earlier ones.
+        /// - Returns: `false` if the index is impossible because it is not higher than all earlier indexes.
         mutating func pass(_ index: UInt64?) -> Bool {
             guard let index else { return true }
             guard index > highest else { return false }
@@ -29,18 +29,21 @@ extension RegisterModel {
             return true
         }
 
-        /// Stores a value. `index` is the one last given to `pass`, or `nil` if it is unknown.
+        /// Stores a value. `index` must be the log index that was last passed to `pass`, or `nil` if the index is
+        /// unknown.
         mutating func store(_ value: UInt64?, at index: UInt64?) {
             content = Content(value: value, index: index, above: index == nil ? highest : 0)
         }
 
-        /// Like `matchIndex`, except that index 0 asks whether there is no value.
+        /// Returns whether the current value can have been put at log index `index`, as `matchIndex` does. For index 0,
+        /// returns whether the register is empty.
         mutating func isPresent(at index: UInt64) -> Bool {
             if index == 0 { return content == nil }
             return content != nil && matchIndex(index)
         }
 
-        /// Whether the current value can have been put at this index. If so, and its index was unknown, records it.
+        /// Returns whether the current value can have been put at log index `index`. If so, and the value's index was
+        /// unknown, records the index.
         mutating func matchIndex(_ index: UInt64) -> Bool {
             guard let known = content else { return false }
             if let knownIndex = known.index { return knownIndex == index }

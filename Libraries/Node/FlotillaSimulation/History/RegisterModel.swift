@@ -1,46 +1,50 @@
-/// One key of a key-value machine: absent, or a value with the index in the log at which it was put. No value is put by
-/// two operations.
+/// A linearizability model of one key in a key-value state machine. The key is either absent, or has a value and the
+/// log index at which the value was put. No two operations put the same value.
 ///
-/// Commands take effect in log order, so the indexes in their answers must increase from one command to the next.
+/// Commands take effect in log order, so the indexes in their replies must increase from one command to the next.
 package struct RegisterModel: SequentialModel {
-    /// What is asked of a register.
+    /// An operation that a client invokes on a register.
     package enum Input: Hashable, Sendable {
-        /// Answer with the value.
+        /// Returns the value.
         case get
-        /// Store a value. With `ifIndex`, only if the current value was put at that index; 0 means only if absent.
+        /// Stores a value. If `ifIndex` is set, the put succeeds only if the current value was put at that log index,
+        /// or for 0, only if the key is absent.
         case put(UInt64, ifIndex: UInt64? = nil)
-        /// Remove the value.
+        /// Removes the value.
         case delete
     }
 
-    /// What a register answers. Unless noted, `index` is the command's log index, or `nil` if the answer lacks it.
+    /// The result of a register operation. Unless noted otherwise, `index` is the command's log index, or `nil` if the
+    /// reply does not include the index.
     package enum Output: Hashable, Sendable {
-        /// The value is this; it was put at the index.
+        /// A get returned this value, which was put at log index `index`.
         case value(UInt64, index: UInt64?)
-        /// There is no value.
+        /// A get found no value.
         case absent
-        /// The value is stored.
+        /// A put stored its value.
         case stored(index: UInt64?)
-        /// Nothing was stored, because the present value was put at `current`, or, with `nil`, there is none.
+        /// A conditional put failed. `current` is the log index at which the existing value was put, or `nil` if the
+        /// key is absent.
         case conflict(current: UInt64?, index: UInt64?)
-        /// The value is removed.
+        /// A delete removed the value.
         case deleted(index: UInt64?)
-        /// There was no value to remove.
+        /// A delete found no value to remove.
         case notFound(index: UInt64?)
     }
 
-    /// What has happened to a register. `index` is the command's log index, if known.
+    /// A register operation and its result, in the form that the linearizability search uses. `index` is the command's
+    /// log index, if known.
     package enum Step: Hashable, Sendable {
         case value(UInt64, putAt: UInt64?)
         case absent
         case store(UInt64?, ifIndex: UInt64?, index: UInt64?)
         case conflict(expected: UInt64, current: UInt64?, index: UInt64?)
         case remove(wasPresent: Bool, index: UInt64?)
-        /// An operation whose answer is impossible.
+        /// An operation whose result is not valid in any state.
         case impossible
     }
 
-    /// A register without a value.
+    /// Creates a model of an initially empty register.
     package init() {}
 
     package var initial: State { State() }
@@ -95,7 +99,8 @@ package struct RegisterModel: SequentialModel {
         }
     }
 
-    /// Returns the step of a completed operation, and its log index. Values that no get saw are all treated as equal.
+    /// Converts a completed operation into a `Step`, and returns it with the operation's log index if known. Values
+    /// that no get returned are all treated as equal.
     private static func step(
         _ input: Input, _ output: Output, _ sightings: RegisterSightings
     ) -> (Step, index: UInt64?) {

@@ -1,10 +1,11 @@
-/// What the gets of a history reveal about the puts whose values they saw.
+/// What the gets in a history reveal about each put whose value they returned: its log index, and the time by which it
+/// took effect.
 struct RegisterSightings {
-    /// What gets reveal about one value.
+    /// When a value was first returned by a get, and the log index at which the value was put.
     struct Sighting {
         /// The earliest time at which a get returned the value.
         var returned: UInt64
-        /// The log index at which it was put; `nil` if no get reports it, or if they disagree.
+        /// The log index at which the value was put, or `nil` if no get reports the index or the gets disagree.
         var index: UInt64?
         fileprivate var differs = false
     }
@@ -12,7 +13,7 @@ struct RegisterSightings {
     private var seen: [UInt64: Sighting] = [:]
     private var puts: [UInt64: Int] = [:]
 
-    /// Collects the sightings in a history.
+    /// Collects the values that the gets in a history have returned.
     init(_ history: [Operation<RegisterModel.Input, RegisterModel.Output>]) {
         for operation in history {
             if case .put(let value, _) = operation.input { puts[value, default: 0] += 1 }
@@ -26,8 +27,8 @@ struct RegisterSightings {
     /// Whether a get has seen the value.
     func isSeen(_ value: UInt64) -> Bool { seen[value] != nil }
 
-    /// Returns the sighting of a value; `nil` if no get saw it. Also `nil` if several operations put the value, because
-    /// it is then unclear which of them was seen.
+    /// Returns what the gets reveal about a value, or `nil` if no get returned the value. Also returns `nil` if several
+    /// operations put the value, because it is then unclear which put the gets observed.
     func ofOnlyPut(_ value: UInt64) -> Sighting? { puts[value] == 1 ? seen[value] : nil }
 
     private mutating func note(_ value: UInt64, index: UInt64?, returned: UInt64) {

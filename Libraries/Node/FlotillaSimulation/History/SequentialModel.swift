@@ -1,43 +1,48 @@
-/// The sequential specification of an object, against which a history is checked.
+/// The sequential specification of an object, against which the linearizability checker checks a history.
 ///
-/// A model is a value. The checker prepares a copy of it for each object, so it may keep what it learns there.
+/// A model has value semantics. The checker calls `prepare` on a separate copy for each object, so the model may store
+/// facts about that object's history.
 package protocol SequentialModel {
-    /// What is asked of the object.
+    /// The request that a client makes to the object.
     associatedtype Input: CustomStringConvertible
-    /// What it answers.
+    /// The result that the object returns.
     associatedtype Output: CustomStringConvertible
-    /// All that its later answers depend on. It is hashed and compared often, so it should be small.
+    /// The object's state, which determines all later results. States are hashed and compared often, so the type should
+    /// be small.
     associatedtype State: Hashable, CustomStringConvertible
-    /// An operation with its answer, in the model's own form. Equal steps must have the same effect in every state.
+    /// An operation together with its result, in the model's own representation. Equal steps must have the same effect
+    /// in every state.
     associatedtype Step: Hashable
 
     /// The state before all operations.
     var initial: State { get }
 
-    /// Reads the whole history of one object, and returns a prepared operation for each entry, in the same order.
-    /// Returns `nil` for an operation that can be left out: a valid order with it must imply one without it.
+    /// Converts the whole history of one object into prepared operations, one for each entry and in the same order. An
+    /// element is `nil` if the search can omit the operation, which requires that any valid order with the operation
+    /// implies a valid order without it.
     ///
-    /// If another answer proves that an operation of unknown outcome took effect, the model may give it a return time.
-    /// The search must then place it. Preparing must never change whether a valid order exists.
+    /// If another result proves that an operation with unknown outcome took effect, the model may give that operation a
+    /// return time. The search must then linearize the operation. Preparation must never change whether a valid order
+    /// exists.
     mutating func prepare(_ history: [Operation<Input, Output>]) -> [PreparedOperation<Step>?]
 
-    /// Whether a step changes nothing about the object, in any state in which it can happen.
+    /// Returns whether a step leaves the object unchanged in every state in which the step is valid.
     func isReadOnly(_ step: Step) -> Bool
 
-    /// The state after a step; `nil` when the step can not happen in this state with the answer that it had.
+    /// Returns the state after a step, or `nil` if the step could not have produced its result in `state`.
     func state(after step: Step, in state: State) -> State?
 }
 
-/// An operation that is ready to be placed.
+/// An operation in the form that the linearizability search uses.
 package struct PreparedOperation<Step: Hashable> {
-    /// What it does.
+    /// The operation and its result, in the model's representation.
     package var step: Step
-    /// The time before which it can not have taken effect.
+    /// The earliest time at which the operation can have taken effect.
     package var invoked: UInt64
-    /// The time by which it took effect; `nil` if it may never have taken effect.
+    /// The time by which the operation took effect, or `nil` if it may never have taken effect.
     package var returned: UInt64?
-    /// Its rank among the required operations, if the answers alone determine one. In every valid order it comes after
-    /// all operations of lower rank. Equal or missing ranks imply no order.
+    /// The operation's rank, if the results alone determine one. In every valid order, the operation comes after all
+    /// operations of lower rank. Equal or missing ranks imply no order. Only operations with a return time are ranked.
     package var rank: UInt64?
 
     /// Creates a prepared operation.

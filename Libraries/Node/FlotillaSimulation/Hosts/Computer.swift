@@ -1,51 +1,54 @@
 import FlotillaStorage
 import FlotillaWire
 
-/// One simulated computer. It runs at most one node process at a time. Its disk and clocks outlive the processes.
+/// One simulated host, which runs at most one node process at a time. The host's disk and clocks outlive its processes.
 package final class Computer {
-    /// Its number, from 0. This is also its host number in the network.
+    /// The host's number, counted from 0, which also identifies the host in the simulated network.
     package let number: Int
     package let name: NodeName
-    /// The address that its node listens on. Dialling any other address does not reach it.
+    /// The address on which the host's node listens. Connections to any other address do not reach the node.
     package var address: NodeAddress
-    /// The address that the settings of all nodes give for it.
+    /// The address that the `peers` settings of the nodes list for this host.
     var addressInSettings: NodeAddress
-    /// The computers that its own settings name; `nil` for all.
+    /// The numbers of the hosts that this node's `peers` setting lists, or `nil` for all hosts.
     var peers: [Int]?
     var zone = ""
-    /// Its node's `memory-max-bytes`, and whether that was lowered below what the node holds.
+    /// The node's `memory-max-bytes` setting. `isAboveMemory` is `true` while the limit is deliberately set below the
+    /// node's memory use.
     var memoryBytes: Int?
     var isAboveMemory = false
-    /// The size of the disk that its node is told of; `nil` for none.
+    /// The disk size that is reported to the node, or `nil` if no size is reported.
     var diskBytes: Int?
     package let disk: SimulatedDisk
     package var clock: MachineClock
     package private(set) var process: NodeProcess?
-    /// Whether it has power.
+    /// Whether the host is powered on.
     package private(set) var isPowered = true
-    /// Whether its disk was damaged on purpose, so that the node may rightly refuse to start.
+    /// Whether the simulator has deliberately corrupted the host's disk, so that the node may legitimately refuse to
+    /// start.
     package var isDamaged = false
-    /// Whether it refuses to start because of that.
+    /// Whether the node has refused to start because its disk is corrupted.
     package internal(set) var isRefusing = false
-    /// Whether its disk is an old copy that lacks the node's later promises. The other nodes must shut it out.
+    /// Whether the disk was restored from an old copy, which lacks the node's later votes and acknowledgements. The
+    /// other nodes must reject this node.
     var isOldCopy = false
-    /// Whether its disk was ever replaced by an empty one.
+    /// Whether the host's disk has ever been replaced by an empty disk.
     private(set) var wasWiped = false
-    /// Whether its node lets clusters run only the versions of machines that an operator has approved.
+    /// Whether the node lets clusters run only the state machine versions that an operator has approved.
     var waitsForApprovals = false
-    /// The number of processes that have been started on it.
+    /// The number of processes that have been started on this host.
     package private(set) var lives = 0
 
-    /// Which code the node runs.
+    /// The state machine code that a node runs.
     enum Code: Equatable {
         case newest
-        /// The first release.
+        /// The code of the first release, which supports only version 0 of each state machine.
         case oldest
-        /// The code has all machines except the named one.
+        /// The newest code, but without the named state machine.
         case without(String)
     }
 
-    /// A fault that is triggered when the log writes a certain kind of record.
+    /// A fault that is triggered when a certain kind of record is submitted to the write-ahead log.
     struct Ambush {
         var moment: Fault.Moment
         var strike: () -> Void
@@ -53,18 +56,18 @@ package final class Computer {
 
     unowned let world: World
     private(set) var code = Code.newest
-    /// The fault that waits for a log write. It fires once.
+    /// The fault that is waiting for a write-ahead log record, if any. The fault is triggered only once.
     var ambush: Ambush?
     var random: Randomness
-    /// How many pauses are in force.
+    /// The number of `pause` calls that have not been matched by `resume`.
     private var pauses = 0
     /// The events that arrived while the process was paused.
     private var held: [() -> Void] = []
-    /// The identity that the last process found on the disk.
+    /// The node ID that the most recent process read from the data directory.
     var lastNodeID = NodeID.none
-    /// Whether a process is to be started once the one that is stopping has ended.
+    /// Whether to start a new process once the process that is shutting down has exited.
     private var isStartWanted = false
-    /// Whether a start is planned.
+    /// Whether `startSoon` has scheduled a process start that has not happened yet.
     private var isStartPlanned = false
 
     init(number: Int, disk: SimulatedDisk, clock: MachineClock, world: World) {
@@ -72,19 +75,20 @@ package final class Computer {
         self.disk = disk
         self.clock = clock
         self.world = world
-        // The names are right by construction: a letter and a number.
+        // A letter followed by a number is always a valid name.
         name = try! NodeName("n\((world.plan.options.namesakes[number] ?? number) + 1)")
         address = NodeAddress(host: "n\(number + 1)", port: 7401)
         addressInSettings = address
         random = .of("computer", number, seed: world.plan.seed)
     }
 
-    /// The process if it runs and serves.
+    /// The host's process if it has finished starting and is serving requests, otherwise `nil`.
     package var serving: NodeProcess? { process.flatMap { $0.isServing ? $0 : nil } }
 
     // MARK: Starting and stopping
 
-    /// Starts a process, unless one is running, the computer is off, or the node refuses its disk.
+    /// Starts a process, unless a process is already running, the host is powered off, or the node has refused to start
+    /// on a corrupted disk.
     package func start() {
         if let process, process.isStopping { isStartWanted = true }
         guard isPowered, process == nil, !isRefusing, world.isRunning else { return }
@@ -96,7 +100,7 @@ package final class Computer {
         process.start()
     }
 
-    /// Starts a process after a while, as a supervisor does.
+    /// Starts a process after `delay` nanoseconds, as a service supervisor would.
     package func startSoon(after delay: UInt64) {
         guard !isStartPlanned else { return }
         isStartPlanned = true
@@ -106,7 +110,7 @@ package final class Computer {
         }
     }
 
-    /// Ends the process at once, as SIGKILL does.
+    /// Terminates the process immediately, as SIGKILL does.
     package func kill(_ reason: String) {
         guard let process else { return }
         self.process = nil
@@ -117,14 +121,15 @@ package final class Computer {
         world.checker.forget(number)
     }
 
-    /// Called when records are handed to the log. Fires the ambush if it waits for one of them.
+    /// Triggers the pending `ambush` fault if any of these records is of the kind that the fault is waiting for. Called
+    /// when records are submitted to the write-ahead log.
     func writes(_ records: [WALRecord]) {
         guard let ambush, records.contains(where: ambush.moment.isMeant) else { return }
         self.ambush = nil
         ambush.strike()
     }
 
-    /// Restarts the node with other code.
+    /// Restarts the node with the given state machine code, unless the node already runs that code.
     func change(to code: Code) {
         guard self.code != code else { return }
         self.code = code
@@ -139,7 +144,7 @@ package final class Computer {
         startSoon(after: random.time(0...500_000_000))
     }
 
-    /// Ends the process for good; the disk keeps what was written.
+    /// Terminates the process and prevents any restart. Unlike in a power failure, the disk keeps all written data.
     func retire(_ reason: String) {
         kill(reason)
         isPowered = false
@@ -160,7 +165,7 @@ package final class Computer {
         disk.losePower()
     }
 
-    /// Gives the power back and starts a process.
+    /// Restores the power and starts a process.
     package func restorePower() {
         guard !isPowered else { return }
         isPowered = true
@@ -168,14 +173,15 @@ package final class Computer {
         start()
     }
 
-    /// Handles a process that ended by itself.
+    /// Cleans up after a process that has exited on its own, and restarts it after `delay` if a delay is given.
     func processEnded(_ process: NodeProcess, _ reason: String, restartAfter delay: UInt64?) {
         guard self.process === process else { return }
         kill(reason)
         if let delay { startSoon(after: delay) } else if isStartWanted { startSoon(after: 0) }
     }
 
-    /// Replaces the disk by an empty one: from now on this is another node under the old name.
+    /// Kills the process and replaces the disk with an empty disk. The next process gets a new node ID but keeps the
+    /// old name.
     package func wipe() {
         kill("its disk is replaced")
         disk.wipe()
@@ -187,23 +193,24 @@ package final class Computer {
         isOldCopy = false
     }
 
-    /// Replaces the disk by an old copy of it.
+    /// Kills the process and restores the disk from an old copy.
     func putBack(_ copy: DiskCopy) {
         kill("its disk is replaced by an old copy")
         disk.restore(copy)
         isOldCopy = true
     }
 
-    /// Swaps the disk while no process runs. The node on the removed disk counts as absent, not as lost.
+    /// Swaps the disk while no process is running. The checker treats the node on the removed disk as offline, not as
+    /// permanently failed.
     ///
-    /// - Parameter other: `nil` for an empty one.
-    /// - Returns: a copy of the removed disk.
+    /// - Parameter other: The contents of the new disk, or `nil` for an empty disk.
+    /// - Returns: A copy of the removed disk.
     func swapDisk(for other: DiskCopy?) -> DiskCopy {
         defer { if let other { disk.restore(other) } else { disk.wipe() } }
         return disk.copy()
     }
 
-    /// Whether the last process that started here found this node's identity on the disk.
+    /// Returns whether the most recent process on this host had the given node ID.
     func hosts(_ node: NodeID) -> Bool { lastNodeID == node }
 
     /// Simulates a suspend: the computer's clocks jump ahead, while no virtual time passes.
@@ -214,19 +221,20 @@ package final class Computer {
 
     // MARK: Pauses
 
-    /// Stops the process where it is, as SIGSTOP does.
+    /// Suspends the process, as SIGSTOP does.
     package func pause() { pauses += 1 }
 
     /// Whether the process is paused.
     var isPaused: Bool { pauses > 0 }
 
-    /// Lets the process go on, unless another pause is in force.
+    /// Undoes one `pause`. When no pause remains, the process handles the events that arrived while it was suspended.
     package func resume() {
         pauses -= 1
         while pauses == 0, !held.isEmpty { held.removeFirst()() }
     }
 
-    /// Runs `body` now, or in order once the process is resumed. Drops it if the process has ended.
+    /// Runs `body` immediately, or queues it in order if the process is paused. Discards `body` if the process has
+    /// exited.
     func whenAwake(_ process: NodeProcess, _ body: @escaping () -> Void) {
         guard self.process === process else { return }
         if pauses == 0, held.isEmpty {

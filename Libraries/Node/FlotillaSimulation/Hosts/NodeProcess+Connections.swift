@@ -2,11 +2,12 @@ import FlotillaKernel
 import FlotillaWire
 import NIOCore
 
-/// Connects the kernel's links to the connections of the simulated network.
+/// Connects the kernel's `Link` objects, which represent its network connections, to the simulated network.
 extension NodeProcess {
     func accept(_ end: ConnectionEnd) -> (any Party)? {
         guard isServing else { return nil }
-        // Identify the peer now: its end may be gone by the time a paused process resumes.
+        // Identify the peer now, because the peer's end of the connection may be gone by the time a paused process
+        // resumes.
         let speaker = speaker(of: end)
         computer.whenAwake(self) { [self] in
             guard isServing, let kernel else { return }
@@ -74,8 +75,8 @@ extension NodeProcess {
         touched()
     }
 
-    /// Closes a connection that delivered malformed bytes. The simulated network never alters bytes, so this is a bug
-    /// unless they came from `ForeignClient`.
+    /// Closes a connection that delivered malformed bytes. The simulated network never alters bytes, so malformed bytes
+    /// are a bug unless `ForeignClient` sent them.
     private func refuse(_ error: WireError, on end: ConnectionEnd, _ link: Link) {
         if end.peerHost != ForeignClient.host {
             world.fail(.kernel, "node \(computer.name) is sent what it can't read: \(error)")
@@ -123,7 +124,7 @@ extension NodeProcess {
             world.network.close(end)
             forget(end)
             let id = link.id
-            // The kernel learns of the close in a later turn, as with a real socket.
+            // Notify the kernel of the close in a later event-loop turn, as a real socket would.
             world.scheduler.after(0) { [self] in
                 computer.whenAwake(self) { [self] in
                     guard isServing, let kernel else { return }

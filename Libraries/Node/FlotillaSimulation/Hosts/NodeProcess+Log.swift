@@ -10,7 +10,7 @@ import FlotillaWire
     import Darwin
 #endif
 
-/// The write-ahead log of a process, driven by the completions of its disk.
+/// Runs the write-ahead log of a simulated process, driven by the completions of disk operations.
 extension NodeProcess {
     func openLog(settings: WALSettings, mode: WALWriteMode, recovered: RecoveredNode) {
         preparer = WALFilePreparer(settings: settings, mode: mode, nodeID: nodeID)
@@ -54,7 +54,8 @@ extension NodeProcess {
         world.fail(.recovery, "node \(computer.name) fails in a way that no fault explains: \(error)")
     }
 
-    /// Checks that the log did not fail for lack of space. It must wait for space, however long that takes.
+    /// Checks that the write-ahead log did not fail for lack of disk space. The log must instead wait for space,
+    /// however long that takes.
     private func checkCapacity(_ error: StorageError) {
         guard error.cause?.isOutOfSpace == true else { return }
         world.fail(.liveness, "node \(computer.name) ends, and its disk is only full: \(error)")
@@ -64,7 +65,8 @@ extension NodeProcess {
         scheduler.after(delay) { [self] in computer.whenAwake(self) { [self] in log?.retry() } }
     }
 
-    /// The kernel can't rely on its disk any more.
+    /// Terminates and restarts the process after the kernel has reported a disk failure. Also checks that a disk that
+    /// is reported as hung was really slowed down.
     func diskFailed(_ error: StorageError) {
         if error.code == .hung {
             world.report.hungDisks += 1
@@ -75,7 +77,8 @@ extension NodeProcess {
         logFailed(error)
     }
 
-    /// Runs a background job. Its outcome reaches the kernel after a short delay, as if from another thread.
+    /// Runs a background storage job. The job's outcome reaches the kernel after a short delay, as if from another
+    /// thread.
     func start(_ job: StorageJob) {
         guard let worker else { return }
         world.report.note(job)
@@ -157,7 +160,8 @@ extension NodeProcess {
         endIfStopped()
     }
 
-    /// Schedules the call that lets an idle log seal its last batch.
+    /// Schedules a call of `idle` after 20 ms without new records, so that the write-ahead log writes a seal after its
+    /// last batch.
     private func planIdle() {
         guard log?.wantsSeal == true else { return }
         idleNumber += 1

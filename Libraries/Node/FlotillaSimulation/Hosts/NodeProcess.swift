@@ -4,11 +4,11 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// One process of a node. It runs the same kernel and storage as a real node, but the simulated world replaces the
-/// event loop, the log thread and the background thread.
+/// One simulated process of a node. The process runs the same kernel and storage code as a real node, but the simulator
+/// replaces the event loop, the write-ahead log thread and the background thread.
 ///
-/// `@unchecked Sendable` is safe because a world runs on one thread, and the tasks that capture the process run on the
-/// world's executor.
+/// `@unchecked Sendable` is safe because a simulation runs on one thread, and the tasks that capture the process run on
+/// the simulation's executor.
 package final class NodeProcess: Party, @unchecked Sendable {
     enum Phase {
         case starting
@@ -19,13 +19,13 @@ package final class NodeProcess: Party, @unchecked Sendable {
 
     let computer: Computer
     let life: Int
-    /// The newest version of machines that its code can run.
+    /// The newest state machine version that this process can run.
     let highestVersion: MachineVersion
     let code: Computer.Code
     var phase = Phase.starting
     private(set) var kernel: Kernel?
     var log: WriteAheadLog?
-    /// Everything that this process has opened on its disk.
+    /// The handles through which this process uses its disk. All of them are closed when the process exits.
     var mounts: [DiskMount] = []
     var files: AsyncFiles?
     var preparer: WALFilePreparer?
@@ -33,14 +33,16 @@ package final class NodeProcess: Party, @unchecked Sendable {
     package private(set) var nodeID = NodeID.none
 
     var connections: [LinkID: ConnectionEnd] = [:]
-    /// The kernel's links, by the key of their connection end.
+    /// The kernel's `Link` for each simulated connection, by the `key` of the local `ConnectionEnd`.
     var links: [UInt64: Link] = [:]
-    /// The bytes received of an incomplete frame, by connection.
+    /// The bytes of a partially received frame, by connection.
     var unfinished: [UInt64: ByteBuffer] = [:]
     private var isTurnPlanned = false
     private var alarmAt: Instant?
     private var alarmNumber: UInt64 = 0
-    /// When the latest records reach the log, and the latest notices the kernel. Later ones may not arrive earlier.
+    /// The time at which the latest records reach the write-ahead log. `lastNotices` is the time at which the latest
+    /// durability notices reach the kernel. Later deliveries are never scheduled before these times, which preserves
+    /// their order.
     var lastRecords: UInt64 = 0
     var lastNotices: UInt64 = 0
     var idleNumber: UInt64 = 0
@@ -55,10 +57,10 @@ package final class NodeProcess: Party, @unchecked Sendable {
         highestVersion = code == .oldest ? 0 : computer.world.newestVersion
     }
 
-    /// The machine that its code lacks.
+    /// The name of the state machine that this process's code lacks, if any.
     var absentMachine: String? { if case .without(let name) = code { name } else { nil } }
 
-    /// Whether the kernel runs.
+    /// Whether the process has finished starting and has not begun to shut down.
     package var isServing: Bool { phase == .serving }
     package var isGone: Bool { phase == .ended }
     var isStopping: Bool { phase == .stopping }
@@ -86,10 +88,11 @@ package final class NodeProcess: Party, @unchecked Sendable {
         }
     }
 
-    /// A view of the disk whose completions wait while the process is paused.
+    /// Returns a handle to the disk whose completions are deferred while the process is paused.
     func mount(_ handler: @escaping FileCompletionHandler) -> DiskMount {
         let mount = computer.disk.mount { [self] completion in
-            // A process that has ended still gets the failures of its operations, so that its jobs can end.
+            // Deliver failures even after the process has exited, so that the tasks that await these operations can
+            // finish.
             guard isAlive else { return handler(completion) }
             computer.whenAwake(self) { handler(completion) }
         }
@@ -140,14 +143,15 @@ package final class NodeProcess: Party, @unchecked Sendable {
         if world.plan.options.isForLoad {
             kernel?.stopwatch = { [ledger = world.ledger, number = computer.number] in ledger.worked[number] ?? 0 }
         } else if directory.start.number.isMultiple(of: 3) {
-            // After some starts machines seem slow, so that turns end in the middle of runs, and servers rest.
+            // On every third start, use a stopwatch that makes state machines appear slow. Event-loop turns then end in
+            // the middle of a batch of entries, and members exhaust their time budgets.
             var nanoseconds: UInt64 = 0
             kernel?.stopwatch = {
                 nanoseconds += nanoseconds.isMultiple(of: 40_000_000) ? 2_400_000 : 400_000
                 return nanoseconds
             }
         }
-        // The oldest code stands for an earlier release, which does not identify its program.
+        // The oldest code represents an earlier release, which does not report an ID for its executable.
         if code != .oldest { kernel?.programIsKnown(UInt64(highestVersion.rawValue) + 1) }
         world.trace.add(
             scheduler.now, .processReady, UInt64(computer.number), directory.incarnation.rawValue,
@@ -155,7 +159,8 @@ package final class NodeProcess: Party, @unchecked Sendable {
         world.report.note(recovered.report)
         phase = .serving
         if let files {
-            // After some starts segments are closed and forgotten early.
+            // On every second start, use small limits, so that segment files are closed and their indexes evicted
+            // early.
             let isShort = directory.start.number.isMultiple(of: 2)
             let reading = isShort ? SegmentReadLimits(openFiles: 2, indexBytes: 16 << 10) : SegmentReadLimits()
             worker = StorageWorker(
@@ -169,14 +174,14 @@ package final class NodeProcess: Party, @unchecked Sendable {
         touched()
     }
 
-    /// The time by the computer's own clock.
+    /// The current time according to the host's monotonic clock.
     var localTime: Instant { computer.clock.monotonic(at: scheduler.now) }
 
     func tellTime() { kernel?.setTime(localTime, wallClock: computer.clock.wall(at: scheduler.now)) }
 
-    // MARK: The end
+    // MARK: Stopping
 
-    /// Ends the process in the middle of whatever it does.
+    /// Terminates the process immediately, aborting any operations in flight.
     func end() {
         if let kernel {
             world.checker.ended(kernel)
@@ -184,7 +189,7 @@ package final class NodeProcess: Party, @unchecked Sendable {
         }
         phase = .ended
         for mount in mounts { mount.end() }
-        // Break the reference cycles between the process and what it has opened.
+        // Break the reference cycles between the process and the objects that it owns.
         mounts.removeAll()
         files = nil
         preparer = nil
@@ -208,7 +213,7 @@ package final class NodeProcess: Party, @unchecked Sendable {
         kernel.sayGoodbye()
         carryOut()
         world.checker.look(at: kernel, on: computer.number)
-        // Stop the log after the records that are still on their way to it.
+        // Stop the write-ahead log only after the records that are still in flight have reached it.
         scheduler.at(lastRecords) { [self] in
             computer.whenAwake(self) { [self] in
                 log?.stop()
@@ -224,7 +229,8 @@ package final class NodeProcess: Party, @unchecked Sendable {
 
     // MARK: Turns
 
-    /// Schedules the end of the turn after a short delay, so that events which arrive together share a turn.
+    /// Schedules the end of the current event-loop turn after a short delay, so that events that arrive together are
+    /// handled in one turn.
     func touched() {
         guard !isTurnPlanned, isServing else { return }
         isTurnPlanned = true
@@ -244,7 +250,8 @@ package final class NodeProcess: Party, @unchecked Sendable {
         if worked > 2_000_000 + world.ledger.queryNanoseconds {
             world.fail(.sharedLoop, "a turn of \(computer.name) takes \(worked / 1_000) us")
         }
-        // The node does nothing else while it computes.
+        // Pause the process for the simulated duration of this turn's work, because a real node would handle no other
+        // events in that time.
         computer.pause()
         computer.whenAwake(self) { [self] in finishTurn(more: more) }
         scheduler.after(worked, computer.resume)
@@ -311,7 +318,7 @@ package final class NodeProcess: Party, @unchecked Sendable {
         return body(kernel)
     }
 
-    /// Reschedules the alarm after the clock has jumped or changed its rate.
+    /// Reschedules the kernel's timer after the host's clock has jumped or changed its rate.
     func clockChanged() {
         if let alarmAt { planAlarm(alarmAt) }
     }

@@ -1,10 +1,10 @@
 import FlotillaMachine
 import FlotillaWire
 
-/// The auxiliary state of `AppendList`, which each member keeps for itself. A member watches sessions and nodes, and
-/// asks the leader to append commands for it.
+/// The auxiliary state of `AppendList`, which is local to each member and not replicated. Each member monitors sessions
+/// and nodes, and asks the leader to append commands on its behalf.
 extension AppendList {
-    /// The nodes and sessions that a member watches, and whether each node is up.
+    /// The nodes and sessions that a member monitors, and whether each node is up.
     package struct Watch: Sendable {
         var nodes: [NodeName: Bool] = [:]
         var sessions: Set<SessionID> = []
@@ -12,14 +12,16 @@ extension AppendList {
 
     package static func makeAux(configuration: MachineConfiguration) -> Watch { Watch() }
 
-    /// Handles an auxiliary event. A call returns the member's last applied index.
+    /// Handles an event for the member's non-replicated auxiliary state. For a `.call` event, returns the member's last
+    /// applied index.
     package func handle(
         _ event: AuxEvent<Int64>, aux: inout Watch, at context: AuxContext, effects: inout Effects
     ) -> Int64? {
         switch event {
         case .call: return Int64(context.index.rawValue)
         case .cast(let number):
-            // No command has such an element, so nothing waits for it.
+            // Use an element that no client command has, so that applying this echo command has no effect on the
+            // pending echoes.
             effects.tryAppend(Command(key: Command.echo, element: UInt64(bitPattern: -1 - abs(number % 1_000))))
             watch(&aux, &effects)
         case .down(let session, _): aux.sessions.remove(session)
@@ -30,7 +32,7 @@ extension AppendList {
         return nil
     }
 
-    /// Replaces the member's monitors with those of the replicated state.
+    /// Replaces the member's local monitors with monitors for the nodes and sessions listed in the replicated state.
     private func watch(_ aux: inout Watch, _ effects: inout Effects) {
         for node in aux.nodes.keys.sorted() { effects.demonitorForAux(node) }
         for session in aux.sessions.sorted() { effects.demonitorForAux(session) }

@@ -3,17 +3,18 @@ import FlotillaWire
 import NIOCore
 
 /// A state machine for tests that keeps a list of numbers for each key. Commands append a number, and queries read a
-/// whole list. A read shows the order of all appends, so no error stays hidden.
+/// whole list. A read shows the order of all appends, which exposes any lost, duplicated or reordered command.
 ///
-/// Every append also emits effects: timers, messages and commands of the machine's own (`ListEffects`).
+/// Every append also emits effects: timers, messages, and commands that the state machine submits itself (see
+/// `ListEffects`).
 package struct AppendList: StateMachine {
     /// Appends a number to the list of a key.
     package struct Command: WireCodable, Equatable {
         package var key: UInt64
         package var element: UInt64
 
-        /// Reserved keys. `echo` marks a command that the machine appends itself for an element. `misread` reports that
-        /// a command read back from the log differed from the original.
+        /// Reserved keys. `echo` marks a command that the state machine submits itself in response to an append.
+        /// `misread` marks a command that reports that an entry read back from the log differed from the original.
         static let echo = UInt64.max
         static let misread = UInt64.max - 1
 
@@ -54,7 +55,7 @@ package struct AppendList: StateMachine {
         }
     }
 
-    /// Asks for the list of a key.
+    /// A query that returns the list stored under a key.
     package struct Query: WireCodable, Equatable {
         package var key: UInt64
 
@@ -64,7 +65,7 @@ package struct AppendList: StateMachine {
         package init(from reader: inout WireReader) throws(WireError) { key = try reader.integer() }
     }
 
-    /// A whole list.
+    /// The result of a query: all elements of one list.
     package struct Answer: WireCodable, Equatable {
         package var elements: [UInt64]
 
@@ -84,13 +85,15 @@ package struct AppendList: StateMachine {
     }
 
     private var lists: [UInt64: [UInt64]] = [:]
-    /// A hash of each command's index and machine version. It differs if members apply a command at different versions.
+    /// A hash of each command's log index and state machine version. The hash differs between members that apply a
+    /// command at different versions.
     private var digest: UInt64 = 0
     private var listEffects = ListEffects()
 
     package init(configuration: MachineConfiguration) {}
 
-    /// Appends, and replies with the length of the list.
+    /// Appends the command's element and replies with the new length of the list. Commands with a reserved key reply
+    /// with 0.
     package mutating func apply(_ command: Command, at context: ApplyContext, effects: inout Effects) -> Int64 {
         digest =
             (digest ^ context.index.rawValue << 8 ^ UInt64(context.machineVersion.rawValue)) &* 0x9e37_79b9_7f4a_7c15
@@ -117,7 +120,7 @@ package struct AppendList: StateMachine {
         }
     }
 
-    /// The nodes and the sessions that it watches, in order.
+    /// The nodes that the state machine monitors, in sorted order. `watchedSessions` lists the monitored sessions.
     var watchedNodes: [NodeName] { listEffects.nodes.keys.sorted().map(ListEffects.name) }
     var watchedSessions: [SessionID] { listEffects.sessions.sorted().map { SessionID($0) } }
 
@@ -125,7 +128,7 @@ package struct AppendList: StateMachine {
         if role == .leader { listEffects.emitAgain(&effects) }
     }
 
-    /// Metrics that show what the machine waits for, and which events it has received.
+    /// Metrics that show which timers and commands the state machine is waiting for, and the state of its monitors.
     package var overview: [NamedValue] {
         [
             NamedValue(Self.digestName, digest),
@@ -140,10 +143,11 @@ package struct AppendList: StateMachine {
     package static let versions: ClosedRange<MachineVersion> = 0...3
     package static let hasComparableSnapshots = true
     package static let digestName = "list_digest"
-    /// How many timers and commands of its own it waits for.
+    /// The name of the metric that counts the timers and self-submitted commands that the state machine is waiting for.
     package static let waitingName = "list_waiting"
     package static let misreadsName = "list_misreads"
-    /// The metrics for each watched session, and for each watched node by its last reported state.
+    /// The names of the metrics that list each monitored session, and each monitored node that was last reported as up
+    /// or down.
     package static let sessionName = "list_watched_session"
     package static let nodeUpName = "list_node_up"
     package static let nodeDownName = "list_node_down"
@@ -154,13 +158,16 @@ package struct AppendList: StateMachine {
 }
 
 extension AppendList {
-    /// Small, so that a snapshot of a few lists has more than one piece.
+    /// The target size of a snapshot chunk. The size is small so that even a snapshot of a few lists has several
+    /// chunks.
     private static let pieceBytes = 256
 
-    /// The key under which snapshots store the digest. The parts of `ListEffects` use the keys after it.
+    /// The reserved key under which snapshots store `digest`. The elements of `ListEffects.parts` use the keys that
+    /// follow.
     private static let digestKey = UInt64.max - 15
 
-    /// The lists in the order of their keys: 8 bytes key, 4 bytes count and the elements of each.
+    /// Returns a snapshot that contains the lists in key order. Each list is encoded as an 8-byte key, a 4-byte count
+    /// and the elements.
     package func snapshot() -> StateSnapshot? {
         var lists = lists
         if digest != 0 { lists[Self.digestKey] = [digest] }

@@ -3,10 +3,10 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 
-/// Records the state of each cluster's machine after each entry, from the first member to apply it. State machine
-/// safety (Ongaro and Ousterhout 2014, figure 3) requires all other members to reach the same state.
+/// Records a hash of each cluster's state after each entry, taken from the first member that applies the entry. State
+/// machine safety (Ongaro and Ousterhout 2014, figure 3) requires all other members to reach the same state.
 ///
-/// Sendable without a lock because a world lives on one thread.
+/// `@unchecked Sendable` is safe because a simulation runs on one thread.
 package final class ApplyLedger: @unchecked Sendable {
     private struct Line {
         var chain: UInt64
@@ -20,7 +20,8 @@ package final class ApplyLedger: @unchecked Sendable {
     /// The member whose `DivergingCounter` miscounts, if there is one.
     var errant: DivergingCounter.Place?
 
-    /// How long a machine takes for a query, and how long each node has computed in its current turn.
+    /// The simulated time that a state machine takes for one query. `worked` holds the time that each node has spent on
+    /// queries in its current event-loop turn.
     var queryNanoseconds: UInt64 = 0
     var worked: [Int: UInt64] = [:]
 
@@ -49,7 +50,7 @@ package final class ApplyLedger: @unchecked Sendable {
 
     /// Checks the state that a node has restored from a snapshot at `index`.
     func restored(_ cluster: String, _ index: LogIndex, chain: UInt64, by owner: Int) {
-        // Index zero gives a position that no line has.
+        // Index zero wraps around to position -1, which the bounds check below rejects.
         let position = Int(truncatingIfNeeded: index.rawValue &- 1)
         guard let lines = lines[cluster], lines.indices.contains(position) else {
             return fail("node \(owner + 1) restores \(cluster) at entry \(index), which nobody has applied")
@@ -60,12 +61,13 @@ package final class ApplyLedger: @unchecked Sendable {
                 + "\(lines[position].owner + 1) had there")
     }
 
-    /// Returns the state machines of a node, wrapped in `AuditedMachine`. `DivergingCounter` and `Ballast` are not audited.
+    /// Returns the registry of state machines for the node numbered `owner`. All state machines except
+    /// `DivergingCounter` and `Ballast` are wrapped in `AuditedMachine`.
     ///
     /// - Parameters:
-    ///   - highest: the newest version that the node has of any machine.
-    ///   - absent: a machine that the node does not have.
-    ///   - outgrown: a machine of which it has only version 1.
+    ///   - highest: The newest version of any state machine that the node can run.
+    ///   - absent: The name of a state machine that the node lacks.
+    ///   - outgrown: The name of a state machine of which the node can run only version 1.
     package func machines(
         of owner: Int, highest: MachineVersion = 0, without absent: String? = nil, outgrowing outgrown: String? = nil
     ) -> MachineRegistry {
@@ -81,7 +83,8 @@ package final class ApplyLedger: @unchecked Sendable {
             let versions = name == outgrown ? 1...1 : 0...(newest[name] ?? 0)
             watched.register(name, versions: versions) { [plain, self] configuration in
                 let machine = try plain.makeMachine(named: name, configuration: configuration)
-                // Clusters that share a name differ in their settings, and the first has none.
+                // Add a checksum of the settings to the ledger's key, to distinguish clusters that reuse a name. Such
+                // clusters have different settings, and the first cluster's settings are empty.
                 let checksum = configuration.settings.withUnsafeReadableBytes { Checksum.crc32c($0) }
                 let mark = configuration.settings.readableBytes > 0 ? "'\(checksum)" : ""
                 return AuditedMachine(

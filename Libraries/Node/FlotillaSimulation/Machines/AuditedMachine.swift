@@ -2,18 +2,18 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-/// Wraps a state machine. After each entry, it compares a hash of all entries and replies so far (the chain) with that
-/// of the other members at the same entry.
+/// A wrapper that checks a state machine for divergence. After each entry, the wrapper compares a running hash of all
+/// entries and replies (the *chain*) with the hash that other members had at the same entry.
 final class AuditedMachine: WrappedMachine {
     private let cluster: String
     private let ledger: ApplyLedger
     private let owner: Int
     private var last: LogIndex = .zero
     private var chain: UInt64 = 0
-    /// Whether a restore is in progress: the first piece of a snapshot has arrived, but `finishRestore` has not run.
+    /// Whether a restore is in progress: the first chunk of a snapshot has arrived, but `finishRestore` has not run.
     private var isRestoring = false
 
-    /// The versions that this node is allowed to run. The wrapped machine may support more.
+    /// The versions that this node is allowed to run. The wrapped state machine may support more.
     private let runnable: ClosedRange<MachineVersion>
 
     init(
@@ -39,7 +39,8 @@ final class AuditedMachine: WrappedMachine {
         throw MachineFailure(index: place.index, needs: needed, of: runnable)
     }
 
-    /// Returns the first entry that switches the cluster to a version that this node can't run.
+    /// Returns the first entry that switches the cluster to a state machine version that this node cannot run, or `nil`
+    /// if there is none.
     private func firstBeyond(
         _ entries: ByteBuffer
     ) -> (place: (index: LogIndex, offset: Int), version: MachineVersion)? {
@@ -60,7 +61,8 @@ final class AuditedMachine: WrappedMachine {
     private func applyRun(
         _ entries: ByteBuffer, version: inout MachineVersion, replies: inout Replies?, effects: inout Effects
     ) throws(MachineFailure) -> (index: LogIndex, term: Term) {
-        // Replies are compared too, so they are produced even if no client waits for them.
+        // Always collect replies, even if no client is waiting for them, because they are part of the hash that members
+        // compare.
         let areKept = replies?.areKept ?? false
         var all = areKept ? replies : Replies()
         let before = all?.ends.count ?? 0
@@ -75,11 +77,13 @@ final class AuditedMachine: WrappedMachine {
         return reached
     }
 
-    /// How many entries the release cursor lags behind. Older entries may be discarded.
+    /// The number of entries by which the release cursor trails the last applied entry. Entries up to the cursor may be
+    /// compacted.
     private static let cursorLag: UInt64 = 8
 
-    /// Asks for a checkpoint after each run of entries, which becomes a snapshot some entries later. The kernel decides
-    /// how often it takes one.
+    /// Requests a checkpoint after each batch of applied entries, and advances the release cursor so that the
+    /// checkpoint can become a snapshot a few entries later. The kernel decides how many of the requested checkpoints
+    /// it takes.
     private func requestSnapshots(_ effects: inout Effects) {
         effects.checkpoint(at: last)
         if last.rawValue > Self.cursorLag { effects.releaseCursor(at: LogIndex(last.rawValue - Self.cursorLag)) }
@@ -135,7 +139,8 @@ final class AuditedMachine: WrappedMachine {
 
     // MARK: Snapshots
 
-    /// Returns a snapshot whose first piece holds the last index and the chain. The wrapped machine's pieces follow.
+    /// Returns a snapshot whose first chunk holds the last applied index and the running hash. The wrapped state
+    /// machine's chunks follow.
     override func freeze() -> StateSnapshot? {
         guard let snapshot = machine.freeze() else { return nil }
         let (last, chain) = (last, chain)

@@ -3,16 +3,16 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 
-/// A counter that sometimes miscounts on one node, like a nondeterministic machine or corrupted memory.
+/// A counter that sometimes miscounts on one node, to simulate a nondeterministic state machine or corrupted memory.
 struct DivergingCounter: StateMachine {
     static let name = "errant"
     static let hasComparableSnapshots = true
 
-    /// Which member miscounts, and when.
+    /// Identifies the member whose counter miscounts, and how often it does so.
     struct Place {
         var cluster: ClusterName
         var owner: Int
-        /// It miscounts at each entry whose index is a multiple of this; `nil` for never.
+        /// The member miscounts at each log index that is a multiple of this value, or never if the value is `nil`.
         var pause: UInt64?
     }
 
@@ -23,7 +23,8 @@ struct DivergingCounter: StateMachine {
 
     init(configuration: MachineConfiguration) { self.init(configuration, owner: 0, ledger: ApplyLedger()) }
 
-    /// Creates the machine of one node's member. The ledger says whether it miscounts.
+    /// Creates the state machine for the member on node `owner`. `ledger.errant` determines whether this member
+    /// miscounts.
     init(_ configuration: MachineConfiguration, owner: Int, ledger: ApplyLedger) {
         cluster = configuration.cluster
         self.owner = owner

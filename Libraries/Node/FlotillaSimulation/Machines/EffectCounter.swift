@@ -3,14 +3,15 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 
-/// A counter without snapshots whose commands have effects on each member. Version 1 can also subtract.
+/// A counter that does not support snapshots, and whose commands emit effects that run on every member. Version 1 also
+/// accepts negative amounts.
 struct EffectCounter: StateMachine {
     static let versions: ClosedRange<MachineVersion> = 0...1
 
-    /// The metric that counts the applied commands that members appended themselves.
+    /// The name of the metric that counts the applied commands that members submitted through an effect.
     static let echoesName = "herald_echoes"
 
-    /// The machine halts with this error if a node has carried out an effect that exceeds a limit.
+    /// The error with which the state machine halts if a node has executed an over-limit effect instead of dropping it.
     private struct NotDropped: Error {}
 
     private var sum: Int64 = 0
@@ -26,7 +27,8 @@ struct EffectCounter: StateMachine {
         return command
     }
 
-    /// Each member calls a handler with the index of the command, and appends a command that adds nothing.
+    /// Adds the command's amount. For a nonzero amount, also makes each member call a handler with the command's index
+    /// and submit a command that adds zero.
     mutating func apply(_ command: Counter.Command, at context: ApplyContext, effects: inout Effects) throws -> Int64 {
         guard command.annotation.readableBytes == 0 else { throw NotDropped() }
         guard command.amount != 0 else {

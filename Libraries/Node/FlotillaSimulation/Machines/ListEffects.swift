@@ -1,45 +1,48 @@
 import FlotillaMachine
 import FlotillaWire
 
-/// Emits the effects of `AppendList`, and tracks those whose results it still waits for.
+/// Emits the effects of `AppendList`, and tracks the effects whose results have not arrived yet.
 ///
-/// Every result arrives eventually, even if leaders change. So once the appends stop, nothing stays pending, and only
-/// live sessions and the nodes are still watched.
+/// Every result must arrive eventually, even if the leader changes. Once the appends stop, no timer or command should
+/// therefore stay pending, and only nodes and live sessions should still be monitored.
 struct ListEffects {
-    /// A command of the machine's own that it waits for.
+    /// A command that the state machine has submitted itself in response to an append, and that has not been applied
+    /// yet.
     private struct Echo {
-        /// The log index of the command that caused the echo.
+        /// The log index of the append that caused this self-submitted command.
         var place: LogIndex
-        /// The withheld reply to that command; 0 if it was not withheld.
+        /// The reply to the append, which is deferred until this self-submitted command is applied, or 0 if the reply
+        /// was not deferred.
         var reply: UInt64
     }
 
-    /// The keys whose timers run.
+    /// The list keys that have a running timer.
     private(set) var timers: Set<UInt64> = []
-    /// The sessions that it watches.
+    /// The sessions that the state machine monitors.
     private(set) var sessions: Set<UInt64> = []
-    /// The nodes that it watches, by number, and whether each was last reported as up.
+    /// The nodes that the state machine monitors, by number, and whether each was last reported as up.
     private(set) var nodes: [UInt64: Bool] = [:]
     /// The log index of the last command for each key.
     private var places: [UInt64: LogIndex] = [:]
-    /// The pending echoes, by element.
+    /// The self-submitted commands that have not been applied yet, keyed by the appended element that caused each.
     private var echoes: [UInt64: Echo] = [:]
     /// How many commands differed from the original when they were read back from the log.
     private(set) var misreads: UInt64 = 0
 
-    /// How many commands of its own it waits for.
+    /// The number of self-submitted commands that have not been applied yet.
     var echoCount: Int { echoes.count }
 
     private static let timer = Duration.milliseconds(150)
     private static let handler = "appended"
-    /// How many node names it uses. Some worlds have fewer nodes, and the missing ones count as down.
+    /// The number of nodes that the state machine may monitor, named `n1` to `n7`. In simulations with fewer nodes, the
+    /// missing nodes are reported as down.
     static let nodeNumbers: UInt64 = 7
 
     // MARK: Emitting effects
 
     /// Emits the effects for a number that was appended to a list, which now has `length` elements.
     ///
-    /// - Parameter previous: the command before it for the same key.
+    /// - Parameter previous: The preceding command for the same key.
     mutating func appended(
         _ command: AppendList.Command, length: Int, after previous: AppendList.Command?, at context: ApplyContext,
         effects: inout Effects
@@ -64,7 +67,7 @@ struct ListEffects {
             effects.demonitor(Self.name(of: node))
         }
         let place = places.updateValue(context.index, forKey: command.key)
-        // Each effect applies to only some of the numbers, so that the effects occur in every order.
+        // Each kind of effect is emitted for only some elements, so that the kinds occur in varying orders.
         if command.element % 4 == 1, let place, let previous { Self.check(previous, at: place, &effects) }
         if command.element % 4 == 2 { effects.call(Self.handler, Int64(command.element)) }
         if command.element % 8 == 3 { effects.tellAux(Int64(command.element)) }
@@ -80,13 +83,14 @@ struct ListEffects {
     /// Reads a command back from the log and compares it with the original.
     private static func check(_ command: AppendList.Command, at place: LogIndex, _ effects: inout Effects) {
         effects.readLog([place]) { entries, effects in
-            // An entry that a snapshot covers may be gone. One that doesn't decode counts as a misread.
+            // Skip an entry that has been compacted away. Report an entry that differs or cannot be decoded.
             guard let entry = entries[0], (try? AppendList.Command(wholePiece: entry)) != command else { return }
             effects.append(AppendList.Command(key: AppendList.Command.misread, element: command.element))
         }
     }
 
-    /// Emits the pending effects again, because a new leader knows nothing of earlier ones.
+    /// Emits the pending effects again. Called on a new leader, which does not inherit the previous leader's timers and
+    /// monitors.
     func emitAgain(_ effects: inout Effects) {
         for key in timers.sorted() { effects.setTimer("\(key)", after: Self.timer) }
         for session in sessions.sorted() { effects.monitor(SessionID(session)) }
@@ -103,7 +107,8 @@ struct ListEffects {
 
     // MARK: Results
 
-    /// A command of the machine's own was applied, maybe not for the first time.
+    /// Handles the application of a self-submitted command, and sends the deferred reply if there is one. Duplicates
+    /// are ignored.
     mutating func echoed(_ element: UInt64, _ effects: inout Effects) {
         guard let echo = echoes.removeValue(forKey: element), echo.reply > 0 else { return }
         effects.reply(to: echo.place, Int64(echo.reply))
@@ -123,14 +128,14 @@ struct ListEffects {
     }
 
     private mutating func told(_ node: NodeName, isUp: Bool) {
-        // An event may still arrive for a node that is no longer watched.
+        // Ignore a late event for a node that is no longer monitored.
         guard let number = UInt64(node.description.dropFirst()), nodes[number] != nil else { return }
         nodes[number] = isUp
     }
 
     // MARK: Snapshots
 
-    /// The whole state as lists of numbers, the form in which the machine's snapshots store it.
+    /// The whole state encoded as lists of numbers, which is the form that `AppendList`'s snapshots store.
     var parts: [[UInt64]] {
         [
             timers.sorted(), sessions.sorted(),

@@ -3,7 +3,8 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 
-/// A counter that never replies to a command that adds nothing, like a lock that nobody releases.
+/// A counter that never replies to a command that adds zero. Such a command behaves like a request for a lock that is
+/// never released.
 struct SilentCounter: StateMachine {
     static let name = "withholder"
 

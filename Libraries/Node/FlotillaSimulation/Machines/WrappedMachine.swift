@@ -2,7 +2,7 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-/// Passes all calls on to another machine, except `apply`.
+/// A base class that forwards all calls except `apply` to another state machine.
 package class WrappedMachine: HostedMachine {
     package let machine: HostedMachine
 
@@ -46,7 +46,7 @@ package class WrappedMachine: HostedMachine {
     package override var historyBytes: Int { machine.historyBytes }
 }
 
-/// A machine to which a closure applies the entries.
+/// A state machine wrapper that delegates `apply` to a closure.
 package final class InterceptedMachine: WrappedMachine {
     package typealias Apply = (ByteBuffer, inout MachineVersion, inout Replies?, inout Effects) throws(MachineFailure)
         -> (index: LogIndex, term: Term)

@@ -1,16 +1,16 @@
 import NIOCore
 
-/// The speed of one direction between two hosts. All their connections share it.
+/// A bandwidth limit on the traffic from one host to another, shared by all connections between the two hosts.
 struct Bandwidth {
     private let bytesPerSecond: Int
-    /// When the last packet will have left.
+    /// The time at which the last queued packet will have been transmitted.
     private var busyUntil: UInt64 = 0
 
     init(bytesPerSecond: Int) { self.bytesPerSecond = bytesPerSecond }
 
-    /// Cuts bytes into packets of at most 10 ms, and queues them behind all earlier ones.
+    /// Splits bytes into packets that each take at most 10 ms to transmit, and queues them after all earlier packets.
     ///
-    /// - Returns: each packet, and how many nanoseconds pass until it has left.
+    /// - Returns: Each packet, with the number of nanoseconds until it has been transmitted.
     mutating func packets(of bytes: ByteBuffer, at now: UInt64) -> [(bytes: ByteBuffer, wait: UInt64)] {
         var packets: [(bytes: ByteBuffer, wait: UInt64)] = []
         var rest = bytes

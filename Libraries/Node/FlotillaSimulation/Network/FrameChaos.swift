@@ -1,24 +1,24 @@
 import FlotillaWire
 import NIOCore
 
-/// Faults of single messages between servers that TCP would never cause: loss, duplication and reordering.
+/// Faults of individual messages between members that TCP would never cause: loss, duplication and reordering.
 ///
-/// Only consensus messages are affected, because Raft must tolerate this on any transport. The rest of the protocol
+/// Only Raft messages are affected, because Raft must tolerate these faults on any transport. The rest of the protocol
 /// between nodes relies on ordered connections.
 package struct FrameChaos: Equatable, Sendable {
     /// How many messages in a thousand are lost.
     package var lossPerMille = 0
-    /// How many in a thousand come a second time, some time later.
+    /// The probability, per thousand, that a message is delivered a second time after a delay.
     package var repeatPerMille = 0
-    /// How many in a thousand are overtaken by later ones.
+    /// The probability, per thousand, that a message is delayed so that later messages overtake it.
     package var latePerMille = 0
-    /// How late, in nanoseconds.
+    /// The range of delays for reordered and duplicated messages, in nanoseconds.
     package var lateness: ClosedRange<UInt64> = 1_000_000...300_000_000
 
     /// The host whose messages are affected; `nil` for all nodes.
     package var sender: Int?
 
-    /// No chaos.
+    /// Creates a value with no message faults enabled.
     package init() {}
 
     var isCalm: Bool { lossPerMille == 0 && repeatPerMille == 0 && latePerMille == 0 }

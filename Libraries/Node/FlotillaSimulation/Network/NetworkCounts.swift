@@ -1,4 +1,4 @@
-/// What the network has done, for the report.
+/// Counts of the simulated network's traffic and faults, for the simulation report.
 package struct NetworkCounts: Equatable, Sendable {
     package var connections: UInt64 = 0
     package var closed: UInt64 = 0

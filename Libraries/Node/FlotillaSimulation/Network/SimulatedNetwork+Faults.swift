@@ -1,8 +1,8 @@
 import NIOCore
 
-/// What goes wrong with a network.
+/// The faults that can be injected into the simulated network.
 extension SimulatedNetwork {
-    /// Closes the connections of a process that has ended, as its operating system would.
+    /// Resets the connections of a process that has exited, as its operating system would.
     package func processEnded(_ host: Int) {
         listeners[host] = nil
         for end in ends where end.host == host && end.isOpen { abort(end, reason: "connection reset by peer") }
@@ -20,7 +20,7 @@ extension SimulatedNetwork {
         }
     }
 
-    /// A host has power again: what is sent to it from now on is answered.
+    /// Records that a host has power again, and delivers the traffic that was held back while the host was off.
     package func powerReturned(_ host: Int) {
         darkHosts.remove(host)
         for end in ends where end.host == host { planArrival(at: end) }
@@ -29,7 +29,7 @@ extension SimulatedNetwork {
     /// Blocks all traffic from one host to another. Each call needs its own `unblock`.
     package func block(from: Int, to: Int) { blocked[Direction(from: from, to: to), default: 0] += 1 }
 
-    /// Takes back one `block`.
+    /// Undoes one call of `block`. Traffic resumes when no block remains.
     package func unblock(from: Int, to: Int) {
         let direction = Direction(from: from, to: to)
         let count = (blocked[direction] ?? 1) - 1
@@ -41,17 +41,18 @@ extension SimulatedNetwork {
         }
     }
 
-    /// Makes everything from one host to another slower by so many nanoseconds; 0 ends it.
+    /// Adds a fixed delay to all traffic from one host to another. A delay of 0 removes the fault.
     package func slow(from: Int, to: Int, by nanoseconds: UInt64) {
         extraLatency[Direction(from: from, to: to)] = nanoseconds == 0 ? nil : nanoseconds
     }
 
-    /// Makes each packet from one host to another slower by up to so many nanoseconds; 0 ends it. They stay in order.
+    /// Adds a random delay of up to `nanoseconds` to each packet from one host to another. Packets stay in order. A
+    /// limit of 0 removes the fault.
     package func delay(from: Int, to: Int, upTo nanoseconds: UInt64) {
         lateness[Direction(from: from, to: to)] = nanoseconds == 0 ? nil : nanoseconds
     }
 
-    /// Breaks all connections between two hosts now, in the middle of whatever is on its way.
+    /// Resets all connections between two hosts immediately. Data in flight may be delivered in part.
     package func reset(_ left: Int, _ right: Int) {
         let concerned = ends.filter { $0.isOpen && $0.host == left && $0.other?.host == right }
         for end in concerned {
@@ -72,6 +73,6 @@ extension SimulatedNetwork {
         if length > 0, let part = bytes.readSlice(length: length) { end.party?.received(part, on: end) }
     }
 
-    /// Whether nothing passes from one host to another.
+    /// Returns whether traffic from one host to another is blocked.
     package func isCut(_ from: Int, _ to: Int) -> Bool { blocked[Direction(from: from, to: to)] != nil }
 }

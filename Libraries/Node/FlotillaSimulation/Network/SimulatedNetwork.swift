@@ -2,14 +2,14 @@ import DequeModule
 import FlotillaWire
 import NIOCore
 
-/// The simulated network: ordered, TCP-like connections between hosts, and their faults.
+/// The simulated network, which provides ordered, TCP-like connections between hosts and injects faults into them.
 ///
-/// Data arrives in order, or the connection ends. A blocked direction holds the data in flight until it is unblocked,
-/// as retransmission would. Neither end is notified.
+/// Data arrives in order unless the connection is closed. A blocked direction holds the data in flight until the
+/// direction is unblocked, as retransmission would. Neither end is notified of a block.
 package final class SimulatedNetwork {
     /// How the network behaves apart from planned faults.
     package struct Settings: Equatable, Sendable {
-        /// How long a packet takes, in nanoseconds.
+        /// The range of a packet's one-way latency, in nanoseconds.
         package var latency: ClosedRange<UInt64> = 50_000...500_000
         /// How many packets in a thousand are lost on the way and sent again.
         package var retransmissionsPerMille = 0
@@ -17,11 +17,11 @@ package final class SimulatedNetwork {
         package var retransmissionDelay: ClosedRange<UInt64> = 200_000_000...400_000_000
         /// How many packets in a thousand arrive in two parts.
         package var splitsPerMille = 50
-        /// How many bytes of one direction of a connection the sockets and proxies on its way hold together.
+        /// The total buffer capacity, in bytes, of the sockets and proxies in one direction of a connection.
         package var bufferBytes = 128 << 10
         package var chaos = FrameChaos()
 
-        /// A network without faults.
+        /// Creates the default settings, in which no packet or message is lost.
         package init() {}
     }
 
@@ -41,15 +41,15 @@ package final class SimulatedNetwork {
     var listeners: [Int: Listener] = [:]
     /// Hosts without power. They receive nothing and send nothing.
     var darkHosts: Set<Int> = []
-    /// How many faults block a direction.
+    /// For each direction between two hosts, the number of active faults that block it.
     var blocked: [Direction: Int] = [:]
     var extraLatency: [Direction: UInt64] = [:]
     /// The maximum extra delay in each direction. The delay is drawn for each packet.
     var lateness: [Direction: UInt64] = [:]
-    /// The directions whose speed is limited.
+    /// The bandwidth limit of each direction that has one.
     private var bandwidths: [Direction: Bandwidth] = [:]
     private var sentBytes: [Direction: Int] = [:]
-    /// All ends, in the order in which they were made.
+    /// The ends of all connections, in order of creation.
     var ends: [ConnectionEnd] = []
     private var connectionNumber: UInt64 = 0
     package internal(set) var counts = NetworkCounts()
@@ -64,12 +64,12 @@ package final class SimulatedNetwork {
         lateRandom = .of("late links", seed: seed)
     }
 
-    /// Lets a host take connections, or stop taking them.
+    /// Sets the closure that accepts connections to a host. If `listener` is `nil`, the host refuses connections.
     package func listen(_ host: Int, _ listener: Listener?) { listeners[host] = listener }
 
     // MARK: Connecting
 
-    /// How long a connection attempt waits for an answer, in nanoseconds.
+    /// The timeout of a connection attempt, in nanoseconds.
     static let patience: UInt64 = 2_000_000_000
 
     /// Connects one host to another. Calls `done` with the dialler's end, or with `nil` on failure.
@@ -94,7 +94,8 @@ package final class SimulatedNetwork {
             ends.append(far)
             counts.connections += 1
             scheduler.after(back) {
-                // If the dialler has ended meanwhile, reset the connection so that the far end notices.
+                // If the dialling process or client has terminated in the meantime, reset the connection so that the
+                // far end notices.
                 if party.isGone, near.isOpen { self.abort(near, reason: "connection reset by peer") }
                 done(near.isOpen ? near : nil)
             }
@@ -109,18 +110,18 @@ package final class SimulatedNetwork {
 
     // MARK: Sending
 
-    /// Limits the speed from one host to another.
+    /// Limits the bandwidth from one host to another.
     package func limit(from: Int, to: Int, bytesPerSecond: Int) {
         bandwidths[Direction(from: from, to: to)] = Bandwidth(bytesPerSecond: bytesPerSecond)
     }
 
-    /// How many bytes one host has sent to another since their speed was limited.
+    /// Returns the number of bytes that one host has sent to another since the bandwidth between them was limited.
     package func bytesSent(from: Int, to: Int) -> Int { sentBytes[Direction(from: from, to: to)] ?? 0 }
 
-    /// How many bytes that were sent from an end have found no room in the buffers yet.
+    /// Returns the number of bytes sent from `end` that do not fit into the connection's buffers yet.
     func backlog(of end: ConnectionEnd) -> Int { max(0, (end.other?.arrivingBytes ?? 0) - settings.bufferBytes) }
 
-    /// Sends whole frames.
+    /// Sends bytes from one end of a connection to the other. `bytes` must consist of complete frames.
     package func send(_ bytes: ByteBuffer, from end: ConnectionEnd) {
         guard end.isOpen, let other = end.other, bytes.readableBytes > 0 else { return }
         monitor(bytes, end.host, other.host)
@@ -139,12 +140,12 @@ package final class SimulatedNetwork {
         if calm.readableBytes > 0 { enqueue(calm, to: other) }
     }
 
-    /// Nodes have numbers below this one, clients from it on.
+    /// The lowest host number of a client. Nodes have lower host numbers.
     package static let clientsStart = 100
 
-    /// Decides at random whether a message is lost, repeated or delayed.
+    /// Decides at random whether a message is lost, duplicated or delayed.
     ///
-    /// - Returns: whether it was lost or delayed, so that the caller must not send it.
+    /// - Returns: `true` if the message was lost or delayed, in which case the caller must not send it.
     private func disturb(_ frame: ByteBuffer, to end: ConnectionEnd) -> Bool {
         let chaos = settings.chaos
         if chaosRandom.chance(perMille: chaos.lossPerMille) {
@@ -203,7 +204,8 @@ package final class SimulatedNetwork {
 
     private func arrive(at end: ConnectionEnd) {
         guard let other = end.other, !end.arriving.isEmpty else { return }
-        // Blocked data waits. `unblock` and `powerReturned` schedule its arrival again.
+        // Leave the data queued while the direction is blocked or the host is off. `unblock` and `powerReturned`
+        // reschedule the delivery.
         if isCut(other.host, end.host) { return }
         if darkHosts.contains(end.host) { return }
         let cargo = end.arriving.removeFirst().cargo
@@ -226,7 +228,8 @@ package final class SimulatedNetwork {
 
     // MARK: Closing
 
-    /// Closes an end. The other side first receives everything that was sent from it.
+    /// Closes one end of a connection. The other end receives all data that was already sent before it is notified of
+    /// the close.
     package func close(_ end: ConnectionEnd) {
         guard end.isOpen else { return }
         end.isOpen = false
@@ -240,7 +243,8 @@ package final class SimulatedNetwork {
         forgetDeadEnds()
     }
 
-    /// Resets a connection, as the system does for a dead process. Data that it already sent arrives first.
+    /// Resets a connection, as the operating system does when a process dies. Data that was already sent from `end`
+    /// arrives before the reset.
     func abort(_ end: ConnectionEnd, reason: String) {
         end.isOpen = false
         end.party = nil
@@ -267,7 +271,7 @@ package final class SimulatedNetwork {
         for end in dead { end.other = nil }
     }
 
-    /// Breaks all reference cycles at the end of a world.
+    /// Discards all connections and listeners to break reference cycles. Called at the end of a simulation.
     package func forgetAll() {
         for end in ends {
             end.other = nil

@@ -1,6 +1,7 @@
 import FlotillaWire
 
-/// Draws the faults of a seed. It first picks which kinds occur and how often, and then each fault and its time.
+/// Generates the random faults for a seed. The generator first picks which kinds of faults occur and how often, and
+/// then picks each fault and its time.
 struct FaultDrawer {
     private typealias Maker = (inout FaultDrawer) -> Fault
 
@@ -12,7 +13,7 @@ struct FaultDrawer {
         self.options = options
     }
 
-    /// The faults in the order of their times.
+    /// Returns the generated faults in chronological order.
     mutating func draw() -> [PlannedFault] {
         let makers = drawKinds()
         guard !makers.isEmpty else { return [] }
@@ -22,7 +23,8 @@ struct FaultDrawer {
         while time < options.activeNanoseconds, faults.count < 200 {
             let maker = random.pick(makers)
             faults.append(PlannedFault(number: faults.count, time: time, fault: maker(&self)))
-            // Changes of members sometimes come faster than they can be committed.
+            // Sometimes schedule the next fault within 2 ms of a membership change, so that changes arrive faster than
+            // they can be committed.
             let isChange = ["member added", "member removed"].contains(faults[faults.count - 1].fault.kind)
             let isFast = isChange && random.chance(perMille: 500)
             time += random.time(0...(isFast ? 2_000_000 : 2 * pause))
@@ -30,7 +32,8 @@ struct FaultDrawer {
         return faults
     }
 
-    /// Picks about half of all kinds, different ones for each seed. A kind that is listed twice occurs twice as often.
+    /// Picks a random subset of the fault kinds, about half on average. A kind that is listed twice occurs twice as
+    /// often.
     private mutating func drawKinds() -> [Maker] {
         let all: [Maker] = [
             { .kill($0.target(), downFor: $0.short()) },

@@ -1,14 +1,15 @@
 import FlotillaWire
 
-/// Draws the long-lasting faults of a seed: delays of seconds, operations that fail now and then, and nodes with
-/// missing or old state machines.
+/// Generates the long-lasting faults for a seed: delays of seconds, intermittent failures, and nodes with missing or
+/// old state machines.
 ///
-/// They are added to the faults of `FaultDrawer`, and have their own random generator. When they overlap, operations
-/// outlast timeouts. An answer, a read or a job then ends in a later term than it began in.
+/// These faults are added to those of `FaultDrawer`, and use a separate random generator. When they overlap, operations
+/// outlast timeouts, so that a response, a disk read or a storage job can finish in a later term than it began in.
 struct LastingFaultDrawer {
     private typealias Maker = (inout LastingFaultDrawer) -> Fault
 
-    /// The number of the first lasting fault. With separate ranges, neither drawer shifts the numbers of the other.
+    /// The number of the first long-lasting fault. `FaultDrawer` uses lower numbers, so neither generator changes the
+    /// other's numbering.
     static let firstNumber = 1_000
 
     private var random: Randomness
@@ -19,7 +20,7 @@ struct LastingFaultDrawer {
         self.options = options
     }
 
-    /// The faults in the order of their times.
+    /// Returns the generated faults in chronological order.
     mutating func draw() -> [PlannedFault] {
         let makers = drawKinds()
         guard !makers.isEmpty else { return [] }
@@ -34,7 +35,7 @@ struct LastingFaultDrawer {
         return faults
     }
 
-    /// Picks no kind in two of five worlds, and about a third of all kinds in the rest.
+    /// Picks the kinds of long-lasting faults: none in 40% of simulations, and about a third of all kinds in the rest.
     private mutating func drawKinds() -> [Maker] {
         let all: [Maker] = [
             { .lateLink(from: $0.node(), to: $0.node(), upTo: $0.upToSeconds(), for: $0.long()) },
@@ -61,14 +62,14 @@ struct LastingFaultDrawer {
         random.chance(perMille: 500) ? .leader(cluster()) : .node(node())
     }
 
-    /// How many of a thousand operations are affected.
+    /// Returns a random probability, per thousand, with which a fault affects each operation.
     private mutating func share() -> Int { random.pick([5, 50, 200, 400]) }
 
     private mutating func upToSeconds() -> UInt64 {
         random.pick([100_000_000, 1_000_000_000, 4_000_000_000])
     }
 
-    /// A random duration from half a second to 30 seconds, which outlasts the fault phase.
+    /// Returns a random duration between half a second and 30 seconds. The longest durations outlast the fault phase.
     private mutating func long() -> UInt64 {
         random.time(500_000_000...random.pick([2_000_000_000, 8_000_000_000, 30_000_000_000]))
     }

@@ -1,16 +1,16 @@
 /// A node that lacks the state machine of one cluster, from some point in the fault phase until all other faults are
 /// healed.
 ///
-/// Its member of that cluster is halted. The other members go on without it. Neither they nor the other clusters on the
-/// node may be affected.
+/// The node's member of that cluster is halted. The cluster's other members, and the other clusters on the node, must
+/// continue to work.
 package struct NodeWithoutMachine: Equatable, Sendable {
     package var node: Int
-    /// The number of the cluster whose machine is missing.
+    /// The number of the cluster whose state machine is missing.
     package var cluster: Int
-    /// When the node loses the machine, in thousandths of the fault phase.
+    /// The time at which the node loses the state machine, in thousandths of the fault phase.
     package var start: Int
 
-    /// Draws such a node for one seed in five, and returns `nil` for the others.
+    /// Returns a random instance of this fault for one seed in five, and `nil` for the other seeds.
     static func draw(seed: UInt64, nodes: Int, clusters: Int) -> NodeWithoutMachine? {
         var random = Randomness.of("outsider", seed: seed)
         guard random.chance(perMille: 200) else { return nil }
@@ -21,6 +21,6 @@ package struct NodeWithoutMachine: Equatable, Sendable {
 }
 
 extension NodeWithoutMachine: CustomStringConvertible {
-    /// The node, the cluster and the start.
+    /// A description of which node lacks which cluster's state machine, and from when.
     package var description: String { "n\(node + 1) lacks the machine of cluster \(cluster) after \(start) per mille" }
 }

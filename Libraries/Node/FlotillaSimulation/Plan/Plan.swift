@@ -1,14 +1,14 @@
-/// All the input of a simulated world: its options and its faults.
+/// The complete input of a simulation: its options and its faults.
 ///
-/// A seed determines the plan. Leaving faults out changes no other random choice, so a failing run can be shrunk.
+/// A seed determines the plan. Removing faults changes no other random choice, so a failing plan can be minimized.
 package struct Plan: Equatable, Sendable {
     package var seed: UInt64
-    /// The only kind of trial that the world runs; `nil` for any.
+    /// The only kind of scripted scenario (`Trial`) that the simulation runs, or `nil` to allow any kind.
     package var trial: Trial.Kind?
     package var options: WorldOptions
     package var faults: [PlannedFault]
 
-    /// The plan of a seed.
+    /// Generates the plan for a seed.
     package init(seed: UInt64, trial: Trial.Kind? = nil) {
         self.seed = seed
         self.trial = trial
@@ -24,7 +24,7 @@ package struct Plan: Equatable, Sendable {
         faults = (faults + lastingFaults.draw()).sorted { ($0.time, $0.number) < ($1.time, $1.number) }
     }
 
-    /// A plan made by hand.
+    /// Creates a plan from explicit options and faults. `times` gives the time of each fault, which defaults to 0.
     package init(seed: UInt64, options: WorldOptions, faults: [Fault] = [], times: [UInt64] = []) {
         self.seed = seed
         self.options = options

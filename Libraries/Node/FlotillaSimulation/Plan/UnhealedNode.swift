@@ -1,6 +1,6 @@
 /// A node that stays faulty after all other faults are healed. The other nodes must serve without it.
 package struct UnhealedNode: Equatable, Sendable {
-    /// What is wrong with the node.
+    /// The kind of fault that the node has.
     package enum Trouble: String, Equatable, Sendable, CaseIterable {
         case isOff = "is off"
         case isPaused = "stands still"
@@ -10,11 +10,11 @@ package struct UnhealedNode: Equatable, Sendable {
         case hasStalledDisk = "has a disk that stands still"
     }
 
-    /// The node. More often than not, it is the one that leads a cluster at that time.
+    /// The affected node. In 60% of cases, this is the node that hosts a cluster's leader at that time.
     package var target: Fault.Target
     package var trouble: Trouble
 
-    /// Draws such a node for about half of all seeds, and returns `nil` for the others.
+    /// Returns a random instance of this fault for about half of all seeds, and `nil` for the other seeds.
     static func draw(seed: UInt64, nodes: Int, clusters: Int) -> UnhealedNode? {
         var random = Randomness.of("straggler", seed: seed)
         guard random.chance(perMille: 500) else { return nil }
@@ -26,6 +26,6 @@ package struct UnhealedNode: Equatable, Sendable {
 }
 
 extension UnhealedNode: CustomStringConvertible {
-    /// The node and what is wrong with it.
+    /// A description of the affected node and its fault.
     package var description: String { "\(target) \(trouble.rawValue)" }
 }

@@ -1,8 +1,8 @@
 import FlotillaWire
 
 extension WorldOptions {
-    /// A world for one trial of load. It has no faults, and its messages have their real sizes, so that the trial can
-    /// check bytes and latencies.
+    /// Creates the options for a simulation that runs a single load scenario. The simulation has no random faults and
+    /// uses realistic message sizes, so that the scenario can check traffic volumes and latencies.
     init(for kind: Trial.Kind, seed: UInt64) {
         self.init()
         var random = Randomness.of("load", seed: seed)
@@ -11,7 +11,8 @@ extension WorldOptions {
         (clients, activeNanoseconds) = (1, 200_000_000)
         (appendBytes, followerWindowEntries) = (Limits.appendBytes, Limits.followerWindowEntries)
         (commandBytes, walFileBytes, snapshotBytes) = (500 << 10, 2 << 20, 1 << 30)
-        // In half of the worlds, a returning node gets its entries from segments.
+        // In half of the simulations, flush entries early, so that a returning node catches up from the leader's
+        // segments instead of its memory.
         (flushBytes, logFilesBehind) = random.pick([(1, 1), (1 << 20, 20)])
         guard Trial.kindsOfCapacity.contains(kind) else { return }
         commandBytes = 16 << 10
@@ -21,7 +22,8 @@ extension WorldOptions {
         upgrades = true
     }
 
-    /// Draws small budgets, so that the little data of other worlds has to wait, too.
+    /// Randomly lowers the send window and buffer sizes, so that backpressure also occurs with the small data volumes
+    /// of ordinary simulations.
     mutating func drawBudgets(seed: UInt64) {
         var random = Randomness.of("budgets", seed: seed)
         sendWindowBytes = random.pick([500, 4 << 10, sendWindowBytes])
@@ -29,6 +31,6 @@ extension WorldOptions {
         shortFrameBytes = random.pick([0, shortFrameBytes])
     }
 
-    /// Whether the world is one for a trial of load.
+    /// Whether the simulation runs one of the load scenarios in `Trial.kindsOfLoad`.
     var isForLoad: Bool { trials.contains { Trial.kindsOfLoad.contains($0.kind) } }
 }

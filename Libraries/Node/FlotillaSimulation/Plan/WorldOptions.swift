@@ -2,15 +2,15 @@ import FlotillaConsensus
 import FlotillaKernel
 import FlotillaStorage
 
-/// The settings of a world, drawn from its seed. Each seed enables a random subset of the features, so that every
-/// combination occurs sooner or later (swarm testing: Groce and others 2012).
+/// The settings of a simulation, generated from its seed. Each seed enables a random subset of the features, so that
+/// every combination eventually occurs (swarm testing: Groce and others 2012).
 package struct WorldOptions: Equatable, Sendable {
-    /// A cluster that the world starts.
+    /// A cluster that is created at the start of the simulation.
     package struct Cluster: Equatable, Sendable {
         package var name: String
-        /// The name of its machine.
+        /// The name of the cluster's state machine.
         package var machine: String
-        /// The numbers of the nodes that are members at first.
+        /// The numbers of the nodes that host the cluster's initial members.
         package var members: [Int]
 
         /// Creates the description of a cluster.
@@ -23,7 +23,7 @@ package struct WorldOptions: Equatable, Sendable {
 
     /// How clients use sessions.
     package struct Sessions: Equatable, Sendable {
-        /// How long a session lives without hearing from its client.
+        /// The time after which a session expires if its client sends nothing.
         package var leaseMilliseconds: Int
         /// How long a client waits before it resends an unanswered command.
         package var retryNanoseconds: ClosedRange<UInt64>
@@ -38,11 +38,11 @@ package struct WorldOptions: Equatable, Sendable {
     package var nodes = 3
     package var clusters: [Cluster] = []
     package var clients = 4
-    /// How many keys the clients use in each cluster: few, so that they collide.
+    /// The number of keys that clients use in each cluster. The number is small so that operations conflict.
     package var keys = 3
-    /// How long a client rests between two operations, in nanoseconds.
+    /// The pause between a client's rounds of requests, in nanoseconds.
     package var restNanoseconds: ClosedRange<UInt64> = 1_000_000...60_000_000
-    /// How many commands a client sends at once, at most.
+    /// The maximum number of commands or queries that a client sends in one round.
     package var burst = 1
     /// Whether nodes get newer versions of their state machines during the fault phase.
     package var upgrades = false
@@ -50,91 +50,103 @@ package struct WorldOptions: Equatable, Sendable {
     package var upgradesByQuorum = false
     /// How clients use sessions; `nil` if they use none.
     package var sessions: Sessions?
-    /// How many of a thousand frames of commands have low priority.
+    /// The probability, per thousand, that a frame of commands has low priority.
     package var lowPerMille = 0
-    /// How long clients wait before they give an operation up.
+    /// The timeout after which a client abandons an operation.
     package var patienceNanoseconds: UInt64 = 2_000_000_000
     /// How long the fault phase lasts.
     package var activeNanoseconds: UInt64 = 15_000_000_000
-    /// Whether faults wait until the clusters have started.
+    /// Whether fault injection is delayed until the clusters have started.
     package var startsCalmly = true
 
     /// The node that stays faulty for a while after all other faults are healed.
     package var unhealedNode: UnhealedNode?
     /// The node that lacks a state machine from some point until all other faults are healed.
     package var nodeWithoutMachine: NodeWithoutMachine?
-    /// The trials that run, one after the other, once all faults are healed.
+    /// The scripted scenarios that run, one after the other, once all faults are healed.
     package var trials: [Trial] = []
     /// Whether a `LocalReader` reads from members without asking the leader.
     package var hasLocalReader = false
     /// Whether a `RequestFuzzer` sends all kinds of requests other than commands and queries.
     package var hasRequestFuzzer = false
-    /// Whether the doctor tool examines the disks at the end.
+    /// Whether `Doctor`, the offline checker of data directories, examines the disks at the end of the simulation.
     package var hasDoctor = false
-    /// Whether clients have certificates and only the rights that they need, and an intruder tries to do more.
+    /// Whether access control is enabled. Clients then have certificates and minimal permissions, and an `Intruder`
+    /// attempts unauthorized requests.
     package var hasAccessFile = false
 
     package var network = SimulatedNetwork.Settings()
     package var disk = DiskSettings()
     package var walFileBytes = 256 << 10
     package var walPreparedFiles = 2
-    /// How many files the log may have on top of the full ones that it keeps and the prepared ones; `nil` for no limit.
+    /// The number of files that the write-ahead log may have in addition to its retained and preallocated files, or
+    /// `nil` for no limit.
     package var walSpareFiles: Int?
     package var syncMethod = WALSyncMethod.auto
-    /// How long a node collects events before it ends a turn.
+    /// How long a node collects events before it finishes an event-loop turn.
     package var turnNanoseconds: ClosedRange<UInt64> = 0...20_000
     /// The delay between the kernel and the write-ahead log, in each direction.
     package var handoverNanoseconds: ClosedRange<UInt64> = 1_000...60_000
 
-    /// When entries go from memory to segments, and how snapshots are taken.
+    /// The size of a member's in-memory entries at which they are flushed to segments. This and the following storage
+    /// options map to `KernelConfiguration`.
     package var flushBytes = 8 << 10
     package var logFilesBehind = 2
-    /// Whether all but one of these files are kept only while as many servers write. Servers are flushed in turns then.
+    /// Whether the write-ahead log retains one full file, and further files up to `logFilesBehind` only while enough
+    /// members are writing. Members then take turns to flush their entries.
     package var flushesInTurns = false
     package var carryBytes = 512
     package var snapshotBytes = 64 << 10
-    /// The intervals, in entries, of the snapshots and checkpoints that state machines ask for.
+    /// The minimum interval, in entries, between the snapshots that state machines request. `checkpointInterval` is the
+    /// equivalent for checkpoints.
     package var snapshotInterval = 4_096
     package var checkpointInterval = 16_384
     package var logTail = 100
     package var minorCompactions = 2
-    /// How often servers give back the space that they don't need.
+    /// The interval at which members reclaim unused disk space.
     package var reclaimMilliseconds = 60_000
-    /// How many entries members compare at a time, and how many lie between two comparisons of their whole states.
+    /// The number of entries in each range over which members compare their replies to detect divergence.
+    /// `comparedStateInterval` is the minimum number of entries between comparisons of complete states.
     package var comparedEntries = 4_096
     package var comparedStateInterval = 262_144
-    /// Which servers halt when their state differs from that of a majority.
+    /// Which members halt when their state diverges from that of the majority.
     package var haltDiffering = HaltDiffering.shipped
     package var segmentLimits = SegmentLimits()
     package var logTailBytes = 128 << 20
-    /// How much of a snapshot goes to another node at once.
+    /// The size of the chunks in which a snapshot is sent to another node.
     package var partBytes = 256 << 10
-    /// How much may be in memory before commands are refused.
+    /// The size limit of a node's memory table. At the limit, leaders reject new commands.
     package var memoryTableBytes = 1 << 30
 
-    /// How long a disk may make nothing durable before leaders hand over, and before the node exits.
+    /// The time without a completed write after which a node's leaders transfer their leadership.
+    /// `diskHangMilliseconds` is the time after which the node exits.
     package var diskStallMilliseconds = 1_000
     package var diskHangMilliseconds = 10_000
 
-    /// How many deleted clusters a node remembers at most, and how many it remembers in any case.
+    /// The maximum number of records of deleted clusters that a node keeps. `deletionsMin` is the number that a node
+    /// keeps even after all nodes have confirmed the deletions.
     package var deletionsMax = KernelConfiguration().deletionsMax
     package var deletionsMin = KernelConfiguration().deletionsMin
-    /// Whether the limit is so low that nodes must forget deletions before all nodes have heard of them.
+    /// Whether `deletionsMax` is lowered, so that nodes may have to discard the record of a deletion before all nodes
+    /// have learnt of it.
     var remembersFewDeletions: Bool { deletionsMax < KernelConfiguration().deletionsMax }
-    /// How long after a node comes back with an empty disk its members are replaced; `nil` if only an operator has them
-    /// replaced.
+    /// The delay after which the members of a node that has restarted with an empty disk are rebuilt automatically, or
+    /// `nil` if only an operator can trigger the rebuild.
     package var rebuildMilliseconds: Int?
 
-    /// Whether the fleet gets a catalogue. Without one it follows the rules of release 0.3, as during an upgrade.
+    /// Whether the fleet creates a catalogue. Without a catalogue, the fleet follows the rules of release 0.3, as it
+    /// does during an upgrade.
     var keepsCatalogue = false
-    /// Whether members and leaders move by themselves, and sooner than usual. Most trials need them to stay.
+    /// Whether automatic healing is enabled, with shorter delays than in production. Most scenarios need members and
+    /// leaders to stay where they are.
     var heals = false
-    /// Computers whose node has the name of another computer's.
+    /// The hosts whose node uses the name of another host's node, mapped to that other host's number.
     var namesakes: [Int: Int] = [:]
     package var electionTimeoutMilliseconds = 500
     var commandBytes = 2 << 10
-    /// Whether nodes accept commands as large as a real node does. `commandBytes` then only determines the initial size of
-    /// log files: the log creates a larger file when an entry needs one, which is much faster than simulating full files.
+    /// Whether nodes accept commands as large as a real node does. `commandBytes` then determines only the initial size
+    /// of write-ahead log files. The log creates a larger file when an entry needs one, which is much faster to
+    /// simulate than full-size files.
     package var acceptsLargeCommands = false
     var sendWindowBytes = KernelConfiguration().sendWindowBytes
     var shortFrameBytes = KernelConfiguration().shortFrameBytes
@@ -209,7 +221,7 @@ package struct WorldOptions: Equatable, Sendable {
 }
 
 extension WorldOptions {
-    /// Draws the options of a seed.
+    /// Generates the options for a seed.
     package init(seed: UInt64, trial: Trial.Kind? = nil) {
         if let kind = Trial.drawKindOfLoad(seed: seed, only: trial) {
             self = WorldOptions(for: kind, seed: seed)
@@ -264,7 +276,8 @@ extension WorldOptions {
         if hasAccessFile, trial == nil { trials += Trial.drawForRights(seed: seed) }
     }
 
-    /// The trials of healing make their own clusters.
+    /// Configures the options for a scenario that tests automatic healing. These scenarios create their own clusters
+    /// and use no ordinary clients.
     private mutating func prepareForHealing(_ kind: Trial.Kind, seed: UInt64) {
         trials = [Trial(kind: kind, seed: seed)]
         (nodes, namesakes) = kind == .healing ? (8, [7: 2]) : (10, [:])
@@ -273,13 +286,14 @@ extension WorldOptions {
         keepsCatalogue = true
         heals = true
         activeNanoseconds = 1_000
-        // Under random faults only the operator rebuilds nodes, so that the simulator knows which disks are current.
+        // Disable automatic rebuilds in the scenario with random faults, so that the simulator always knows which data
+        // directory is current for each node.
         rebuildMilliseconds = kind == .healing ? rebuildMilliseconds.map { _ in 8_000 } : nil
         network.chaos = SimulatedNetwork.Settings().chaos
     }
 
-    /// Draws the trials, and adjusts the options to them. Three worlds in ten are mainly for trials, and have only a
-    /// short fault phase.
+    /// Picks the scripted scenarios, and adjusts the options to suit them. Three simulations in ten mainly run
+    /// scenarios, and have only a short fault phase.
     private mutating func drawTrials(seed: UInt64, only kind: Trial.Kind?) {
         var random = Randomness.of("trials", seed: seed)
         let isForTrials = random.chance(perMille: 300)
@@ -288,22 +302,25 @@ extension WorldOptions {
             clients = 2
             unhealedNode = nil
             nodeWithoutMachine = nil
-            // These settings make servers write a lot of data into many segments.
+            // These settings make members write a lot of data into many segments.
             snapshotBytes = random.pick([8 << 10, 1 << 30, 1 << 30])
             snapshotInterval = random.pick([snapshotInterval, 4_096])
             segmentLimits.maxEntries = random.pick([3, 3, 40])
             logTail = random.pick([0, 3])
-            // These make the write-ahead log carry the entries of small servers over to its newest file.
+            // These settings make the write-ahead log copy the entries of members with little data into its newest
+            // file, instead of flushing them.
             if random.chance(perMille: 500) { (flushBytes, carryBytes) = (16 << 10, 8 << 10) }
         }
         trials = Trial.draw(seed: seed, nodes: nodes, count: isForTrials ? 9 : 1, only: kind)
-        // Only upgrades by quorum can leave members with old code behind.
+        // The `olderCode` scenario needs upgrades by quorum, because otherwise a cluster waits until all members have
+        // the new code.
         if trials.contains(where: { $0.kind == .olderCode }) { (upgrades, upgradesByQuorum) = (true, true) }
         if kind == nil { trials += Trial.drawMore(seed: seed) }
-        // A node that exits because its disk hangs loses its leaderships anyway, so the trial would prove nothing.
+        // Effectively disable the exit on a hung disk. A node that exits loses its leaderships anyway, so the
+        // `stalledDisk` scenario would not test leadership transfer.
         if trials.contains(where: { $0.kind == .stalledDisk }) { diskHangMilliseconds = 3_600_000 }
-        // The churn trial needs small limits, so that little data is enough to exceed its bounds. It is dropped if
-        // other trials need conflicting settings.
+        // The `churn` scenario needs small limits, so that a little data is enough to exceed its bounds. Drop that
+        // scenario if other scenarios need conflicting settings.
         if trials.contains(where: { [.lateFlush, .coveredRepair, .secondMember, .carriedValues].contains($0.kind) }) {
             trials.removeAll { $0.kind == .churn }
         } else if trials.contains(where: { $0.kind == .churn }) {
@@ -312,20 +329,23 @@ extension WorldOptions {
                 random.pick([16 << 10, 64 << 10]), 64 << 10, 32_768
             )
         }
-        // No snapshot may cover the entries that these trials flush.
+        // Prevent automatic snapshots, which must not cover the entries that these scenarios flush.
         if trials.contains(where: { [.lateFlush, .coveredRepair, .secondMember].contains($0.kind) }) {
             (snapshotBytes, snapshotInterval, memoryTableBytes) = (1 << 30, 4_096, 1 << 30)
         }
-        // The values must stay in the write-ahead log, and fill a good part of a file.
+        // The `carriedValues` scenario needs its values to stay in the write-ahead log, and to fill a large part of a
+        // file.
         if trials.contains(where: { $0.kind == .carriedValues }) {
             (walFileBytes, flushBytes, carryBytes, memoryTableBytes) = (64 << 10, 16 << 10, 8 << 10, 1 << 30)
             (snapshotBytes, logFilesBehind) = (max(snapshotBytes, 64 << 10), min(logFilesBehind, 1))
         }
-        // One segment must have room for the entries on both sides of a snapshot.
+        // The `coveredRepair` scenario needs a segment that is large enough to hold entries on both sides of a
+        // snapshot's index.
         if trials.contains(where: { $0.kind == .coveredRepair }) {
             segmentLimits.maxEntries = max(40, segmentLimits.maxEntries)
         }
-        // Nodes still remember each deletion for minutes, so this affects nothing else in the world.
+        // Let nodes discard the records of confirmed deletions. Nodes still keep each record for minutes, so the rest
+        // of the simulation is unaffected.
         if trials.contains(where: { $0.kind == .deletion }) { deletionsMin = 0 }
         if trials.contains(where: { $0.kind == .manyDeletions }) { deletionsMax = random.pick([16, 24]) }
     }
@@ -378,11 +398,13 @@ extension WorldOptions {
         comparedStateInterval = compared.pick([10, 100, 262_144])
     }
 
-    /// Simulated disks stall for a few seconds at most, so they would rarely reach the limits used in production.
+    /// Picks short timeouts for stalled and hung disks, and whether disks copy on write. Simulated disks stall for a
+    /// few seconds at most, so they would rarely reach the production timeouts.
     private mutating func drawDiskLimits(seed: UInt64) {
         var random = Randomness.of("disk limits", seed: seed)
         diskStallMilliseconds = random.pick([200, 500, 1_000])
-        // An hour means never here. The node then keeps running, and its leaders must hand over.
+        // A timeout of one hour is never reached in a simulation. The node then keeps running on a stalled disk, and
+        // its leaders must transfer their leadership.
         diskHangMilliseconds = random.pick([1_500, 3_000, 10_000, 3_600_000])
         var copying = Randomness.of("copies on write", seed: seed)
         disk.copiesOnWrite = copying.chance(perMille: 350)
@@ -398,8 +420,8 @@ extension WorldOptions {
             ]))
     }
 
-    /// Draws the memory limit: less than one log file, less than all full log files together, or more than is ever
-    /// written.
+    /// Picks the memory table's size limit: less than one write-ahead log file, less than all full log files together,
+    /// or more than a simulation ever writes.
     private mutating func drawMemory(seed: UInt64) {
         var random = Randomness.of("memory", seed: seed)
         memoryTableBytes = random.pick([16 << 10, 256 << 10, 1 << 30])

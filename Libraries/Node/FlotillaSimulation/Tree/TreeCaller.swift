@@ -4,13 +4,14 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 
-/// Sends the commands and queries of a tree's clients, each once. Each call ends with a reply, or with `nil`.
+/// Sends the commands and queries of a tree's simulated clients, without retries. Each call completes with the reply,
+/// or with `nil` if the request fails or times out.
 final class TreeCaller {
     unowned let world: World
     private let cluster: ClusterID
     private let client: TrialClient
     var random: Randomness
-    /// Whether clients begin new writes.
+    /// Whether the simulated clients should still start new writes.
     var isWriting = true
     var isRunning = true
 
@@ -32,7 +33,7 @@ final class TreeCaller {
         wait(for: number, since: now) { reply, _ in then(reply) }
     }
 
-    /// Asks a random member, unless only the leader will do.
+    /// Sends a query to a random member, or to the leader if `consistency` is `.leader`.
     func ask(
         _ query: Tree.Query, _ consistency: QueryConsistency = .consistent, after entry: AppliedEntry? = nil,
         then: @escaping (Tree.Reply?, LogIndex) -> Void
@@ -57,6 +58,6 @@ final class TreeCaller {
 }
 
 extension Tree.Reply {
-    /// The items of a page.
+    /// The items in the reply, or `nil` if the reply is not a page of items.
     var items: [Tree.Item]? { if case .page(let page) = outcome { page.items } else { nil } }
 }

@@ -2,7 +2,7 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 
-/// Puts keys with a lease or a lifetime, one after the other, and checks that none goes before its time.
+/// Puts keys with a lease or a time to live, one at a time, and checks that no key expires early.
 struct TreeLeaseHolder {
     static let keys = Tree.KeyRange(prefix: Array("/held/".utf8))
     private static let seconds = 2
@@ -22,7 +22,10 @@ struct TreeLeaseHolder {
         caller.send(.grant(lease, seconds: Int64(Self.seconds))) { _ in put(.lease(lease)) }
     }
 
-    /// - Parameter renewed: when the last command was sent that is known to have begun the key's time.
+    /// Polls a key until it expires, renewing its lease occasionally, and checks that the key did not expire early.
+    ///
+    /// - Parameter renewed: The send time of the last command that is known to have started or renewed the key's
+    ///   lifetime.
     private func check(_ key: Tree.Key, _ lease: Tree.Lease, renewed: UInt64) {
         caller.later(milliseconds: 50...300) {
             let sent = caller.now

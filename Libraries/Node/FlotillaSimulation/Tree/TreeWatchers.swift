@@ -2,12 +2,13 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 
-/// The watches of one client, on the SDK's own dispatcher. Each keeps a table, and checks every change against it.
+/// The watches of one simulated client, run by the SDK's real `ChangeDispatcher`. Each watch maintains a copy of its
+/// keys, and checks that every change follows from that copy.
 final class TreeWatchers {
     private struct Watch {
         let range: Tree.KeyRange
         var table: [Tree.Key: Tree.Item]
-        /// No change may come before it.
+        /// The lowest position that the watch's next change may have.
         var floor: Tree.Position
         var isWaiting = false
     }
@@ -17,7 +18,7 @@ final class TreeWatchers {
     private var pace = WatchPace()
     private var watches: [Int: Watch] = [:]
     private var wanted = 0
-    /// How many answers the shared query has had.
+    /// The number of replies to the change query that all of this client's watches share.
     private(set) var answers = 0
 
     init(_ caller: TreeCaller) {
@@ -27,7 +28,7 @@ final class TreeWatchers {
         poll()
     }
 
-    /// Whether each watch has arrived at these items.
+    /// Returns whether every watch's copy of its keys equals the matching subset of `items`.
     func allShow(_ items: [Tree.Item]) -> Bool {
         watches.count == wanted
             && watches.values.allSatisfy { watch in

@@ -2,16 +2,19 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 
-/// Runs transactions as the SDK does: it reads at one revision, and commits if that has not changed. It also compacts.
+/// Runs optimistic transactions as the SDK does: reads keys at one revision, and commits only if they have not changed
+/// since. Occasionally compacts the tree's history instead.
 struct TreeWriter {
-    /// Transfers keep their sum at 0.
+    /// The keys of the accounts between which transactions transfer amounts. The balances must always sum to 0.
     static let accounts = Tree.KeyRange(prefix: Array("/accounts/".utf8))
-    /// A seat is added only while there are fewer than two. A third would be a phantom.
+    /// The keys of booked seats. A transaction adds a seat only if it has read fewer than two, so a third seat would
+    /// reveal a phantom read.
     static let seats = Tree.KeyRange(prefix: Array("/seats/".utf8))
 
     let caller: TreeCaller
 
-    /// What is wrong with the items of one revision.
+    /// Returns a description of the violation if the items of one revision break the invariant on accounts or seats,
+    /// otherwise `nil`.
     static func fault(in items: some Collection<Tree.Item>) -> String? {
         let sum = items.filter { accounts.contains($0.key) }.reduce(0) { $0 + balance($1) }
         let taken = items.count { seats.contains($0.key) }

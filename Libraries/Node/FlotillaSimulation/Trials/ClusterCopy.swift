@@ -3,27 +3,27 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// A snapshot that is read from a node part by part, and then given to the first server of another cluster.
+/// A snapshot that is downloaded from a node in chunks, and then uploaded to the first member of another cluster.
 struct ClusterCopy {
-    /// The name and metadata of the snapshot. They are complete once the whole file has been read.
+    /// The name of the snapshot. `metadata` is set once the whole snapshot file has been read.
     private(set) var name = SnapshotName(index: .zero, term: .zero)
     private(set) var metadata: SnapshotMetadata?
     private(set) var machineConfiguration = ByteBuffer()
     private var file = ByteBuffer()
     private var liveCount: UInt64 = 0
     private var entries: [(index: LogIndex, bytes: ByteBuffer)] = []
-    /// The snapshot file, rewritten for the new server.
+    /// The snapshot file, rewritten for the new cluster's member.
     private var upload = ByteBuffer()
 
-    /// Where the next part begins; `nil` once all parts have been read.
+    /// The position of the next chunk to download, or `nil` once the whole snapshot has been read.
     var next: SnapshotPosition? {
         guard metadata != nil else { return .file(offset: UInt64(file.readableBytes)) }
         return UInt64(entries.count) < liveCount ? .entries(after: entries.last?.index ?? .zero) : nil
     }
 
-    /// Adds the part that was requested at `next`.
+    /// Adds the chunk that was requested at the position `next`.
     ///
-    /// - Returns: `false` when the snapshot is gone.
+    /// - Returns: `false` if the node has deleted the snapshot in the meantime.
     mutating func append(_ part: SnapshotRead) throws(StorageError) -> Bool {
         switch part.content {
         case .gone: return false
@@ -66,7 +66,7 @@ struct ClusterCopy {
         upload.writeImmutableBuffer(encoder.end())
     }
 
-    /// Returns the part that begins at a position: up to `bytes` bytes of the file, or one entry.
+    /// Returns the chunk to upload at a position: up to `bytes` bytes of the snapshot file, or one log entry.
     func part(at position: SnapshotPosition, bytes: Int) -> SnapshotPart.Content {
         switch position {
         case .file(let offset):
@@ -80,8 +80,8 @@ struct ClusterCopy {
         }
     }
 
-    /// Returns the two entries that follow the snapshot: a no-op, and a configuration that gives the only member its
-    /// vote.
+    /// Returns the two entries that follow the snapshot: a no-op, and a configuration entry that makes the only member
+    /// a voter.
     func ending(with member: Member) -> (noop: ByteBuffer, vote: ByteBuffer) {
         guard let metadata else { return (ByteBuffer(), ByteBuffer()) }
         var (noop, vote, version, members) = (ByteBuffer(), ByteBuffer(), ByteBuffer(), ByteBuffer())

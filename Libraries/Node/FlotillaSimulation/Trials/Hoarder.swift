@@ -28,9 +28,9 @@ struct Hoarder {
         }
     }
 
-    /// Repeats a command until it is answered or gets `noRoom`.
+    /// Retries a command until it succeeds or is rejected with `noRoom`.
     ///
-    /// - Returns: whether it was answered.
+    /// - Returns: Whether the command succeeded.
     func send(_ command: any WireCodable) -> Bool {
         var number: UInt64?
         let isOver = world.advance(for: World.healLimit, every: 50_000_000) {
@@ -43,7 +43,7 @@ struct Hoarder {
         return number.flatMap(client.answer) != nil
     }
 
-    /// Stores items until one is refused, and returns how many were taken.
+    /// Stores items until one is rejected with `noRoom` or `most` are stored, and returns the number stored.
     func fill(atMost most: Int = 2_000) -> Int { (0..<most).first { !send(store($0)) } ?? most }
 
     func overwrite(times: Int) -> Bool { (0..<times).allSatisfy { send(store($0 % 4)) } }

@@ -1,7 +1,8 @@
 import FlotillaKernel
 import FlotillaWire
 
-/// Writes one short value after the other to a cluster beside busy ones, and fails the world if one takes too long.
+/// Writes small values, one at a time, to an otherwise idle cluster that shares nodes with busy clusters. Fails the
+/// simulation if a write takes too long.
 struct QuietWriter {
     private let leader: HostedServer
     private let host: Int
@@ -10,7 +11,9 @@ struct QuietWriter {
     private let rule: Violation.Rule
     private var open: (number: UInt64, since: UInt64)?
 
-    /// - Parameter limit: in nanoseconds.
+    /// Creates a writer that sends its commands to `leader`.
+    ///
+    /// - Parameter limit: The maximum latency of a write, in nanoseconds.
     init(_ leader: HostedServer, on host: Int, _ client: TrialClient, limit: UInt64, rule: Violation.Rule) {
         (self.leader, self.host, self.client, self.limit, self.rule) = (leader, host, client, limit, rule)
     }

@@ -1,7 +1,7 @@
 /// A scripted scenario that runs on its own cluster after all faults are healed. Trials cover situations that random
 /// faults would rarely produce. The details and the timing are drawn from the seed.
 package struct Trial: Equatable, Sendable {
-    /// The scenario.
+    /// The available scenarios. Each raw value describes its scenario.
     package enum Kind: String, Equatable, Sendable, CaseIterable {
         case refusedVoter = "a voter is added where its node refuses"
         case abandonedStart = "a start is asked for at two nodes, of which one is cut off"
@@ -69,10 +69,11 @@ package struct Trial: Equatable, Sendable {
     }
 
     package var kind: Kind
-    /// The seed from which the trial's details are drawn.
+    /// The seed for the scenario's random details and timing.
     package var seed: UInt64
 
-    /// The basic trials. Those that still depend on lucky timing are listed several times.
+    /// The basic scenarios. Those that depend on lucky timing are listed several times, so that they are picked more
+    /// often.
     private static let kinds: [Kind] =
         [
             .refusedVoter, .abandonedStart, .olderCode, .lonelyRepair, .oldQuestion, .copy, .survivor, .laggard,
@@ -80,39 +81,41 @@ package struct Trial: Equatable, Sendable {
         ] + [Kind](repeating: .crashes, count: 7) + [Kind](repeating: .laggard, count: 4)
         + [.lateRead, .lateRead, .oldQuestion]
 
-    /// Trials of what operators do to a fleet over weeks. Most of them take nodes away, so they run after the basic
-    /// trials.
+    /// Scenarios about operator actions over weeks of simulated time. Most of them take nodes offline, so they run
+    /// after the basic scenarios.
     private static let kindsForOperators: [Kind] = [
         .deletion, .deletion, .deletion, .outlivedEnd, .manyDeletions, .forgottenNode, .movedNodes, .longBookkeeping,
         .oldDisks,
     ]
 
-    /// Trials of slow disks and long logs. The quick ones are listed twice.
+    /// Scenarios with slow disks and long logs. The quick scenarios are listed twice, so that they are picked more
+    /// often.
     private static let kindsForDisks: [Kind] = [.lateFlush, .stalledDisk, .longBookkeeping, .lateFlush, .stalledDisk]
 
-    /// Trials of features that faults never exercise. They need no lucky timing, so few worlds run them.
+    /// Scenarios for features that random faults never exercise. They do not depend on lucky timing, so few simulations
+    /// run them.
     private static let kindsForFeatures: [Kind] = [.keptData, .approvals, .memberEffects, .ownReads, .mistakes]
 
-    /// Trials of client sessions and of new code.
+    /// Scenarios for client sessions and state machine upgrades.
     private static let kindsForClients: [Kind] = [.consumers, .consumers, .vainCommands, .vainCommands, .newerCode]
 
-    /// Trials of membership changes.
+    /// Scenarios for membership changes.
     private static let kindsForMembers: [Kind] = [
         .administrators, .administrators, .secondMember, .lateMember, .emptyNode,
     ]
 
-    /// Trials of the rules for names, members and nodes. Those that depend on lucky timing are listed twice.
+    /// Scenarios for the rules on cluster names, members and nodes. Those that depend on lucky timing are listed twice.
     private static let kindsForFleets: [Kind] = [
         .rivalStarts, .rivalStarts, .moves, .moves, .decommission, .damagedMembers, .damagedMembers, .stoppedMembers,
         .secondFleet, .forgottenNode,
     ]
 
-    /// Trials of load. Each needs a world of its own.
+    /// Scenarios that test behaviour under heavy load or at capacity limits. Each needs a dedicated simulation.
     static let kindsOfLoad: [Kind] = kindsOfRates + kindsOfCapacity
     private static let kindsOfRates: [Kind] = [.fullLinks, .longCommand, .queryFlood]
     static let kindsOfCapacity: [Kind] = [.fullMemory, .fullMemory, .diskReserve, .starvedMembers]
 
-    /// Draws whether a world is one for a trial of load.
+    /// Returns the load scenario to which this seed's simulation is dedicated, or `nil` for most seeds.
     static func drawKindOfLoad(seed: UInt64, only kind: Kind?) -> Kind? {
         if let kind { return kindsOfLoad.contains(kind) ? kind : nil }
         var random = Randomness.of("trial of load", seed: seed)
@@ -121,24 +124,25 @@ package struct Trial: Equatable, Sendable {
             .kind
     }
 
-    /// Draws whether a world is one for a trial of healing.
+    /// Returns the healing scenario to which this seed's simulation is dedicated, or `nil` for most seeds.
     static func drawKindOfHealing(seed: UInt64, only kind: Kind?) -> Kind? {
         if let kind { return [.healing, .fleetFaults].contains(kind) ? kind : nil }
         var random = Randomness.of("trial of healing", seed: seed)
         return draw(from: [.healing, .fleetFaults, .fleetFaults], perMille: 90, &random).first?.kind
     }
 
-    /// Draws the basic trials of a seed. If `count` is 1, a little over half of all worlds get a trial. Worlds that are
-    /// mainly for trials pass a higher count, and always get that many.
+    /// Picks the basic scenarios for a seed. If `count` is 1, a little over half of all simulations get a scenario.
+    /// Simulations that mainly run scenarios pass a higher count, and always get that many.
     ///
-    /// - Parameter kind: the only kind to draw, which every world then gets; `nil` for any.
+    /// - Parameter kind: The only kind to pick, which every simulation then gets, or `nil` for any kind.
     static func draw(seed: UInt64, nodes: Int, count: Int, only kind: Kind?) -> [Trial] {
         var random = Randomness.of("trial", seed: seed)
         guard count > 1 || random.chance(perMille: 560) || kind != nil else { return [] }
         return (0..<count).map { _ in Trial(kind: kind ?? random.pick(kinds), seed: random.bits()) }
     }
 
-    /// Draws further trials. Each group has its own random generator, and adds one trial to some of the worlds.
+    /// Picks the scenarios that run after the basic scenarios. Each group of kinds has its own random generator, and
+    /// adds one scenario to some of the simulations.
     static func drawMore(seed: UInt64) -> [Trial] {
         var random = Randomness.of("trial of disks", seed: seed)
         let forDisks = draw(from: kindsForDisks, perMille: 130, &random)
@@ -175,7 +179,7 @@ package struct Trial: Equatable, Sendable {
         ].flatMap(\.self)
     }
 
-    /// Draws one more trial for some of the worlds that have an access file.
+    /// Returns the `lostRights` scenario for one seed in ten. Called only for simulations that have an access file.
     static func drawForRights(seed: UInt64) -> [Trial] {
         var random = Randomness.of("trial of rights", seed: seed)
         return draw(from: [.lostRights], perMille: 100, &random)
@@ -188,6 +192,6 @@ package struct Trial: Equatable, Sendable {
 }
 
 extension Trial: CustomStringConvertible {
-    /// The scenario in words.
+    /// A one-line description of the scenario.
     package var description: String { kind.rawValue }
 }

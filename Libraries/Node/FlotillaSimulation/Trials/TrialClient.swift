@@ -5,7 +5,8 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// The client that trials use. It sends requests to nodes and stores their answers.
+/// The client that the scripted scenarios use. The client sends requests to nodes, and stores each response under the
+/// request's number.
 final class TrialClient: ClientConnectionOwner {
     private unowned let world: World
     private var connections: [Int: ClientConnection] = [:]
@@ -29,15 +30,15 @@ final class TrialClient: ClientConnectionOwner {
     static let host = SimulatedNetwork.clientsStart + 96
     static let otherHost = SimulatedNetwork.clientsStart + 90
 
-    /// How many bytes of padding a long command has.
+    /// The number of padding bytes in a large command.
     static let longBytes = 1_500
 
     /// Sends a request to a node.
     ///
-    /// - Returns: the number under which the response is kept.
+    /// - Returns: The request number to pass to `response(_:)`.
     func ask(_ request: ClientRequest, of node: Int) -> UInt64 {
         world.checker.asked(request, of: node)
-        // Trials also shrink clusters whose other members are well.
+        // Send a shrink as a forced shrink, because scenarios also shrink clusters whose other members are healthy.
         if case .controlServer(let name, .shrink, _) = request { return ask(.forceShrink(name, nil), of: node) }
         return send(to: node) { buffer, number in
             requests[number] = request
@@ -50,7 +51,7 @@ final class TrialClient: ClientConnectionOwner {
         return send(to: node) { $0.writeFrame(number: HealingRequest.frameType, correlation: $1, request.encodeBody) }
     }
 
-    /// Sends a command that adds to a server's counter.
+    /// Sends a command that adds `amount` to a counter cluster, and returns the request number.
     func add(_ amount: Int64, to server: ServerUID, on node: Int, isLong: Bool = false) -> UInt64 {
         submit(to: server, on: node) { buffer, _ in
             let note = ByteBuffer(repeating: 0x2e, count: isLong ? Self.longBytes : 0)
@@ -58,9 +59,10 @@ final class TrialClient: ClientConnectionOwner {
         }
     }
 
-    /// Sends a long command to a server. It writes a new value for some key of a store, or adds one to a counter.
+    /// Sends a large command to a member, and returns the request number. In a key-value cluster, the command writes a
+    /// new value for one of the keys. In a counter cluster, the command adds one.
     ///
-    /// - Parameter bytes: how long the value of a key is.
+    /// - Parameter bytes: The number of padding bytes in the value that is written to a key-value cluster.
     func write(to server: HostedServer, on node: Int, bytes: Int = longBytes) -> UInt64 {
         guard server.creation.machine == "kv" else { return add(1, to: server.uid, on: node, isLong: true) }
         return submit(to: server.uid, on: node) { buffer, number in
@@ -78,10 +80,10 @@ final class TrialClient: ClientConnectionOwner {
         submit(AppendList.Command(key: 0, element: element), to: server, on: node, CommandPrefix(session: session))
     }
 
-    /// How many different keys `write` uses in a store.
+    /// The number of different keys that `write` uses in a key-value cluster.
     static let keys = 12
 
-    /// Sends any command to a server.
+    /// Sends a command to a member, and returns the request number.
     func submit(
         _ command: some WireCodable, to server: ServerUID, on node: Int, _ prefix: CommandPrefix = CommandPrefix()
     ) -> UInt64 {
@@ -106,22 +108,23 @@ final class TrialClient: ClientConnectionOwner {
         }
     }
 
-    /// Asks a server for the value of its counter.
+    /// Sends a linearizable query for a counter's value to a member, and returns the request number.
     func total(of server: ServerUID, on node: Int) -> UInt64 { query(server, on: node, .consistent) { _ in } }
 
-    /// Asks a server for the list that numbers are appended to.
+    /// Sends a linearizable query for the list to which `append` adds numbers, and returns the request number.
     func list(in server: ServerUID, on node: Int) -> UInt64 {
         query(server, on: node, .consistent) { AppendList.Query(key: 0).encode(into: &$0) }
     }
 
-    /// Asks a member of a store for a value. By default the member answers from its local state.
+    /// Sends a query for a key to a member of a key-value cluster, and returns the request number. By default, the
+    /// member answers from its local state.
     func value(
         ofKey key: Int, in server: ServerUID, on node: Int, _ consistency: QueryConsistency = .local
     ) -> UInt64 {
         query(server, on: node, consistency) { ClientWork.get(key: key).encode(into: &$0) }
     }
 
-    /// Sends any query to a server.
+    /// Sends the query that `encode` writes to a member, and returns the request number.
     func query(
         _ server: ServerUID, on node: Int, _ consistency: QueryConsistency, after entry: AppliedEntry? = nil,
         _ encode: (inout ByteBuffer) -> Void
@@ -147,13 +150,13 @@ final class TrialClient: ClientConnectionOwner {
         return last
     }
 
-    /// The response to a request, once it has come.
+    /// Returns the response to a request, or `nil` if no response has arrived.
     func response(_ number: UInt64) -> ClientResponse? { responses[number] }
 
-    /// The result of a command or a query, once it has come.
+    /// Returns the result of a command or query, or `nil` if no result has arrived.
     func answer(_ number: UInt64) -> ByteBuffer? { answers[number] }
 
-    /// The entry of a command that was answered.
+    /// Returns the log index and term that were reported with the result of a command or query.
     func entry(_ number: UInt64) -> AppliedEntry? { entries[number] }
 
     /// Returns the messages that state machines have sent to this client's sessions since the last call.
@@ -162,22 +165,24 @@ final class TrialClient: ClientConnectionOwner {
         return messages
     }
 
-    /// Returns the number of the command that wrote the value in a query's answer; 0 if there is no value.
+    /// Returns the request number of the command that wrote the value in a query's result, or 0 if the result has no
+    /// value.
     func writer(ofValue query: UInt64) -> UInt64 {
-        // An answer that can't be read counts as none: the trial then says that the value is lost.
+        // Treat a result that cannot be decoded as absent, so that the scenario reports the value as lost.
         guard var reader = answers[query].map({ WireReader($0) }),
             case .item(let item)? = try? KeyValue.Answer(from: &reader)
         else { return 0 }
         return item.value.getInteger(at: item.value.readerIndex, endianness: .little) ?? 0
     }
 
-    /// The number of the command in an entry; `nil` unless `write` has sent it to a store.
+    /// Returns the request number stored in a log entry, or `nil` unless the entry is a key-value command sent by
+    /// `write`.
     static func writer(ofEntry entry: ByteBuffer) -> UInt64? {
         var body = entry
         body.moveReaderIndex(forwardBy: EntryHeader.byteCount)
         guard let prefix = body.withUnsafeReadableBytes({ CommandPrefix.length(in: $0) }) else { return nil }
         body.moveReaderIndex(forwardBy: prefix)
-        // Entries of other kinds can't be read as commands, and have no writer.
+        // Entries of other kinds do not decode as put commands, so they have no request number.
         guard case .put(_, let value, _)? = try? KeyValue.Command(wholePiece: body) else { return nil }
         return value.getInteger(at: value.readerIndex, endianness: .little)
     }
@@ -187,10 +192,10 @@ final class TrialClient: ClientConnectionOwner {
         answers[number].flatMap { $0.getInteger(at: $0.readerIndex, endianness: .little) }
     }
 
-    /// Whether a command was answered or refused, or has lost its connection.
+    /// Returns whether a command or query has been answered or rejected, or its connection has been lost.
     func isOver(_ number: UInt64) -> Bool { settled.contains(number) }
 
-    /// Why a command or a query was refused, if it was.
+    /// Returns the error with which a command or query was rejected, or `nil` if it was not rejected.
     func refusal(_ number: UInt64) -> FlotillaError? { refusals[number] }
 
     /// Calls `body` when a query is answered.

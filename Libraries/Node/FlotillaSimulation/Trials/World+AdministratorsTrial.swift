@@ -3,10 +3,10 @@ import FlotillaKernel
 import FlotillaStorage
 import FlotillaWire
 
-/// Changes of members that nobody has checked beforehand.
+/// A scenario with concurrent membership changes that the simulator does not check for safety beforehand.
 extension World {
-    /// Two administrators request random membership changes at the same time, often while a node is down. A change that
-    /// is reported as done must be committed, and no change may cost the cluster its majority.
+    /// Tests two administrators who request random membership changes at the same time, often while a node is down. A
+    /// change that is reported as successful must be committed, and no change may cost the cluster its majority.
     func tryAdministrators(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let hosts = Array(nodes.prefix(4))
         let request = startRequest(&random, on: Array(hosts.prefix(3)))
@@ -21,7 +21,7 @@ extension World {
             else { return false }
             let down = hosts.filter { isSpare($0, in: members) && random.chance(perMille: 400) }.prefix(1)
             for host in down { turnOff(host, &random) }
-            // The leader may not have noticed that yet.
+            // Vary the delay, so that the leader sometimes has not yet noticed that the node is down.
             wait(random.pick([0, 0, 100_000_000, 2_000_000_000]))
             changeMembers(of: cluster, on: hosts, by: [trialClient, second], &random)
             guard takesCommands(cluster, from: trialClient) else { return false }
@@ -31,8 +31,8 @@ extension World {
         return end(cluster, trialClient) && isGone(cluster)
     }
 
-    /// Returns the members of a cluster; `nil` while a change is under way or a voter doesn't know that the last one is
-    /// committed.
+    /// Returns a cluster's configuration, or `nil` while a membership change is in progress or a voter does not yet
+    /// know that the last change is committed.
     private func quietMembers(of cluster: ClusterID) -> ClusterConfiguration? {
         guard let core = leader(of: cluster)?.server.core, core.membershipRefusal == nil else { return nil }
         let level = servers(of: cluster).filter { $1.core.commitIndex >= core.configurationIndex }.map(\.server.uid)
@@ -46,7 +46,8 @@ extension World {
         2 * members.voters.count { $0.id.node != computers[host].name } > members.voters.count
     }
 
-    /// Has each administrator ask the leader for a change, each about a different node, and waits for the answers.
+    /// Sends one membership change from each administrator to the leader, each for a different node, and waits for the
+    /// responses.
     private func changeMembers(
         of cluster: ClusterID, on hosts: [Int], by administrators: [TrialClient], _ random: inout Randomness
     ) {

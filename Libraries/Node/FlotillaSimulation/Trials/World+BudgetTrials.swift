@@ -5,8 +5,9 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 
-/// Nodes stay within their memory and their disks, and deleting makes room. Their limits are unequal, so the comparison of
-/// all replies also shows that no limit changes what a machine does.
+/// Scenarios that check that nodes stay within their memory and disk limits, and that deleting data frees capacity. The
+/// nodes' limits differ, so comparing the members' replies also shows that limits do not affect a state machine's
+/// results.
 extension World {
     func tryFullMemory(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let least = 4 << 20
@@ -19,7 +20,8 @@ extension World {
             let clusters = fillAndDelete(["tree", "queue"], nodes, trialClient, &random), restartAll(nodes),
             haveAllMachines(clusters)
         else { return false }
-        // Servers halt on a node whose limit is lowered, and work again when it is raised.
+        // The following steps lower one node's memory limit, which may halt its members, and check that they recover
+        // once the limit is raised. Half of the runs take snapshots first.
         if random.chance(perMille: 500) {
             for cluster in clusters { takeSnapshots(of: cluster, trialClient) }
         }
@@ -50,9 +52,10 @@ extension World {
             ?? false
     }
 
-    /// One cluster takes all the room, and leaves half of it or all to another. A small tree holds a lease meanwhile.
+    /// Fills the nodes with one cluster's data, deletes half or all of that data, and checks that a second cluster can
+    /// use the freed capacity. A small tree cluster must keep its lease throughout.
     ///
-    /// - Returns: the clusters, the small one first.
+    /// - Returns: The three clusters, starting with the small tree, or `nil` if a step failed.
     private func fillAndDelete(
         _ machines: [String], _ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness
     ) -> [ClusterID]? {
@@ -85,7 +88,7 @@ extension World {
         return isRunning ? [small, first, second].map(\.cluster) : nil
     }
 
-    /// Has leaders refuse all commands for longer than the lease lasts.
+    /// Keeps the disks full for 14 seconds, so that leaders reject all commands for longer than the tree's lease lasts.
     private func fillLogsForAWhile(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         guard let filler = hoarder("filler", "counter", nodes, trialClient, &random) else { return false }
         for node in nodes { computers[node].disk.isFull = true }
@@ -104,7 +107,8 @@ extension World {
         holder.later(milliseconds: 300...500) { [unowned self] in renewLease(by: holder) }
     }
 
-    /// Counts what the machines hold, without the kernel's ledger. Entries and buffers need the rest of the limit.
+    /// Checks that a node's state machines use at most two thirds of its memory limit, because log entries and buffers
+    /// need the rest. Uses the state machines' own metrics instead of the kernel's accounting.
     private func checkStates(on computer: Computer) {
         let values = (computer.serving?.kernel?.hostedServers ?? []).flatMap(\.machine.overview)
         let bytes = values.filter { ["tree_live_bytes", "tree_history_bytes", "queue_bytes"].contains($0.name) }
@@ -117,7 +121,7 @@ extension World {
         _ name: String, _ machine: String, _ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness
     ) -> Hoarder? {
         var request = startRequest(&random, machine: machine, on: nodes)
-        // The callers pass plain words.
+        // The callers pass only plain words, which are valid cluster names.
         request.name = try! ClusterName(name)
         guard start(request, by: trialClient, at: random.pick(nodes)) else { return nil }
         return Hoarder(cluster: request.cluster, machine: machine, client: trialClient, world: self)

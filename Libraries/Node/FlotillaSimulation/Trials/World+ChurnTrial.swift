@@ -4,16 +4,17 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// The bounds on disk and memory.
+/// A scenario that checks the bounds on disk and memory use while values are overwritten and deleted.
 extension World {
-    /// How many large values are stored and then deleted. Two small values are stored with each, and stay.
+    /// The number of large values that are stored and then deleted. Two small values are stored with each large value,
+    /// and are not deleted.
     private static var jobs: Int { 300 }
     /// How many values are overwritten in a quarter of a second.
     private static var pace: Int { 20 }
 
-    /// Values are overwritten while one member can't keep up, and then large values are deleted. The files of the
-    /// healthy members and the memory of all members must stay within their bounds all the time. Idle members must give
-    /// space back.
+    /// Overwrites values while one member cannot keep up, and then deletes large values. The files of the healthy
+    /// members and the memory of all members must stay within their bounds throughout. Idle members must reclaim disk
+    /// space.
     func tryChurn(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let members = Array(nodes.prefix(3))
         let request = startRequest(&random, machine: "kv", on: members)
@@ -22,7 +23,7 @@ extension World {
             areWhole(cluster, trialClient), overwrite(cluster, beside: members, trialClient, &random),
             areWhole(cluster, trialClient), storeAndDelete(in: cluster, trialClient), areWhole(cluster, trialClient)
         else { return false }
-        // Up to eight small segments are not merged.
+        // Allow for the overhead of small segments, because a member leaves up to eight of them unmerged.
         let fixed = plan.options.snapshotBytes / 1_024 + 9 * (SegmentFormat.entriesOffset + 512)
         let bound = fixed + 3 * liveBytes(large: TrialClient.keys, small: 2 * Self.jobs)
         let isSmall = advance(for: Self.healLimit) { [self] in
@@ -44,14 +45,14 @@ extension World {
             computers[weak].disk.troubles = FileTroubles()
             if trouble == "gone" { join(weak, with: healthy) }
         }
-        // The bound allows for two snapshot rounds, data held for readers, the log files, and three seconds of writes
-        // until the periodic checks notice.
+        // The bound allows for two snapshot cycles, entries retained for lagging members, the write-ahead log files,
+        // and three seconds of writes until the periodic checks react.
         let options = plan.options
         let fixed =
             8 * options.snapshotBytes + 2 * options.logTailBytes + (options.logFilesBehind + 1) * options.walFileBytes
             + 12 * Self.pace * TrialClient.longBytes
         for step in 0..<120 {
-            // By now the weak member needs a snapshot.
+            // Reconnect the slow member now that it lags far enough to need a snapshot.
             if step == 8, trouble == "slow" {
                 computers[weak].disk.troubles.lateOperations = 1_000
                 computers[weak].disk.troubles.lateness = 4_000_000_000
@@ -78,10 +79,11 @@ extension World {
             }
     }
 
-    /// Estimates how many bytes these keys take in a snapshot and in segments.
+    /// Estimates the bytes that `large` keys with large values and `small` keys with empty values take in a snapshot
+    /// and in segments.
     private func liveBytes(large: Int, small: Int) -> Int { large * TrialClient.longBytes + (large + small) * 110 }
 
-    /// The files in a server's directory.
+    /// Returns the name and size of each file in a member's directory.
     private func files(of server: HostedServer, on host: Int) -> [(name: String, bytes: Int)] {
         let (disk, directory) = (computers[host].disk, SegmentFormat.directory(of: server.uid, in: "/data/servers"))
         return disk.names(in: directory).map { ($0, disk.contents("\(directory)/\($0)")?.count ?? 0) }
@@ -102,7 +104,7 @@ extension World {
 
     private func checkMemory(on host: Int) {
         let bytes = computers[host].serving?.kernel?.bytesInMemory ?? 0
-        // A follower accepts whole messages, so it may exceed the limit a little.
+        // Allow a small excess over the limit, because a follower accepts each append message as a whole.
         guard bytes > plan.options.memoryTableBytes + 2 * plan.options.appendBytes + TrialClient.longBytes * 2 else {
             return
         }

@@ -5,11 +5,11 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// A cluster that starts from the snapshot of another.
+/// A scenario in which a new cluster is restored from the snapshot of another cluster.
 extension World {
-    /// Copies one of the world's clusters the way an archive is restored: first a snapshot, then a last entry that
-    /// gives the new server its vote. The new server's node may be killed half-way. The copy must answer like the
-    /// original, and it must be possible to delete it.
+    /// Copies one of the simulation's clusters in the way that a backup is restored: first a snapshot, then a final
+    /// entry that makes the new member a voter. The new member's node may be killed during the upload. The copy must
+    /// return the same results as the original, and must be deletable.
     func tryCopy(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let cluster = random.number(0...plan.options.clusters.count - 1)
         guard let source = leader(of: cluster), !computers[source.host].isDamaged else { return true }
@@ -43,19 +43,20 @@ extension World {
         return reached("delete the copy: \(said(gone))", gone == .done)
     }
 
-    /// Has a server take a snapshot, and reads that.
+    /// Makes a member take a snapshot, and downloads the snapshot.
     ///
-    /// - Returns: the snapshot, and the machine's answers to all queries that clients can send.
+    /// - Returns: The snapshot, and the state machine's results for all queries that the simulated clients use.
     private func read(
         _ cluster: Int, of server: HostedServer, on host: Int, _ trialClient: TrialClient
     ) -> (copy: ClusterCopy, answers: [ByteBuffer?])? {
         for attempt in 0..<20 as Range<UInt64> {
-            // Clients go on resending their last commands for a while.
+            // Wait longer on each attempt, because clients keep resending their last commands for a while.
             _ = advance(for: attempt * 200_000_000) { false }
             let taken = answer(
                 to: .takeSnapshot(server.uid, timeoutMilliseconds: 5_000), of: host, by: trialClient)
             guard reached("take a snapshot: \(said(taken))", taken == .done) else { return nil }
-            // Something may have been applied since.
+            // Retry if the member has applied entries since the snapshot, because its query results would not match the
+            // snapshot.
             guard let floor = server.log.floor, floor.index == server.applied else { continue }
             let answers = answers(of: server, on: host, in: cluster)
             let name = SnapshotName(index: floor.index, term: floor.term)
@@ -85,9 +86,10 @@ extension World {
         return copy
     }
 
-    /// Gives a server its snapshot.
+    /// Uploads a snapshot to a member that is being restored.
     ///
-    /// - Parameter fatal: the number of the part after which the node is killed.
+    /// - Parameter fatal: The number of the chunk after which the member's node is killed, or `nil` to leave the node
+    ///   running.
     private func give(
         _ copy: ClusterCopy, to member: Member, _ trialClient: TrialClient, killing fatal: Int?
     ) -> Bool {
@@ -124,7 +126,7 @@ extension World {
         return true
     }
 
-    /// Returns a server's answers to all queries that clients can send.
+    /// Returns a member's results for all queries that the simulated clients use.
     private func answers(of server: HostedServer, on host: Int, in cluster: Int) -> [ByteBuffer?] {
         (0..<plan.options.keys).map { key in
             answer(of: server, on: host, to: WorkDrawer.lastWord(of: plan.options.clusters[cluster].machine, key: key))

@@ -3,11 +3,12 @@ import FlotillaKernel
 import FlotillaStorage
 import FlotillaWire
 
-/// A node that crashes in the middle of its writes.
+/// Scenarios in which a node crashes in the middle of its writes.
 extension World {
-    /// The only member of a cluster gets more commands than its log holds. Meanwhile its node is killed or loses power,
-    /// again and again. Other clusters on the node get few commands, so the log carries their entries over to newer
-    /// files to free the old ones. After each crash, every cluster must still have all that it has acknowledged.
+    /// Tests repeated crashes and power failures of a node while a single-member cluster on it writes more than the
+    /// write-ahead log holds. Other clusters on the node get few commands, so the log copies their entries to newer
+    /// files in order to release old files. After each crash, every cluster must still have all commands that it
+    /// acknowledged.
     func tryCrashes(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let computer = computers[nodes[0]]
         var sent: [Sent] = []
@@ -38,13 +39,14 @@ extension World {
         return true
     }
 
-    /// The values of a small store are only in the log, and a snapshot refers to them. A busy neighbour makes the log
-    /// carry them over to newer files, sometimes across the end of a file. The values must survive each crash.
+    /// Tests that values which exist only in the write-ahead log, and to which a snapshot refers, survive crashes. A
+    /// busy cluster on the same node makes the log copy these values to newer files, sometimes across a file boundary.
     func tryCarriedValues(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let computer = computers[nodes[0]]
         guard let neighbour = fillLogs(of: [computer.number], trialClient) else { return false }
         let perFile = plan.options.walFileBytes / TrialClient.longBytes
-        // Each round needs a new store: after a restart its entries form one batch, which the log does not split.
+        // Use a new key-value cluster in each round. After a restart, a cluster's entries form a single batch, which
+        // the write-ahead log would not split across files.
         for round in 0..<10 {
             guard let store = startSmallStore(round, on: computer.number, trialClient, &random),
                 write(random.number(2 * perFile...3 * perFile), atOnceTo: neighbour, on: computer, trialClient)
@@ -56,7 +58,7 @@ extension World {
         return end(neighbour, trialClient) && isGone(neighbour)
     }
 
-    /// Starts a store, writes each value in a separate batch, and then takes a snapshot.
+    /// Starts a key-value cluster, writes each value in a separate batch, and then takes a snapshot.
     private func startSmallStore(
         _ number: Int, on host: Int, _ trialClient: TrialClient, _ random: inout Randomness
     ) -> Sent? {
@@ -73,7 +75,8 @@ extension World {
         return store
     }
 
-    /// Sends long commands in one go, and waits until the node has released the log files that it can.
+    /// Sends `count` large commands in one burst, and waits until they have finished and the node has released its
+    /// excess write-ahead log files.
     private func write(
         _ count: Int, atOnceTo cluster: ClusterID, on computer: Computer, _ trialClient: TrialClient
     ) -> Bool {
@@ -108,8 +111,8 @@ extension World {
         }
     }
 
-    /// Kills a node or cuts its power, and restarts it. The crash comes at a random moment, just as a new segment of
-    /// the cluster is renamed into place, or just as a full log file is renamed or removed.
+    /// Kills a node or cuts its power, and restarts it. The crash happens at one of three points: a random moment, the
+    /// rename of a new segment of the cluster, or the rename or removal of a full write-ahead log file.
     private func crash(_ computer: Computer, while cluster: ClusterID, _ random: inout Randomness) {
         let uid = leader(of: cluster)?.server.uid
         let directory = uid.map { SegmentFormat.directory(of: $0, in: "/data/servers") } ?? "/data/servers"
@@ -121,7 +124,7 @@ extension World {
             computer.disk.crashPoint = nil
             if losesPower { computer.losePower() } else { computer.kill("killed") }
         }
-        // The crash may come after the first of several segments, or after a later one.
+        // A flush may write several segments, so decide randomly after which of them the node crashes.
         var luck = Randomness.of("segments", seed: random.bits())
         var hasNamed = false
         computer.disk.crashPoint = { _, operation in
@@ -146,8 +149,8 @@ extension World {
         computer.startSoon(after: 0)
     }
 
-    /// Waits until a cluster has a leader, and checks its state: no less than was acknowledged, and no more than was
-    /// sent.
+    /// Waits until a cluster has a leader, and checks that its state includes every acknowledged command and no command
+    /// that was not sent.
     private func knowsAll(_ sent: Sent, _ trialClient: TrialClient) -> Bool {
         let leads = advance(for: Self.healLimit) {
             self.leader(of: sent.cluster)?.server.core.readyToServe ?? false
@@ -167,7 +170,7 @@ extension World {
         return true
     }
 
-    /// Each key must have the last value that was acknowledged, or a later one.
+    /// Checks that each key has either its last acknowledged value or a value that was sent later.
     private func hasValues(_ sent: Sent, _ trialClient: TrialClient) -> Bool {
         for key in 0..<TrialClient.keys {
             let commands = sent.commands.filter { $0 % UInt64(TrialClient.keys) == UInt64(key) }

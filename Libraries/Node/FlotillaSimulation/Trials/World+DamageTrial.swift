@@ -3,10 +3,10 @@ import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
-/// Members that lose files.
+/// A scenario in which members' segment files are lost or corrupted.
 extension World {
-    /// Three members take turns to lose a segment, a sector of a segment, or a bit. Each must be repaired before the
-    /// next is damaged.
+    /// Tests recovery when members of a three-member cluster, one at a time, lose a segment or have a bit flipped in a
+    /// segment. Each member must recover before the next is corrupted.
     func tryDamage(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let members = Array(nodes.prefix(3))
         let request = startRequest(&random, machine: "kv", on: members)
@@ -23,7 +23,8 @@ extension World {
             let old = server.log.segments.segments.filter { $0.last <= floor }
                 .map { "\(directory)/\(SegmentFormat.fileName($0.number))" }.filter { computer.disk.exists($0) }
             computer.kill("killed")
-            // The member may need data that the others no longer keep. It is then replaced.
+            // Mark the disk as corrupted so that the member may be replaced, which happens if the other members no
+            // longer have the missing data.
             computer.isDamaged = true
             if let file = old.first, random.chance(perMille: 600) {
                 computer.disk.loseFile(file)
@@ -37,13 +38,13 @@ extension World {
                 return false
             }
         }
-        // Deleting the cluster also removes any damage that was never read.
+        // Delete the cluster before clearing `isDamaged`, to remove any corruption that was never read and repaired.
         guard delete(request.cluster, trialClient) else { return false }
         for number in members { computers[number].isDamaged = false }
         return true
     }
 
-    /// Deletes a trial's cluster, and waits until none of its servers runs any more.
+    /// Deletes a scenario's cluster, and waits until none of its members is running.
     func delete(_ cluster: ClusterID, _ trialClient: TrialClient) -> Bool {
         guard advance(for: Self.healLimit, until: { self.leader(of: cluster) != nil }), let leader = leader(of: cluster)
         else { return reached("lead: \(state(of: cluster))", false) }

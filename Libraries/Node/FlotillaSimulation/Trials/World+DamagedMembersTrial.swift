@@ -3,10 +3,11 @@ import FlotillaKernel
 import FlotillaStorage
 import FlotillaWire
 
-/// Members with damaged snapshots, whose votes their cluster needs.
+/// A scenario in which a cluster needs the votes of members whose snapshots are corrupted.
 extension World {
-    /// Snapshots are damaged while their nodes are down. This hits one of two members, two of three, or one of four
-    /// while another is down. The cluster has no majority without the damaged members. It must go on, and replace them.
+    /// Corrupts the snapshots of members while their nodes are down: one of two members, two of three, or one of four
+    /// while another is down. The cluster has no majority without the corrupted members, but must keep accepting
+    /// commands and replace those members.
     func tryDamagedMembers(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let members = Array(nodes.prefix(random.number(2...4)))
         let hurt = Array(members.prefix(members.count == 3 ? 2 : 1))
@@ -40,15 +41,15 @@ extension World {
         guard reached("replace the damaged members: \(state(of: cluster))", isWhole), end(cluster, trialClient),
             isGone(cluster)
         else { return false }
-        // The damaged files were deleted with the cluster.
+        // The disks are intact again, because the corrupted files were deleted with the cluster.
         for host in hurt { computers[host].isDamaged = false }
         return true
     }
 
-    /// The length of a snapshot's end block.
+    /// The length of the block that terminates a snapshot file.
     private static var endBlockBytes: Int { 64 }
 
-    /// Flips a bit of each snapshot of a server: in the end block, or in the block before it.
+    /// Flips a bit in each of a member's snapshot files, either in the final block or in the block before it.
     private func damageSnapshots(of server: ServerUID, on computer: Computer, _ random: inout Randomness) {
         let directory = SegmentFormat.directory(of: server, in: "/data/servers")
         computer.isDamaged = true

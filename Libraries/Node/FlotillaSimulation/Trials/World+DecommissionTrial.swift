@@ -3,16 +3,17 @@ import FlotillaKernel
 import FlotillaStorage
 import FlotillaWire
 
-/// Nodes that leave the fleet in an orderly way.
+/// A scenario in which a node is decommissioned.
 extension World {
-    /// A node is marked as leaving, and its member is moved. The node must not report that it is empty before the move.
-    /// Afterwards it must get no member, whoever asks, even after a restart. Once the operator cancels the
-    /// decommission, the node gets members again.
+    /// Marks a node as leaving and moves its member away. The node must not report that it is empty before the move.
+    /// Afterwards, no request may place a member on the node, even after a restart. Once the operator cancels the
+    /// decommission, the node must accept members again.
     func tryDecommission(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         guard let host = nodes.first(where: { canSpare([$0]) }) else { return true }
         let others = nodes.filter { $0 != host }
         let clusters = clusters(on: host)
-        // A cluster left by an earlier trial may have no leader that could remove a member.
+        // Skip the scenario if the node's members cannot be removed. A cluster left by an earlier scenario may have no
+        // leader.
         guard retire(host) else { return true }
         let size = min(3, others.count)
         let request = startRequest(&random, on: [host] + others.prefix(size - 1))
@@ -37,7 +38,8 @@ extension World {
         return end(cluster, trialClient) && isGone(cluster)
     }
 
-    /// Asks for a move until the member has left its node.
+    /// Repeatedly requests that the cluster's member on `host` be moved to `target`, until its removal from `host` is
+    /// committed.
     private func moveMember(of cluster: ClusterID, from host: Int, to target: Int, _ trialClient: TrialClient) -> Bool {
         var next: UInt64 = 0
         let isMoved = advance(for: Self.healLimit) { [self] in
@@ -54,9 +56,10 @@ extension World {
         return reached("move the member on n\(host + 1): \(state(of: cluster))", isMoved)
     }
 
-    /// Deletes what earlier faults and trials have left on a leaving node, and asks until the node says that it is empty.
+    /// Deletes the members that earlier faults and scenarios have left on a node that is being decommissioned, and
+    /// retries until the node reports that it is empty.
     ///
-    /// - Parameter cluster: the cluster whose removed server the node must delete by itself.
+    /// - Parameter cluster: The cluster whose removed member the node must delete automatically.
     private func becomesEmpty(_ host: Int, keeping cluster: ClusterID?, _ trialClient: TrialClient) -> Bool {
         var response: ClientResponse?
         let isEmpty = advance(for: Self.healLimit) { [self] in
@@ -74,7 +77,8 @@ extension World {
         return reached("have no members on n\(host + 1): \(said(response))", isEmpty)
     }
 
-    /// Tries each way to put a member on a node that is marked as empty. The checker fails the run if one works.
+    /// Tries to place a member on a node that is marked as empty, by starting a cluster and by adding or moving a
+    /// member. The simulation fails if any attempt succeeds.
     private func offerMembers(
         to host: Int, of cluster: ClusterID, beside others: [Int], _ trialClient: TrialClient,
         _ random: inout Randomness
@@ -84,7 +88,8 @@ extension World {
         // A valid name stays valid when a word is appended.
         request.name = try! ClusterName("\(request.name)-late")
         expect(.refused, from: .startCluster(request), at: host, trialClient)
-        // A leader that has not heard of the mark would add a member which never starts.
+        // Wait until the other nodes know that the node is marked as empty. Otherwise the leader would add a member
+        // that never starts.
         let isKnown = advance(for: Self.healLimit) { self.areMarked(host, .empty, on: others) }
         guard isKnown, let (leading, leader) = leader(of: cluster) else { return }
         let change = random.pick([MemberChange.add(on: name, .nonVoter), .move(leader.uid, to: name)])
@@ -98,16 +103,16 @@ extension World {
         .fleet(.markNode(computers[host].lastNodeID, mark, count: 0))
     }
 
-    /// Asks `node` to set the mark of `host`.
+    /// Asks `node` to set the status of `host` in the fleet's node list to `mark`, such as leaving or active.
     func mark(_ host: Int, _ mark: NodeMark, at node: Int, _ trialClient: TrialClient) -> Bool {
         let response = answer(to: markRequest(host, mark), of: node, by: trialClient)
         let isMarked = if case .fleet(.roster)? = response { true } else { false }
         return reached("mark n\(host + 1) as \(mark): \(said(response))", isMarked)
     }
 
-    /// Cancels the decommission of a node, and waits until some nodes know that.
+    /// Cancels the decommission of `host`, and waits until all of `nodes` know that `host` is active again.
     func activate(_ host: Int, among nodes: [Int], _ trialClient: TrialClient) -> Bool {
-        // A node that has not heard of the mark has nothing to cancel.
+        // Wait until the node has learnt that it is being decommissioned, because until then it has nothing to cancel.
         let knows = advance(for: Self.healLimit) { !self.areMarked(host, .active, on: [host]) }
         guard reached("tell n\(host + 1) of its mark", knows), mark(host, .active, at: host, trialClient) else {
             return false

@@ -3,23 +3,23 @@ import FlotillaKernel
 import FlotillaStorage
 import FlotillaWire
 
-/// Clusters that are deleted while some of their members hear nothing of it.
+/// A scenario in which a cluster is deleted while some of its members are unreachable.
 extension World {
-    /// Why a member does not hear that its cluster was deleted.
+    /// The reason why a member misses the deletion of its cluster.
     private enum Absence: CaseIterable {
         case isOff
-        /// It was removed, before its node was turned off or after that.
+        /// The member was removed from the cluster, either before or after its node was turned off.
         case wasRemoved
-        /// It was stopped, and its node is cut off.
+        /// The member was stopped, and its node is partitioned from the others.
         case isStopped
-        /// Its node is off, and its files are damaged by the time the node comes back.
+        /// The member's node is off, and the member's files are corrupted before the node restarts.
         case isDamaged
     }
 
-    /// A cluster is deleted while one of three members, or two of five, are away. They come back weeks later. Then
-    /// nothing of the cluster may remain, and a new cluster of the same name must get members on their nodes. Often the
-    /// new cluster starts before they are back. The other nodes may by then have dropped the log files that recorded
-    /// the deletion.
+    /// Deletes a cluster while one of three members, or two of five, are offline, and brings those members back weeks
+    /// later. Nothing of the cluster may then remain, and a new cluster with the same name must get members on their
+    /// nodes. The new cluster often starts before the offline members return, and the other nodes may by then have
+    /// released the write-ahead log files that recorded the deletion.
     func tryDeletion(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let members = Array(nodes.prefix(nodes.count >= 5 && random.chance(perMille: 500) ? 5 : 3))
         let away = members.suffix(members.count / 2).map { (host: $0, why: random.pick(Absence.allCases)) }
@@ -28,7 +28,7 @@ extension World {
         let new = startRequest(&random, settings: "another", on: members)
         guard start(old, by: trialClient, at: present[0]), isWhole(old, trialClient) else { return false }
         if away.contains(where: { $0.why == .isDamaged }) {
-            // Create segments and snapshots that can be damaged.
+            // Create segments and snapshots, so that there are files to corrupt.
             guard fill(plan.options.logFilesBehind + 1, of: old.cluster, from: trialClient) else { return false }
             takeSnapshots(of: old.cluster, trialClient)
         }
@@ -46,14 +46,14 @@ extension World {
         }
         for (host, why) in away { comeBack(host, why, &random) }
         guard serve(members), isGone(old.cluster) else { return false }
-        // The damaged files were deleted with the cluster.
+        // The disks are intact again, because the corrupted files were deleted with the cluster.
         for (host, why) in away where why == .isDamaged { computers[host].isDamaged = false }
         if !isUsedAtOnce { guard start(new, by: trialClient, at: random.pick(members)) else { return false } }
         guard isWhole(new, trialClient), endIsForgotten(old.cluster, &random) else { return false }
         return end(new.cluster, trialClient) && isGone(new.cluster)
     }
 
-    /// Waits until a cluster takes commands and all its members have applied them.
+    /// Waits until a cluster has accepted a command and all of its members have applied the same entries.
     private func isWhole(_ request: ClientRequest.StartCluster, _ trialClient: TrialClient) -> Bool {
         guard takesCommands(request.cluster, from: trialClient) else { return false }
         let isLevel = advance(for: Self.healLimit) { self.areLevel(request.cluster, count: request.nodes.count) }
@@ -83,8 +83,8 @@ extension World {
         return true
     }
 
-    /// Damages the header of each segment and snapshot in a directory, and the header's copy at the end of the file.
-    /// The node finds the damage at its next start.
+    /// Corrupts the header of each segment and snapshot in a directory, and the header's copy at the end of the file.
+    /// The node detects the corruption at its next startup.
     private func harmFiles(in directory: String, on computer: Computer) {
         let files = computer.disk.names(in: directory).filter { $0.hasSuffix(".seg") || $0.hasSuffix(".snap") }
         for path in files.map({ "\(directory)/\($0)" }) {
@@ -102,8 +102,8 @@ extension World {
         }
     }
 
-    /// Has nodes write until their oldest log files are dropped, and restarts them. They then know only what the newer
-    /// files repeat.
+    /// Writes until the nodes have released their oldest write-ahead log files, and then restarts the nodes. The nodes
+    /// can then recover only the metadata that is repeated in the newer files.
     private func dropOldLogFilesAndRestart(
         of hosts: [Int], by cluster: ClusterID, _ trialClient: TrialClient, _ random: inout Randomness
     ) -> Bool {
@@ -115,8 +115,8 @@ extension World {
         return serve(hosts) && takesCommands(cluster, from: trialClient)
     }
 
-    /// Lets more weeks pass, and checks that all nodes forget the deletion of a cluster of which nothing is left. The
-    /// check is skipped if they know a node that is down, because they wait for that node.
+    /// Advances the clocks by several more weeks, and checks that all nodes discard their record of a cluster's
+    /// deletion. The check is skipped if a known node is down, because the others keep the record for that node.
     private func endIsForgotten(_ cluster: ClusterID, _ random: inout Randomness) -> Bool {
         let kernels = computers.compactMap(\.serving?.kernel)
         let up = Set(computers.filter { $0.serving != nil }.map(\.lastNodeID))

@@ -4,22 +4,22 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-/// A state machine that diverges on one member.
+/// A scenario in which the state machine diverges on one member.
 extension World {
-    /// One of three or five members now and then computes different results from the others. It must be detected and
-    /// replaced, and no other member may be.
+    /// Makes one of three or five members occasionally compute different results from the others. That member must be
+    /// detected and replaced, and no other member may be replaced.
     func tryErrantMachine(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let members = Array(nodes.prefix(nodes.count >= 5 && random.chance(perMille: 500) ? 5 : 3))
         let request = startRequest(&random, machine: DivergingCounter.name, on: members)
         guard start(request, by: trialClient, at: members[0]) else { return false }
-        // The diverging member must not lead. Logs are short here, so it would soon send its own snapshots to the
-        // others, and then nobody could know which state is right.
+        // Choose a follower as the diverging member. Logs are short in a simulation, so a diverging leader would soon
+        // send its snapshots to the others, and the correct state could no longer be identified.
         guard let first = leader(of: request.cluster)?.host else { return true }
         let host = random.pick(members.filter { $0 != first })
         var hasLed = false
         ledger.errant = DivergingCounter.Place(
             cluster: trialName, owner: host, pause: random.pick([1, 7, UInt64(plan.options.comparedEntries)]))
-        // A wrong state in memory counts as a damaged disk.
+        // Mark the host as corrupted, so that the checker accepts that the member halts and is replaced.
         computers[host].isDamaged = true
         defer {
             computers[host].isDamaged = false
@@ -34,7 +34,8 @@ extension World {
                     hasLed = true
                     return true
                 }
-                // Limit the backlog: slow links with small windows would need minutes to clear it.
+                // Limit the number of uncommitted entries, because slow links with small windows would need minutes to
+                // clear a larger backlog.
                 guard leader.server.core.lastIndex - leader.server.core.commitIndex < 512 else { return false }
                 for _ in 0..<10 { _ = trialClient.add(1, to: leader.server.uid, on: leader.host) }
             }
@@ -60,12 +61,12 @@ extension World {
     func number(of server: HostedServer) -> Int64? {
         var answer = ByteBuffer()
         let context = QueryContext(index: server.applied, term: server.core.term, machineVersion: 0)
-        // The counter ignores the bytes of a query, so this can't fail.
+        // The counter ignores the bytes of a query, so this call cannot fail.
         _ = try? server.machine.answer(ByteBuffer(), at: context, into: &answer)
         return answer.getInteger(at: answer.readerIndex, endianness: .little)
     }
 
-    /// Whether the machine of a server was made to diverge.
+    /// Returns whether the simulator has deliberately made this member's state machine diverge.
     func errs(_ server: ServerID, on host: Int) -> Bool {
         ledger.errant.map { $0.owner == host && $0.cluster.description == server.name } ?? false
     }

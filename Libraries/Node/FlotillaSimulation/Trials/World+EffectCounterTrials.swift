@@ -2,11 +2,11 @@ import FlotillaKernel
 import FlotillaMachine
 import FlotillaWire
 
-/// Trials with `EffectCounter`, a machine that is installed only on the nodes of the trial.
+/// Scenarios that use `EffectCounter`, a state machine that is installed only on the scenario's nodes.
 extension World {
-    /// Nodes get new code one after the other. Their cluster must run the old version until an operator approves the
-    /// new one. Then it must run the new one, although one node was off and the node that took the approval loses
-    /// power.
+    /// Upgrades the nodes' code one node at a time. The cluster must keep running the old state machine version until
+    /// an operator approves the new version. It must then run the new version, even though one node was off and the
+    /// node that received the approval loses power.
     func tryApprovals(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let members = Array(nodes.prefix(3))
         for host in members { computers[host].waitsForApprovals = true }
@@ -36,13 +36,14 @@ extension World {
         return endEffectCounter(cluster, trialClient)
     }
 
-    /// For each command, every member must call a handler and have another command appended, whether it leads or not.
-    /// No member may call the handler again after a restart.
+    /// Tests effects that run on every member. For each command, the leader and every follower must call a handler and
+    /// submit another command. No member may call the handler again after a restart.
     func tryMemberEffects(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let members = Array(nodes.prefix(3))
         defer { for host in members { machinesOfNodes[host] = nil } }
         guard let cluster = startEffectCounter(on: members, trialClient, &random) else { return false }
-        // A member's command is lost if the leader changes while it is on its way, so try several times.
+        // Try several times, because a command that a member submits is lost if the leader changes while the command is
+        // in flight.
         for _ in 0..<3 where !advance(for: 5_000_000_000, until: { self.haveAllActed(in: cluster) }) {
             guard takesCommands(cluster, from: trialClient) else { return false }
         }
@@ -66,18 +67,19 @@ extension World {
             }
     }
 
-    /// Deletes a trial's cluster, and waits for that to be durable. The nodes lose its machine next, so no crash may
-    /// bring a server back.
+    /// Deletes a scenario's cluster, and waits for the deletion to become durable. The caller then uninstalls the state
+    /// machine, so a crash must not bring a member back.
     private func endEffectCounter(_ cluster: ClusterID, _ trialClient: TrialClient) -> Bool {
         guard end(cluster, trialClient), isGone(cluster) else { return false }
         wait(1_000_000_000)
         return true
     }
 
-    /// The name of the machine. It differs in each trial, because nodes remember approvals.
+    /// Returns the name under which `EffectCounter` is registered. The name differs for each scenario, because nodes
+    /// remember version approvals.
     private func effectCounterName(in trial: Int) -> String { "herald\(trial)" }
 
-    /// Starts a cluster at version 0, and has it take a command.
+    /// Starts an `EffectCounter` cluster at version 0, and waits until it has applied a command.
     private func startEffectCounter(
         on hosts: [Int], _ trialClient: TrialClient, _ random: inout Randomness
     ) -> ClusterID? {
@@ -87,7 +89,7 @@ extension World {
         return serves ? request.cluster : nil
     }
 
-    /// Restarts nodes with code that has all versions of the machine up to `version`.
+    /// Restarts nodes with code that supports `EffectCounter` up to `version`.
     private func install(version: MachineVersion, on hosts: [Int], _ random: inout Randomness) -> Bool {
         for host in hosts {
             turnOff(host, &random)
@@ -96,7 +98,8 @@ extension World {
                 computers[host].disk.loseFile("/data/approved")
             }
             var registry = ledger.machines(of: host, highest: newestVersion)
-            // A server of an earlier trial comes back for a moment if its deletion was not durable yet.
+            // Also register the state machines of earlier scenarios, whose members reappear briefly if their deletion
+            // was not yet durable.
             for trial in 1...trialsHeld {
                 let versions = trial < trialsHeld ? EffectCounter.versions : 0...version
                 registry.register(effectCounterName(in: trial), versions: versions) {

@@ -1,10 +1,10 @@
 import FlotillaKernel
 import FlotillaWire
 
-/// Elections with delayed messages.
+/// A scenario that tests elections with delayed messages.
 extension World {
-    /// All members campaign again and again while their messages are delayed by up to seconds. Then the leader is
-    /// removed, and another member must take over.
+    /// Triggers many elections on random members while messages are delayed by up to several seconds. Then removes the
+    /// leader, after which another member must take over.
     func tryLateVotes(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let members = Array(nodes.prefix(nodes.count >= 5 ? 5 : 3))
         let request = startRequest(&random, on: members)
@@ -28,7 +28,7 @@ extension World {
         for (from, to) in pairs { network.delay(from: from, to: to, upTo: 0) }
         endChaos()
         guard takesCommands(request.cluster, from: trialClient) else { return false }
-        // There may be no leader at this moment. The removal is skipped then.
+        // Skip the removal if the cluster has no leader at this moment.
         guard let leader = leader(of: request.cluster) else { return true }
         guard removeTrialMember(on: leader.host, from: request.cluster) else { return false }
         return takesCommands(request.cluster, from: trialClient)

@@ -2,21 +2,21 @@ import FlotillaKernel
 import FlotillaStorage
 import FlotillaWire
 
-/// Checks of answers that a trial knows in advance. Any other answer fails the run.
+/// Assertions on responses that a scenario knows in advance. Any other response fails the simulation.
 extension World {
-    /// Sends a request to a node, and checks that it is refused with `code`.
+    /// Sends a request to a node, and checks that the request is rejected with `code`.
     func expect(_ code: FlotillaError.Code, from request: ClientRequest, at host: Int, _ trialClient: TrialClient) {
         let response = answer(to: request, of: host, by: trialClient)
         if case .error(let error)? = response, error.code == code { return }
         fail(.client, "n\(host + 1) answers \(request) not with \(code), but with: \(said(response))")
     }
 
-    /// Sends a command or a query to the leader of a cluster, until it is answered or gets a final refusal.
+    /// Sends a command or query to a cluster's leader, retrying after transient errors, and checks the final outcome.
     ///
     /// - Parameters:
-    ///   - code: why it must be refused; `nil` if it must be answered.
-    ///   - send: sends it to a server on a node, and returns its number.
-    /// - Returns: the number of the last try.
+    ///   - code: The error with which the request must be rejected, or `nil` if it must succeed.
+    ///   - send: Sends the request to the given member and node, and returns the request number.
+    /// - Returns: The request number of the last attempt.
     @discardableResult func expect(
         _ code: FlotillaError.Code?, for what: String, in cluster: ClusterID, _ trialClient: TrialClient,
         _ send: (ServerUID, Int) -> UInt64
@@ -44,6 +44,6 @@ extension World {
 }
 
 extension FlotillaError {
-    /// Whether a retry would get the same error, whichever member leads.
+    /// Whether a retry would get the same error, regardless of which member is the leader.
     fileprivate var isFinalRefusal: Bool { !isTransient && code != .outcomeUnknown && code != .overwritten }
 }

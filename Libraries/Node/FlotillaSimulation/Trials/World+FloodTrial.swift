@@ -2,10 +2,11 @@ import FlotillaConsensus
 import FlotillaKernel
 import FlotillaWire
 
-/// Clients that ask more than a node can answer.
+/// A scenario in which clients send more queries than a node can answer promptly.
 extension World {
-    /// Some clients send queries that take the leader's node seconds, and one of them stops reading its long answers.
-    /// Turns must stay short, another cluster must stay quick, and all memory must come back.
+    /// Floods a leader with queries that take its node seconds in total, while one client stops reading its large
+    /// results. Event-loop turns must stay short, another cluster on the node must keep its low latency, and all memory
+    /// for the results must be released afterwards.
     func tryQueryFlood(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let home = nodes[0]
         guard let leaders = startStores(2, on: nodes, trialClient, &random) else { return false }

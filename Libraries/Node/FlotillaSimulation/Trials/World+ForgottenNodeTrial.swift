@@ -3,17 +3,18 @@ import FlotillaKernel
 import FlotillaStorage
 import FlotillaWire
 
-/// Nodes that are believed to be gone for good.
+/// A scenario in which a node that was removed with `node forget` returns.
 extension World {
-    /// A node is turned off for good, its members are removed, and the fleet forgets it. The fleet must refuse that
-    /// while the node has a member. Weeks later the node comes back anyway. No node may let it in, and it must serve
-    /// nothing. With an empty disk it counts as a new node, and gets members again.
+    /// Turns a node off, removes its members, and removes the node with `node forget`, which must fail while the node
+    /// still has a member. When the node returns weeks later, the other nodes must reject it and it must serve no
+    /// requests. With an empty disk, it must be accepted as a new node and get members again.
     func tryForgottenNode(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         guard let gone = nodes.first(where: { canSpare([$0]) }) else { return true }
         let name = computers[gone].name
         let others = computers.filter { $0.number != gone && $0.serving != nil }.map(\.number)
         let clusters = clusters(on: gone)
-        // A cluster left by an earlier trial may have no leader that could remove a member.
+        // Skip the scenario if the node's members cannot be removed. A cluster left by an earlier scenario may have no
+        // leader.
         guard retire(gone) else { return true }
         let request = startRequest(&random, on: [gone] + nodes.filter { $0 != gone }.prefix(2))
         guard start(request, by: trialClient, at: gone), takesCommands(request.cluster, from: trialClient) else {
@@ -31,7 +32,8 @@ extension World {
             return false
         }
         letWeeksPass(&random)
-        // A node whose log is damaged would rightly refuse to start.
+        // Sometimes restart another node, but not a node with a corrupted disk, which might legitimately refuse to
+        // start.
         if random.chance(perMille: 500), case let host = random.pick(others), !computers[host].isDamaged {
             turnOff(host, &random)
             turnOn(host, &random)
@@ -48,8 +50,9 @@ extension World {
         return end(request.cluster, trialClient) && isGone(request.cluster)
     }
 
-    /// Waits until a node knows that it is forgotten, and sends it a request. It must still know after a restart during
-    /// which it reaches no other node. The checker examines all that it sends.
+    /// Waits until a node has learnt that it was removed with `node forget`, and sends it a request. The node must
+    /// still know of its removal after a restart during which it reaches no other node. The checker examines every
+    /// frame that the node sends.
     private func servesNothing(_ host: Int, _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let knows = advance(for: Self.healLimit) { self.checker.borders.isForgotten(host) }
         guard reached("tell n\(host + 1) that it is forgotten", knows) else { return false }
@@ -71,7 +74,8 @@ extension World {
         return true
     }
 
-    /// Whether any of `others` connects with `host` within a few seconds. They should all keep it out.
+    /// Returns whether any of `others` connects with `host` within six seconds. Callers expect all of them to reject
+    /// `host`.
     func isLetIn(_ host: Int, by others: [Int]) -> Bool {
         advance(for: 6_000_000_000) { self.isConnected(host, with: others) }
     }
@@ -81,7 +85,7 @@ extension World {
         others.contains { computers[$0].serving?.kernel?.isConnected(to: computers[host].name) ?? false }
     }
 
-    /// Restarts a node on an empty disk, after all that it sent before has arrived.
+    /// Kills a node, waits for the messages that it has sent to arrive, and restarts it on an empty disk.
     func replaceDisk(of host: Int, _ random: inout Randomness) {
         computers[host].kill("it is to get another disk")
         wait(1_000_000_000)
@@ -90,9 +94,9 @@ extension World {
         _ = advance(for: Self.healLimit) { self.computers[host].serving != nil }
     }
 
-    /// Removes the members on a node from all clusters.
+    /// Removes a node's members from all clusters.
     ///
-    /// - Returns: whether no other node knows of a member on that node any more.
+    /// - Returns: Whether the other nodes' configurations no longer list any member on that node.
     func retire(_ host: Int) -> Bool {
         let name = computers[host].name
         func hasMember(_ configuration: ClusterConfiguration) -> Bool {
@@ -115,7 +119,7 @@ extension World {
         }
     }
 
-    /// Has all other nodes forget a node, as `flotilla node forget` does.
+    /// Removes a node from the fleet by sending requests to all other nodes, as `flotilla node forget` does.
     private func forget(_ name: NodeName, by others: [Int], _ trialClient: TrialClient) -> Bool {
         var identities: Set<NodeID> = []
         for other in others {
@@ -131,7 +135,8 @@ extension World {
         for isTrial in [true, false] {
             for other in others {
                 var response: ClientResponse?
-                // A follower may not know yet that the member was removed.
+                // Retry until the request succeeds, because a follower may not know yet that the node's member was
+                // removed.
                 let isDone = advance(for: Self.healLimit) { [self] in
                     response = answer(
                         to: .forgetNode(name, identities.sorted(), isTrial: isTrial, timeoutMilliseconds: 5_000),

@@ -3,10 +3,11 @@ import FlotillaKernel
 import FlotillaStorage
 import FlotillaWire
 
-/// Full disks.
+/// A scenario in which the disks of a cluster's nodes are full.
 extension World {
-    /// The disk of the leader of three or five members is full. Another member must lead while a majority has room.
-    /// When all disks are full, some member must still lead and answer queries.
+    /// Fills the disk of the leader of a three- or five-member cluster. Another member must become leader while a
+    /// majority still has disk space. When all disks are full, the cluster must still have a leader that answers
+    /// queries.
     func tryFullDisk(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let members = Array(nodes.prefix(nodes.count >= 5 && random.chance(perMille: 500) ? 5 : 3))
         let request = startRequest(&random, on: members)
@@ -14,13 +15,13 @@ extension World {
             let leader = leader(of: request.cluster)
         else { return false }
         computers[leader.host].disk.isFull = true
-        // Write more than fits into the prepared log files.
+        // Write more than fits into the preallocated write-ahead log files.
         let prepared = plan.options.walSettings(in: "").maxPreparedFiles
         let isTaken = fill(prepared + 2, of: request.cluster, from: trialClient)
         guard isTaken else { return false }
         for member in members { computers[member].disk.isFull = true }
-        // Not on copy-on-write disks: overwriting needs room there too, so a new leader may have none for its first
-        // entry.
+        // Sometimes restart a member, but not on copy-on-write disks. Overwriting needs free space there too, so a new
+        // leader may be unable to write its first entry.
         if random.chance(perMille: 500), !plan.options.disk.copiesOnWrite {
             let hurt = random.pick(members)
             computers[hurt].kill("killed")
@@ -33,8 +34,8 @@ extension World {
         return answers && takesCommands(request.cluster, from: trialClient) && haveWrittenAll(request.cluster)
     }
 
-    /// Waits until each member has written the entries that it missed while its disk was full. They may fill its log,
-    /// which then waits for their flush.
+    /// Waits until each member has durably written the entries that it missed while its disk was full. This can be
+    /// slow, because the entries may fill the write-ahead log, which then waits for them to be flushed to segments.
     private func haveWrittenAll(_ cluster: ClusterID) -> Bool {
         let committed = servers(of: cluster).map(\.server.core.commitIndex).max() ?? .zero
         let isWritten = advance(for: Self.healLimit) { [self] in
@@ -43,7 +44,8 @@ extension World {
         return reached("write what was missed: \(state(of: cluster))", isWritten)
     }
 
-    /// Whether a leader answers a consistent query within some time.
+    /// Returns whether the cluster's leader answers a linearizable query within `healLimit`, or is excused by
+    /// `ranOutDuringHandover`.
     private func isAnswering(_ request: ClientRequest.StartCluster, _ trialClient: TrialClient) -> Bool {
         var asked: UInt64?
         let isAnswered = advance(for: Self.healLimit) { [self] in
@@ -55,8 +57,8 @@ extension World {
         return isAnswered || ranOutDuringHandover(request.cluster)
     }
 
-    /// Whether a leader has handed over to members whose logs had room for their votes, but not for the new leader's
-    /// first entry. That can happen on copy-on-write disks, and can't be known in advance.
+    /// Returns whether the leadership was transferred to members whose write-ahead logs had space for their votes, but
+    /// not for the new leader's first entry. This can happen on copy-on-write disks, and cannot be predicted.
     private func ranOutDuringHandover(_ cluster: ClusterID) -> Bool {
         guard plan.options.disk.copiesOnWrite, let leader = leader(of: cluster)?.server else { return false }
         let unwritten = servers(of: cluster).count { $0.server.core.durableIndex < leader.core.lastIndex }

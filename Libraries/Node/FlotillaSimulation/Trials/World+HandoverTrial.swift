@@ -4,12 +4,12 @@ import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
 
-/// Effects during a handover. A leader appends nothing while it hands over, but it still applies entries, and their
-/// effects may ask for new entries.
+/// A scenario that tests effects during a leadership transfer. A leader appends no entries during a transfer, but it
+/// still applies entries, whose effects may request new entries.
 extension World {
-    /// A list machine appends commands during a handover that fails. During a second handover, a session that the
-    /// machine monitors ends, and the leader is cut off before it has handed over. After each handover, the machine
-    /// must get all the events that it waits for.
+    /// Tests that a state machine receives all events that it waits for despite failed leadership transfers. During the
+    /// first transfer, `AppendList` submits commands of its own. During the second, a monitored session is closed, and
+    /// the leader is partitioned before the transfer completes.
     func tryHandovers(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let (one, two, three) = (nodes[0], nodes[1], nodes[2])
         let request = startRequest(&random, machine: "list", on: [one, two, three])
@@ -18,7 +18,7 @@ extension World {
         else { return false }
         cut(two, from: [one, three])
         handOver(server, to: two) {
-            // The machine appends a command of its own for each of these numbers.
+            // Append multiples of 4, because `AppendList` submits a command of its own for each of them.
             for element in 1...random.number(1...4) {
                 _ = trialClient.append(4 * UInt64(element), to: server.uid, on: one)
             }
@@ -29,8 +29,8 @@ extension World {
         guard let session = monitoredSession(of: server, on: one, trialClient) else { return true }
         cut(three, from: [one])
         handOver(server, to: three) { _ = trialClient.ask(.endSessions(server.uid, [session]), of: one) }
-        // The next leader must apply the session's end while it still follows. Otherwise it would see the end as
-        // leader, and the trial would prove nothing.
+        // Wait until the next leader has applied the closing of the session as a follower. If it applied the entry as
+        // leader, the scenario would not test a missed event.
         _ = advance(for: 200_000_000, every: 1_000_000) { [self] in
             servers(of: cluster).allSatisfy { $0.host == three || !$0.server.machine.sessions.contains(session) }
         }
@@ -40,7 +40,7 @@ extension World {
         return isToldEverything(cluster)
     }
 
-    /// Calls `send`, and has the leader begin a handover as soon as its log has grown.
+    /// Calls `send`, and starts a leadership transfer to `host` as soon as the leader has appended a new entry.
     private func handOver(_ leader: HostedServer, to host: Int, after send: () -> Void) {
         let last = leader.core.lastIndex
         send()
@@ -48,9 +48,9 @@ extension World {
         transfer(leader.creation.clusterID, to: host)
     }
 
-    /// Opens a session and appends a number in it, which makes the machine monitor the session.
+    /// Opens a session and appends a number in it, which makes `AppendList` monitor the session.
     ///
-    /// - Returns: `nil` if the server has lost its leadership meanwhile.
+    /// - Returns: The session ID, or `nil` if a step failed, for example because the member is no longer the leader.
     func monitoredSession(of leader: HostedServer, on host: Int, _ trialClient: TrialClient) -> UInt64? {
         let asked = trialClient.ask(.openSession(leader.uid, home: nil, timeoutMilliseconds: 3_000), of: host)
         _ = advance(for: 3_000_000_000) { trialClient.response(asked) != nil }

@@ -4,13 +4,14 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// A fleet that grows from one node to six in three zones, and then has troubles. Nobody moves a member. Programs call `create`
-/// for their clusters all the time.
+/// A scenario in which a fleet grows from one node to six nodes in three zones, and then suffers failures. No operator
+/// moves members, and applications repeatedly call the SDK's `create` for their clusters.
 extension World {
-    /// The fleet's computers. The world has two more: one for another fleet, and one for an old disk of `n3`.
+    /// The host numbers of the fleet's nodes. The simulation has two more hosts: one for another fleet, and one that
+    /// runs an old disk of `n3`.
     static let healingFleet = Array(0..<6)
 
-    /// Runs the world of this trial, which has no other phases.
+    /// Runs the healing scenario, which replaces all the usual phases of a simulation.
     func runHealing(_ trial: Trial) -> Bool {
         for computer in computers {
             computer.zone = "zone-\((computer.number == 7 ? 2 : computer.number) % 3)"
@@ -51,7 +52,7 @@ extension World {
         }
         for host in Self.healingFleet { computers[host].peers = Self.healingFleet }
         guard serve(Self.healingFleet), Self.healingFleet.allSatisfy({ becomesReady($0, client) }) else { return false }
-        // A pinned cluster with two members in one zone.
+        // Also start a pinned cluster with two members in one zone, which healing must not move.
         trialsHeld += 1
         let request = startRequest(&random, on: [1, 2, 4])
         checker.healing.names[request.name] = request.cluster
@@ -60,9 +61,9 @@ extension World {
 
     // MARK: Creating
 
-    /// Does once what `create` does, at some node of the fleet.
+    /// Makes one attempt to find or start a cluster, as the SDK's `create` does, at a random node of the fleet.
     ///
-    /// - Returns: the cluster that was found or started.
+    /// - Returns: The cluster that was found or started, or `nil` if the attempt failed.
     func create(_ name: ClusterName, _ client: TrialClient, _ random: inout Randomness) -> ClusterID? {
         let up = Self.healingFleet.filter { computers[$0].serving != nil }
         guard !up.isEmpty,
@@ -71,7 +72,8 @@ extension World {
         else { return nil }
         if let holder = search.holder { return holder.isAlive ? holder.cluster : nil }
         let hosts = search.proposal.compactMap { node in computers.first { $0.name == node }?.number }
-        // A client's search may be old by the time of its start, so the start alone must keep the name.
+        // Send the start request even if the catalogue has the name registered. A real client's lookup may be stale, so
+        // the start request itself must keep the name unique.
         guard search.obstacle.isEmpty || search.isRegistered, let first = hosts.first else { return nil }
         var request = startRequest(
             &random, settings: "\(random.bits())", on: hosts, timeoutMilliseconds: search.isRegistered ? 700 : 5_000)
@@ -84,13 +86,14 @@ extension World {
         return nil
     }
 
-    /// Calls `create` for all clusters that exist. It may fail, but must start nothing.
+    /// Calls `create` for every cluster that already exists. The calls may fail, but must not start a second cluster
+    /// with the same name.
     func createAll(_ client: TrialClient, _ random: inout Randomness) -> Bool {
         for name in checker.healing.names.keys.sorted() { _ = create(name, client, &random) }
         return violation == nil
     }
 
-    /// Creates a cluster whose name is free. That must succeed.
+    /// Creates a cluster with an unused name, and fails the simulation if that does not succeed in time.
     func createAnother(named name: ClusterName? = nil, _ client: TrialClient, _ random: inout Randomness) -> Bool {
         trialsHeld += 1
         let name = name ?? trialName
@@ -114,7 +117,8 @@ extension World {
 
     // MARK: Waiting
 
-    /// Waits until a node says that it is ready, and checks that it is.
+    /// Waits until a node reports that it is ready, and checks that its members really are voters on its current data
+    /// directory.
     func becomesReady(_ host: Int, _ client: TrialClient) -> Bool {
         let computer = computers[host]
         let wasReady = computer.serving?.kernel?.isReady == true
@@ -124,7 +128,8 @@ extension World {
         var asked = client.ask(.awaitReadiness(store: nil), of: host)
         _ = advance(for: 2 * Self.healLimit, every: 1_000_000) {
             guard client.response(asked) == nil else { return true }
-            // The connection was one to an earlier process of the node.
+            // Resend the request if its connection closed, which happens if the connection was to an earlier process of
+            // the node.
             if client.isOver(asked) { asked = client.ask(.awaitReadiness(store: nil), of: host) }
             return false
         }
@@ -138,8 +143,8 @@ extension World {
         return true
     }
 
-    /// Waits until each managed cluster has three voters in three zones on these nodes, and its best voter leads. From then on
-    /// nothing may change.
+    /// Waits until each managed cluster has three voters in three zones on these hosts, each cluster's highest-ranked
+    /// voter is its leader, and no leader or configuration has changed for eight seconds.
     func comesToRest(on hosts: [Int]) -> Bool {
         func isHealed(_ cluster: ClusterID) -> Bool {
             guard let leader = leader(of: cluster)?.server, leader.core.membershipRefusal == nil else { return false }

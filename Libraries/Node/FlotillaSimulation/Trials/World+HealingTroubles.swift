@@ -6,7 +6,7 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// What happens to the fleet of the healing trial.
+/// The failures that the healing scenario injects into its fleet.
 extension World {
     private func allTakeCommands(_ client: TrialClient) -> Bool {
         checker.healing.names.values.sorted().allSatisfy { takesCommands($0, from: client) }
@@ -20,7 +20,7 @@ extension World {
         return reached("rebuild n\(host + 1)", isDone)
     }
 
-    /// Each node gets an empty disk as soon as the one before is ready.
+    /// Replaces the disk of every node in turn with an empty disk, each as soon as the previous node is ready.
     func replaceDisks(_ client: TrialClient, _ random: inout Randomness) -> Bool {
         note("all disks are replaced")
         for host in random.shuffled(Self.healingFleet) {
@@ -33,7 +33,8 @@ extension World {
         return allTakeCommands(client)
     }
 
-    /// A zone is down for longer than it takes to call its nodes dead. New clusters start meanwhile, at the newest version.
+    /// Turns off a zone for longer than the fleet takes to declare its nodes dead. Clusters that start during the
+    /// outage must run the newest state machine version.
     func loseZone(_ client: TrialClient, _ random: inout Randomness) -> Bool {
         note("a zone is lost")
         let zone = random.number(0...2)
@@ -50,7 +51,8 @@ extension World {
         return serve(Self.healingFleet) && end(request.cluster, client)
     }
 
-    /// A node is dead, and the one that gets its members may crash meanwhile. In the end the dead node returns.
+    /// Turns off a node until its members have been replaced, and crashes another node while a move is in progress.
+    /// Finally restarts the first node.
     func loseNode(_ client: TrialClient, _ random: inout Randomness) -> Bool {
         note("a node is lost")
         let host = random.pick(Self.healingFleet)
@@ -71,7 +73,8 @@ extension World {
         return serve([host]) && becomesReady(host, client) && allTakeCommands(client)
     }
 
-    /// The disk of `n3` is replaced, and then starts again on another computer.
+    /// Replaces the disk of `n3`, and then starts the old disk on another host. The fleet must keep treating the new
+    /// disk as the current disk.
     func bringOldHostBack(_ client: TrialClient, _ random: inout Randomness) -> Bool {
         note("an old host returns")
         computers[2].kill("its disk goes to another computer")
@@ -95,7 +98,8 @@ extension World {
         return true
     }
 
-    /// A node founds a fleet of its own, and then gets this fleet's nodes as its peers.
+    /// Makes a spare node form a fleet of its own, and then restarts it with this fleet's nodes as its `peers`. The two
+    /// fleets must not merge.
     func approachWithOtherFleet(_ client: TrialClient, _ random: inout Randomness) -> Bool {
         note("another fleet dials")
         computers[6].start()
@@ -114,7 +118,8 @@ extension World {
         return reached("found another fleet", isFounded)
     }
 
-    /// A queue is shrunk to a member that lacks its last messages.
+    /// Shrinks a queue's cluster to a member that lacks the last message, and checks that the ID of the lost message is
+    /// not reused.
     func shrinkQueue(_ client: TrialClient, _ random: inout Randomness) -> Bool {
         note("a queue is shrunk")
         trialsHeld += 1
@@ -124,7 +129,7 @@ extension World {
             let asked = expect(nil, for: "a message", in: cluster, client) {
                 client.submit(Queue.Command.enqueue(ByteBuffer(), key: nil), to: $0, on: $1)
             }
-            // A reply that can't be read fails the trial, as a missing one does.
+            // A reply that cannot be decoded is treated like a missing reply, and fails the scenario.
             guard
                 case .enqueued(let id, _)? = try? asked.flatMap(client.answer).map({ try Queue.Reply(wholePiece: $0) })
             else { return nil }
@@ -142,7 +147,7 @@ extension World {
         return end(cluster, client)
     }
 
-    /// A cluster is deleted while nodes crash. Its name must become free.
+    /// Deletes a cluster and immediately crashes some nodes, and then checks that a new cluster can use the name.
     func reuseName(_ client: TrialClient, _ random: inout Randomness) -> Bool {
         note("a name is used again")
         let name = random.pick(checker.healing.names.keys.sorted())
@@ -153,7 +158,8 @@ extension World {
         return serve(crashed) && isGone(cluster) && createAnother(named: name, client, &random)
     }
 
-    /// All disks are lost but one that has a copy of the catalogue. Nodes crash during the census.
+    /// Wipes all disks except one that has a voter of the catalogue, and checks that clusters can be created again. A
+    /// node crashes during the census, in which the fleet collects cluster names for a new catalogue.
     func loseMostDisks(_ client: TrialClient, _ random: inout Randomness) -> Bool {
         note("most disks are lost")
         let voters = Self.healingFleet.filter { host in

@@ -3,18 +3,18 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// What nodes keep of a deleted cluster, so that it can be restored.
+/// A scenario that checks the files that nodes retain of a deleted cluster so that it can be restored.
 extension World {
-    /// What a restore has read of one deleted server.
+    /// The data that a restore has read from the retained files of one deleted member.
     private struct KeptData: Sendable {
         var lack: String?
         var lastIndex: LogIndex
-        /// The live entries of its snapshot, and the entries after the snapshot.
+        /// The entries to which the member's snapshot refers, followed by the entries after the snapshot.
         var entries = ByteBuffer()
     }
 
-    /// A store is deleted that has entries in memory, in segments and covered by snapshots. Each node must keep all
-    /// that was committed.
+    /// Deletes a key-value cluster that has entries in memory, in segments and covered by snapshots. Each node must
+    /// retain all committed data.
     func tryKeptData(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let request = startRequest(&random, machine: "kv", on: Array(nodes.prefix(3)))
         let cluster = request.cluster
@@ -43,9 +43,10 @@ extension World {
         }
     }
 
-    /// Reads all that a restore needs.
+    /// Reads the snapshot and entries that a restore would need from the retained files of a deleted member.
     private static func read(_ uid: ServerUID, _ files: AsyncFiles) async throws(StorageError) -> KeptData {
-        // Other deleted servers may have lost files in a power failure, since nodes do not sync them.
+        // Ignore errors about other deleted members. Nodes do not fsync retained files, so those may have been lost in
+        // a power failure.
         let all = try await DiscardedFiles(of: "/data", files: files).all { _ in }
         guard let item = all.first(where: { $0.creation.uid == uid }) else {
             throw StorageError(.gone, "it is not listed")

@@ -5,26 +5,28 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// A member that is far behind and meets further faults.
+/// A scenario in which a lagging member must catch up despite further faults.
 extension World {
-    /// Two of three members go on and take snapshots while the third is cut off or down. Then the third must catch up
-    /// while some of its disk operations fail, its connections break, it is killed, or it lacks the machine.
+    /// Lets two of three members continue and take snapshots while the third is partitioned or down. The third member
+    /// must then catch up while some of its disk operations fail, its connections break, it is killed, or it lacks the
+    /// state machine.
     ///
-    /// If it was only cut off, or lacks the machine, another cluster fills the log of its node. The member must then
-    /// move its entries from that log into segments.
+    /// If the member was only partitioned, or lacks the state machine, another cluster fills its node's write-ahead
+    /// log. The member must then flush its entries from that log to segments.
     func tryLaggard(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let (home, other, late) = (nodes[0], nodes[1], nodes[2])
         let request = startRequest(&random, machine: "kv", on: [home, other, late])
         guard start(request, by: trialClient, at: home), lead(request.cluster, home),
             fill(1, of: request.cluster, from: trialClient)
         else { return false }
-        // Give the laggard its own snapshot. Reading it may fail later, while the leader's snapshot arrives.
+        // Give the lagging member a snapshot of its own, so that a later read of that snapshot can fail while the
+        // leader's snapshot arrives.
         takeSnapshots(of: request.cluster, trialClient)
-        // The laggard has the entries after its snapshot only in the log.
+        // Write more entries, which the lagging member will have only in the write-ahead log.
         guard write(2 * TrialClient.keys, to: request.cluster, from: trialClient) else { return false }
         _ = advance(for: Self.healLimit) { self.areLevel(request.cluster) }
-        // The laggard may have taken over from a full node. It must not lead: once cut off, it would keep its
-        // uncommitted entries in memory.
+        // Move the leadership away from the member that is about to lag, which may have taken over from a node that was
+        // at capacity. A partitioned leader would keep its uncommitted entries in memory.
         if leader(of: request.cluster)?.host == late { guard lead(request.cluster, other) else { return false } }
         let computer = computers[late]
         cut(late, from: [home, other])
@@ -43,10 +45,11 @@ extension World {
         let isReplaced = startUnread(computer, of: request.cluster, &random)
         guard isFilled else { return false }
         if wasOnlyCut { readDuringInstallation(of: request.cluster, on: late, trialClient) }
-        // The laggard must apply these commands to the state from the new snapshot, not from its own.
+        // The lagging member must apply these commands to the state from the received snapshot, not to the state from
+        // its own older snapshot.
         if isReplaced { guard write(TrialClient.keys, to: request.cluster, from: trialClient) else { return false } }
         if lacksMachine {
-            // By then it has received the snapshot.
+            // Give the lagging member time to receive the leader's snapshot.
             wait(1_000_000_000)
             guard fillLogs(of: [late], trialClient) != nil,
                 fill(plan.options.logFilesBehind + 2, of: request.cluster, from: trialClient)
@@ -63,7 +66,8 @@ extension World {
         return areWhole(request.cluster, trialClient)
     }
 
-    /// Whether uncommitted entries leave no memory for a long command. A server keeps them until a leader reaches it.
+    /// Returns whether uncommitted entries leave no memory for a large command on this node. A member keeps such
+    /// entries in memory until a leader contacts it.
     private func isFullOfUncommitted(_ computer: Computer) -> Bool {
         let servers = computer.serving?.kernel?.hostedServers ?? []
         let uncommitted = servers.filter { $0.core.commitIndex < $0.core.lastIndex }.flatMap { server in
@@ -73,16 +77,17 @@ extension World {
         return uncommitted.reduce(0) { $0 + $1.readableBytes } + TrialClient.longBytes > plan.options.memoryTableBytes
     }
 
-    /// Reads all keys at a member while it installs a received snapshot. It may answer that it is busy, but not with an
-    /// internal error.
+    /// Reads all keys at a member while it installs a received snapshot. The member may report that it is busy, but
+    /// must not return an internal error.
     private func readDuringInstallation(of cluster: ClusterID, on host: Int, _ trialClient: TrialClient) {
         guard let server = servers(of: cluster).first(where: { $0.host == host })?.server,
             let last = leader(of: cluster)?.server.core.commitIndex
         else { return }
-        // Nodes need seconds to connect again. Some leaders still have all entries, and send no snapshot.
+        // Wait until the member installs a snapshot or has caught up. Reconnecting takes seconds, and a leader that
+        // still has all entries sends no snapshot.
         _ = advance(for: 10_000_000_000, every: 0) { server.log.work.isInstalling || server.core.commitIndex >= last }
         guard server.log.work.isInstalling else { return }
-        // The next operation reads the snapshot.
+        // Delay the next disk operation, which reads the snapshot, so that the installation lasts long enough.
         delayOne(of: computers[host].disk, by: 5_000_000_000)
         let asked = (0..<TrialClient.keys).map { trialClient.value(ofKey: $0, in: server.uid, on: host) }
         _ = advance(for: 5_000_000_000) { asked.allSatisfy(trialClient.isOver) }
@@ -91,10 +96,10 @@ extension World {
         }
     }
 
-    /// Restarts a node if it is down. Often its disk then fails the reads of the snapshots that restore its machines.
-    /// That lasts until a received snapshot replaces the member's own, or for a short random time.
+    /// Restarts a node if it is down, and often makes the reads of its snapshots fail. The failures last until a
+    /// received snapshot replaces the member's own, or for a short random time.
     ///
-    /// - Returns: whether a snapshot arrived before the member had read its own.
+    /// - Returns: Whether a snapshot arrived before the member had read its own snapshot.
     private func startUnread(_ computer: Computer, of cluster: ClusterID, _ random: inout Randomness) -> Bool {
         guard computer.process == nil else { return false }
         let isRefused = random.chance(perMille: 600)
@@ -106,7 +111,7 @@ extension World {
         if random.chance(perMille: 500) {
             return advance(for: 5_000_000_000, every: 0) {
                 self.servers(of: cluster).contains { host, server in
-                    // A member without a machine installs nothing. It only receives the snapshot.
+                    // A halted member that lacks the state machine receives the snapshot but does not install it.
                     host == computer.number
                         && (server.failure == nil ? server.log.work.isInstalling : server.log.incoming != nil)
                 }
@@ -130,7 +135,7 @@ extension World {
         }
     }
 
-    /// Lets nothing pass between a node and some others.
+    /// Partitions a node from the given nodes, in both directions.
     func cut(_ node: Int, from others: [Int]) {
         for other in others {
             network.block(from: node, to: other)
@@ -138,7 +143,7 @@ extension World {
         }
     }
 
-    /// Undoes `cut`.
+    /// Heals a partition that `cut` has created.
     func join(_ node: Int, with others: [Int]) {
         for other in others {
             network.unblock(from: node, to: other)
@@ -146,9 +151,9 @@ extension World {
         }
     }
 
-    /// Has the members of a cluster take snapshots, and gives them time for it.
+    /// Asks the members of a cluster to take snapshots, and waits up to three seconds for the responses.
     ///
-    /// - Parameter hosts: the nodes whose members do so; `nil` for all.
+    /// - Parameter hosts: The hosts whose members take a snapshot, or `nil` for all.
     func takeSnapshots(of cluster: ClusterID, on hosts: [Int]? = nil, _ trialClient: TrialClient) {
         let asked = servers(of: cluster).filter { hosts?.contains($0.host) ?? true }.map { host, server in
             trialClient.ask(.takeSnapshot(server.uid, timeoutMilliseconds: 3_000), of: host)
@@ -156,8 +161,8 @@ extension World {
         _ = advance(for: 3_000_000_000) { asked.allSatisfy { trialClient.response($0) != nil } }
     }
 
-    /// Waits until three members have applied the same entries, and then reads every key from each. Damage is only
-    /// found when it is read.
+    /// Waits until three members have applied the same entries, and then checks that each returns the same value for
+    /// every key. The reads also make the members detect any corruption.
     func areWhole(_ cluster: ClusterID, _ trialClient: TrialClient) -> Bool {
         guard reached("be level: \(state(of: cluster))", advance(for: Self.healLimit) { self.areLevel(cluster) }) else {
             return false
@@ -166,7 +171,8 @@ extension World {
             let members = servers(of: cluster)
             let answers = members.map { value(ofKey: key, in: $0.server, on: $0.host, trialClient) }
             guard reached("read key \(key): \(state(of: cluster))", !answers.contains(nil)) else { return false }
-            // A member that has started again answers local queries before it has caught up.
+            // Start over if a member has restarted in the meantime, because it answers local queries before it has
+            // caught up.
             let isSame = servers(of: cluster).map(\.server).elementsEqual(members.map(\.server), by: ===)
             guard isSame else { return areWhole(cluster, trialClient) }
             if Set(answers).count > 1 { fail(.stateMachineSafety, "members say different things of key \(key)") }

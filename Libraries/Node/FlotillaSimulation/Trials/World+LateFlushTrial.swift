@@ -2,11 +2,11 @@ import FlotillaKernel
 import FlotillaLog
 import FlotillaWire
 
-/// A member whose disk takes seconds to write segments.
+/// A scenario in which a member's disk takes seconds to write segments.
 extension World {
-    /// A leader that is cut off takes commands that are never committed, and begins to write them into a segment.
-    /// Before the write ends, a new leader overwrites them. The member must not mistake the new entries for written and
-    /// drop them.
+    /// Makes a partitioned leader append commands that are never committed, and begin to flush them to a segment.
+    /// Before the flush finishes, a new leader overwrites these entries. The member must not treat the new entries as
+    /// flushed and drop them from memory.
     func tryLateFlush(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let (one, two, three) = (nodes[0], nodes[1], nodes[2])
         let request = startRequest(&random, machine: "kv", on: [one, two, three])
@@ -18,7 +18,8 @@ extension World {
         cut(one, from: [two, three])
         disk.troubles.lateOperations = 1_000
         disk.troubles.lateness = 4_000_000_000
-        // When a file of the log is full, the commands in it go into a segment.
+        // Write enough to fill write-ahead log files, because a full file triggers the flush of its commands to a
+        // segment.
         for _ in 0..<2 * plan.options.walFileBytes / TrialClient.longBytes {
             _ = trialClient.write(to: server, on: one)
         }
@@ -29,7 +30,8 @@ extension World {
         join(one, with: [two, three])
         var isLevel = advance(for: Self.healLimit) { self.areLevel(request.cluster) }
         if !isLevel, computers[one].serving?.kernel?.isLogAtLimit == true {
-            // A full log waits for the segments of all its servers, which can take minutes on this disk.
+            // Restore the disk's speed if the write-ahead log is full. A full log waits until all members have flushed
+            // their segments, which can take minutes on the slow disk.
             disk.troubles = FileTroubles()
             isLevel = advance(for: Self.healLimit) { self.areLevel(request.cluster) }
         }

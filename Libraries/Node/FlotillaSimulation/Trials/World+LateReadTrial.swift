@@ -4,11 +4,12 @@ import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
-/// A leader whose disk takes seconds to read the entries that it must send.
+/// A scenario in which a leader's disk takes seconds to read the entries that the leader must send.
 extension World {
-    /// A leader that is cut off takes commands that are never committed. It restarts, so that it has them only in
-    /// segments. It leads again, and reads them for a follower. Before the read ends, another leader overwrites them,
-    /// and the new entries reach segments too. The old entries must not be sent to any member.
+    /// Tests that entries which were overwritten during a slow disk read are never sent to a follower. A partitioned
+    /// leader appends commands that are never committed, and restarts so that it has them only in segments. It becomes
+    /// leader again and reads them for a follower. Before the read finishes, another leader overwrites them, and the
+    /// new entries reach segments too.
     func tryLateRead(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let (one, two, three) = (nodes[0], nodes[1], nodes[2])
         let request = startRequest(&random, on: [one, two, three])
@@ -37,7 +38,8 @@ extension World {
             guard fill(plan.options.logFilesBehind + 2, of: request.cluster, from: trialClient) else { return false }
             _ = lead(request.cluster, one, within: 3_000_000_000)
         }
-        // The leader keeps a read only if a follower needs it when it ends.
+        // Reconnect the follower before the slow read finishes, because the leader discards the result unless a
+        // follower needs it.
         join(three, with: [one])
         if isOverwritten { _ = advance(for: 30_000_000_000) { !self.isReading(request.cluster, on: one) } }
         join(three, with: [two])
@@ -46,13 +48,14 @@ extension World {
         return reached("be level: \(state(of: request.cluster))", isLevel)
     }
 
-    /// Whether `host` leads, and is reading entries from its disk to send them.
+    /// Returns whether the member on `host` is the leader and is reading entries from disk to send them to a follower.
     private func isReading(_ cluster: ClusterID, on host: Int) -> Bool {
         guard let leader = leader(of: cluster), leader.host == host else { return false }
         return leader.server.segmentReads.isFetching
     }
 
-    /// Delays the next operation of a disk, but no later one.
+    /// Delays the next operation on a member's file by a random time of up to `nanoseconds`. Later operations are not
+    /// delayed.
     func delayOne(of disk: SimulatedDisk, by nanoseconds: UInt64) {
         disk.troubles.lateOperations = 1_000
         disk.troubles.lateness = nanoseconds
@@ -61,9 +64,9 @@ extension World {
         disk.troubles.lateOperations = 0
     }
 
-    /// Sends a leader that is cut off enough commands to fill two log files.
+    /// Sends a partitioned leader enough commands to fill two write-ahead log files.
     ///
-    /// - Returns: whether uncommitted entries have reached its segments.
+    /// - Returns: Whether the leader has flushed uncommitted entries to segments.
     func hasUncommittedInSegments(_ cluster: ClusterID, on host: Int, _ trialClient: TrialClient) -> Bool {
         guard let server = servers(of: cluster).first(where: { $0.host == host })?.server else { return false }
         for _ in 0..<2 * plan.options.walFileBytes / TrialClient.longBytes {

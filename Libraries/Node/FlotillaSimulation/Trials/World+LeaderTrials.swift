@@ -3,10 +3,10 @@ import FlotillaKernel
 import FlotillaStorage
 import FlotillaWire
 
-/// Members that should not lead, and messages that reach leaders late.
+/// Scenarios about members that must not become leader, delayed messages to leaders, and failed leadership transfers.
 extension World {
-    /// A minority has old code while the cluster runs a newer version of its machine. After each restart of all nodes,
-    /// a member that can run that version must lead.
+    /// Runs a minority of the nodes on old code while the cluster uses a newer state machine version. After each
+    /// restart of all nodes, the leader must be a member that can run that version.
     func tryOlderCode(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let members = Array(nodes.prefix(nodes.count >= 5 ? 5 : 3))
         let old = members.prefix(members.count / 2)
@@ -15,7 +15,8 @@ extension World {
         guard reached("start all nodes", advance(for: Self.healLimit) { self.allNodesServe }) else { return false }
         let request = startRequest(&random, machine: "list", on: members)
         guard start(request, by: trialClient, at: members[random.number(0...members.count - 1)]) else { return false }
-        // Only a leader with the newer code upgrades the cluster.
+        // Transfer the leadership away from nodes with old code, because only a leader with the newer code upgrades the
+        // cluster.
         let isRaised = advance(for: Self.healLimit) { [self] in
             guard let leader = leader(of: request.cluster) else { return false }
             if leader.server.machineVersion > 0 { return true }
@@ -35,7 +36,7 @@ extension World {
         return true
     }
 
-    /// Has the leader begin to hand over to a member, without a client.
+    /// Starts a leadership transfer to the member on `host` by calling the leader's kernel directly.
     func transfer(_ cluster: ClusterID, to host: Int) {
         guard let leader = leader(of: cluster), let process = computers[leader.host].serving,
             let member = leader.server.core.configuration.members.first(where: { $0.id.node == computers[host].name })
@@ -43,9 +44,10 @@ extension World {
         _ = process.act { $0.transferLeadership(of: leader.server, to: member.uid) }
     }
 
-    /// Two of three members have a slow link, or their messages are reordered. The leadership moves to the third and
-    /// back while messages that confirm reads of the first term are still on their way. Then the third is cut off. A
-    /// query may be answered only if a majority has confirmed the leader since the query was sent.
+    /// Tests that a leader does not accept stale confirmations of its leadership for new queries. Messages between two
+    /// of three members are slow or reordered. The leadership moves to the third member and back while confirmations
+    /// from the first term are still in flight, and then the third member is partitioned. A query may be answered only
+    /// if a majority has confirmed the leader since the query was sent.
     func tryOldQuestion(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let (one, two, three) = (nodes[0], nodes[1], nodes[2])
         let request = startRequest(&random, on: [one, two, three])
@@ -69,15 +71,16 @@ extension World {
             ask(server, on: one, trialClient)
             wait(random.time(0...20_000_000))
         }
-        // Messages that are already delayed stay delayed.
+        // Stop delaying new messages. Messages that are already delayed still arrive late.
         network.settings.chaos.latePerMille = 0
-        // If the handovers take longer, this run has missed the timing that the trial needs.
+        // Give up without failing if the leadership transfers take longer, because the delayed messages would arrive
+        // too early to test anything.
         guard lead(request.cluster, three, within: 300_000_000), lead(request.cluster, one, within: 300_000_000) else {
             return true
         }
         wait(random.time(0...(isOvertaken ? 30_000_000 : 150_000_000)))
         if isOvertaken {
-            // New messages are lost, while the delayed ones still arrive.
+            // Drop all new messages from the leader, so that only the delayed messages from its earlier term arrive.
             network.settings.chaos.lossPerMille = 1_000
         } else {
             network.block(from: one, to: two)
@@ -93,8 +96,8 @@ extension World {
         return takesCommands(request.cluster, from: trialClient)
     }
 
-    /// A client asks to transfer the leadership to a member. The member is cut off before it has the votes, and another
-    /// is elected. The client must not be told that the transfer has succeeded.
+    /// Requests a leadership transfer, and partitions the target member before it has won the election, so that another
+    /// member is elected. The client must not get a response that the transfer succeeded.
     func tryLostTransfer(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let (one, two, three) = (nodes[0], nodes[1], nodes[2])
         let request = startRequest(&random, on: [one, two, three])
@@ -108,7 +111,8 @@ extension World {
         let term = leader.core.term
         let asked = trialClient.ask(
             .transferLeadership(leader.uid, to: computers[two].name, timeoutMilliseconds: 3_000), of: one)
-        // A member that learns of the new term must write its vote before it sends it. That leaves time for the cut.
+        // Partition the target as soon as another member enters the new term. That member must make its vote durable
+        // before sending it, so the vote has not left yet.
         _ = advance(for: 3_000_000_000, every: 0) { leader.core.term > term || other.core.term > term }
         cut(two, from: [one, three])
         _ = advance(for: 3_000_000_000, every: 5_000_000) { [self] in
@@ -138,7 +142,8 @@ extension World {
         wait(2_000_000_000)
     }
 
-    /// Sends a consistent query. When it is answered, checks that a majority has confirmed a leader since.
+    /// Sends a linearizable query. When the result arrives, checks that a majority has confirmed a leader since the
+    /// query was sent.
     private func ask(_ server: HostedServer, on host: Int, _ trialClient: TrialClient) {
         let cluster = server.creation.clusterID
         let asked = scheduler.now
@@ -150,7 +155,7 @@ extension World {
         }
     }
 
-    /// Transfers the leadership to a member, and waits until it is ready to serve.
+    /// Transfers the leadership to the member on `host`, and waits until that member is ready to serve.
     func lead(_ cluster: ClusterID, _ host: Int, within limit: UInt64 = World.healLimit) -> Bool {
         var asked: UInt64 = 0
         return advance(for: limit) { [self] in

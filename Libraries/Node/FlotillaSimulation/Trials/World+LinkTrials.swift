@@ -3,16 +3,18 @@ import FlotillaKernel
 import FlotillaStorage
 import FlotillaWire
 
-/// Links between nodes that are slower than the clients.
+/// Scenarios in which clients write faster than the network links between nodes can carry.
 extension World {
-    /// Up to 200 clusters get a burst that fills the links for seconds. Then a node misses another burst, and returns.
-    /// Each time the entries must cross a link about once, a quiet cluster must stay quick, and the traffic must end.
+    /// Sends a burst of commands to as many as 200 clusters, which saturates the links for seconds. A node then misses
+    /// a second burst and catches up. In both cases, each entry must cross a link about once, a lightly loaded cluster
+    /// must keep its low latency, and the traffic must stop afterwards.
     func tryFullLinks(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let (home, away) = (nodes[0], nodes[2])
         guard var leaders = startStores(random.pick([31, 201]), on: nodes, trialClient, &random) else { return false }
         let rate = random.pick([1_000_000, 2_500_000, 12_500_000])
         limitLinks(toBytesPerSecond: rate)
-        // The time of the window and the buffers, three times: 100 ms at 100 Mbit/s.
+        // Set the latency limit to three times the time needed to drain the send window and the buffers, which gives
+        // 100 ms at 100 Mbit/s.
         let limit = UInt64(1_250_000 * 1_000_000_000 / rate)
         let quiet = QuietWriter(leaders.removeFirst(), on: home, trialClient, limit: limit, rule: .sharedLink)
         let terms = leaders.map(\.core.term)
@@ -31,7 +33,8 @@ extension World {
         return carries(1_200 * 4_096, of: leaders, from: home, to: away, beside: quiet)
     }
 
-    /// A command takes as long to cross the links as 16 MiB do at 20 Mbit/s, in one direction or in both.
+    /// Tests that a command that takes as long to transmit as 16 MiB at 20 Mbit/s causes no election and is not sent
+    /// twice. Such commands cross the links in one direction or in both.
     func tryLongCommand(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         guard let started = startStores(3, on: nodes, trialClient, &random),
             lead(started[1].creation.clusterID, nodes[1])
@@ -59,9 +62,9 @@ extension World {
         }
     }
 
-    /// Starts clusters of `kv`, and has the first node lead them.
+    /// Starts `count` key-value clusters, and moves the leadership of each to the first node.
     ///
-    /// - Returns: their leaders.
+    /// - Returns: The leaders of the clusters, or `nil` if a step failed.
     func startStores(
         _ count: Int, on nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness
     ) -> [HostedServer]? {
@@ -84,7 +87,8 @@ extension World {
         }
     }
 
-    /// Waits until all followers have caught up, and checks what one of them was sent meanwhile.
+    /// Waits until all followers have caught up, and checks that the traffic from `home` to `other` exceeds the
+    /// `lacking` bytes by at most 20% and then stops.
     private func carries(
         _ lacking: Int, of leaders: [HostedServer], from home: Int, to other: Int, beside writer: QuietWriter
     ) -> Bool {

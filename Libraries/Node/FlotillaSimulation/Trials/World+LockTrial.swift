@@ -2,10 +2,11 @@ import FlotillaKernel
 import FlotillaStorage
 import FlotillaWire
 
-/// Processes that want the same locks.
+/// A scenario in which clients compete for the same locks.
 extension World {
-    /// Some processes take locks in turn, and now and then one sleeps for longer than its session lives. Leaders change
-    /// and nodes are killed meanwhile. No two processes may have a lock at once, and in the end each must get one.
+    /// Runs clients that compete for locks, and occasionally pause for longer than their session lease, while leaders
+    /// change and nodes are killed. No two clients may hold a lock at the same time, and each client must eventually be
+    /// granted a lock.
     func tryLocks(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let members = Array(nodes.prefix(3))
         let request = startRequest(&random, machine: "locks", on: members)
@@ -27,7 +28,8 @@ extension World {
         return reached("give each process a lock: \(state(of: request.cluster))", areServed)
     }
 
-    /// Does one of these at random: kills the leader, cuts it off, has it hand over, or has the members take snapshots.
+    /// Disturbs a cluster in one random way: kills the leader, partitions the leader for a while, transfers the
+    /// leadership, or makes the members take snapshots.
     func unsettle(
         _ cluster: ClusterID, _ members: [Int], _ trialClient: TrialClient, _ random: inout Randomness
     ) {

@@ -3,13 +3,15 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// The bookkeeping that each log file repeats, on a node with many servers.
+/// A scenario in which a node has so many members that their metadata, which every write-ahead log file repeats,
+/// exceeds the file size.
 extension World {
-    /// The most clusters that the trial starts.
+    /// The maximum number of clusters that the scenario starts.
     private static var clustersMax: Int { 260 }
 
-    /// Starts many clusters with long names and settings on one node, until the bookkeeping that each log file repeats
-    /// exceeds the configured file size. The node must keep working, restart, and delete the clusters.
+    /// Starts clusters with long names and settings on one node, until the member metadata that every write-ahead log
+    /// file repeats exceeds the configured file size. The node must keep working, survive restarts, and be able to
+    /// delete the clusters.
     func tryLongBookkeeping(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let home = nodes[0]
         var clusters: [ClusterID] = []
@@ -33,8 +35,9 @@ extension World {
         return clusters.allSatisfy { end($0, trialClient) && isGone($0) }
     }
 
-    /// Whether one of a node's log files is more than twice the configured size. The repeated bookkeeping takes at most
-    /// half of a file.
+    /// Returns whether one of a node's write-ahead log files is more than twice the configured size. The repeated
+    /// member metadata takes at most half of a file, so such a file shows that the metadata exceeds the configured
+    /// size.
     private func repeatsMoreThanAFile(_ host: Int) -> Bool {
         let disk = computers[host].disk
         return disk.names(in: "/data/wal").contains { name in

@@ -1,15 +1,16 @@
 import FlotillaKernel
 import FlotillaWire
 
-/// More deletions than nodes remember.
+/// A scenario in which more clusters are deleted than nodes keep records of.
 extension World {
-    /// A node is away while its cluster is deleted. So many more clusters are deleted that the other nodes must forget
-    /// the first deletion, and the node never hears of it. Its member must stay without a leader until an operator
-    /// deletes it. Then the name is free.
+    /// Deletes a cluster while one of its nodes is down, and then deletes so many other clusters that the remaining
+    /// nodes discard their record of the first deletion. The returning node's member never learns of the deletion, and
+    /// must stay without a leader until an operator deletes it. The name must then be reusable.
     func tryManyDeletions(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
-        // Nodes judge by a cluster's creation time whether it may have been deleted, so their clocks must agree.
+        // Skip the scenario unless the clocks agree, because nodes use a cluster's creation time to decide whether it
+        // may have been deleted.
         guard plan.options.remembersFewDeletions, clocksAgree else { return true }
-        // Wait until the nodes trust the current time of their clocks.
+        // Wait until the nodes consider their wall clocks stable after any earlier jump.
         wait(11_000_000_000)
         let (home, other, away) = (nodes[0], nodes[1], nodes[2])
         let old = startRequest(&random, on: [home, other, away])

@@ -3,9 +3,9 @@ import FlotillaKernel
 import FlotillaWire
 import NIOCore
 
-/// Members that never start, and cluster starts that are abandoned.
+/// Scenarios with members that never start, and with cluster starts that are abandoned.
 extension World {
-    /// A voter is added on a node that can't take it. The cluster must go on without it.
+    /// Adds a voter on a node that rejects the new member. The cluster must keep accepting commands without that voter.
     func tryRefusedVoter(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let (home, other) = (nodes[0], nodes[1])
         let name = trialName
@@ -13,7 +13,7 @@ extension World {
         let request = startRequest(&random, on: isStopped ? [home, other] : [home])
         guard start(request, by: trialClient, at: home) else { return false }
         if isStopped {
-            // The node keeps a stopped server from an earlier membership.
+            // Leave a stopped member of an earlier membership on the node, so that the node rejects the new member.
             guard removeTrialMember(on: other, from: request.cluster) else { return false }
             let isStopped = advance(for: Self.healLimit) { self.stop(name, on: other) }
             guard reached("stop n\(other + 1)", isStopped) else { return false }
@@ -26,12 +26,14 @@ extension World {
         let change = MemberChange.add(on: computers[other].name, .voter)
         _ = trialClient.ask(
             .changeMembers(leader.server.uid, change, waits: true, timeoutMilliseconds: 3_000), of: leader.host)
-        // The effect shows only after the leader has checked that a majority still follows it.
+        // Wait long enough for the leader to check that it still has a quorum, because a missing voter has no visible
+        // effect before then.
         wait(5_000_000_000)
         return takesCommands(request.cluster, from: trialClient)
     }
 
-    /// Removes the member on a node from a trial's cluster, even if it is the leader.
+    /// Removes the member on `host` from a scenario's cluster, even if that member is the leader, and waits until the
+    /// removal is committed.
     func removeTrialMember(on host: Int, from cluster: ClusterID) -> Bool {
         let isRemoved = advance(for: Self.healLimit) { [self] in
             guard let leader = leader(of: cluster), let process = computers[leader.host].serving else { return false }
@@ -45,15 +47,15 @@ extension World {
         return reached("remove n\(host + 1): \(state(of: cluster))", isRemoved)
     }
 
-    /// Stops the server that a node has of a cluster.
+    /// Stops the named cluster's member on `host`, and returns whether that succeeded.
     func stop(_ name: ClusterName, on host: Int) -> Bool {
         guard let process = computers[host].serving else { return false }
         return process.act { $0.stopServer(of: name) == nil } ?? false
     }
 
-    /// A client sends a start request to a node that is cut off from most others. Then it sends the request to a second
-    /// node, with the rest of its timeout. That node reaches a majority, so the cluster must exist in the end, whatever
-    /// the first node does.
+    /// Sends a cluster start request to a node that is partitioned from most others, and then sends the same request,
+    /// with the remaining timeout, to a second node. The second node reaches a majority, so the cluster must eventually
+    /// exist, even if the first node abandons the start.
     func tryAbandonedStart(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         guard nodes.count >= 4 else { return true }
         let first = nodes[0]

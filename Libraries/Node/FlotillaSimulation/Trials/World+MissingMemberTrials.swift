@@ -3,10 +3,10 @@ import FlotillaKernel
 import FlotillaStorage
 import FlotillaWire
 
-/// Clusters that must gain or replace a member.
+/// Scenarios in which a cluster must add or replace a member.
 extension World {
-    /// The only member of a cluster has a damaged entry, which it first reads to send it to a second member. The
-    /// cluster must go on, and get that member.
+    /// Corrupts an entry of a single-member cluster, and then adds a second member, so that the leader first reads the
+    /// entry when it replicates it. The cluster must keep accepting commands and finish adding the member.
     func trySecondMember(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let (first, second) = (nodes[0], nodes[1])
         let request = startRequest(&random, on: [first])
@@ -27,9 +27,9 @@ extension World {
         return true
     }
 
-    /// A cluster starts while one node is down, and another member is deleted. When the late member starts, it first
-    /// hears of that deletion. The cluster must still end up with three members. It must also replace a member that is
-    /// deleted while the leader can't reach its node.
+    /// Starts a cluster while one node is down, and deletes another member. The member that starts late learns of that
+    /// deletion before it hears from the remaining member. The cluster must still reach three voters. It must also
+    /// replace a member that is deleted while the leader cannot reach that member's node.
     func tryLateMember(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let (whole, deleted, late) = (nodes[0], nodes[1], nodes[2])
         let request = startRequest(&random, on: [whole, deleted, late])
@@ -54,8 +54,9 @@ extension World {
         return isDeleted && hasThreeVoters(cluster) && end(cluster, trialClient) && isGone(cluster)
     }
 
-    /// A node comes back with an empty disk, and the leader must replace the member there. It does so by itself if it
-    /// is configured to and no other node is empty. Otherwise it waits until an operator says that the disk is gone.
+    /// Restarts a node with an empty disk, after which the leader must replace the node's member. The replacement is
+    /// automatic if automatic rebuilds are enabled and no other node was wiped. Otherwise the leader must wait until an
+    /// operator runs `node rebuild`.
     func tryEmptyNode(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         guard let host = nodes.first(where: { canSpare([$0]) }) else { return true }
         let others = Array(nodes.filter { $0 != host }.prefix(2))
@@ -81,8 +82,8 @@ extension World {
         return end(cluster, trialClient) && isGone(cluster)
     }
 
-    /// Tells `node` that the earlier disk of `host` is gone. That must take effect even if nodes lose power right after
-    /// the answer.
+    /// Asks `node` to rebuild `host`, as `flotilla node rebuild` does, and restarts some of `others` immediately after
+    /// the response. The rebuild must still take effect.
     private func rebuild(
         _ host: Int, at node: Int, restarting others: [Int], _ trialClient: TrialClient, _ random: inout Randomness
     ) -> Bool {
@@ -94,7 +95,7 @@ extension World {
         return serve(others)
     }
 
-    /// Waits until three members of a cluster run, and each knows that all three vote.
+    /// Waits until a cluster has three running members, each of which knows that all three are voters.
     private func hasThreeVoters(_ cluster: ClusterID) -> Bool {
         let isWhole = advance(for: Self.healLimit) { [self] in
             let members = servers(of: cluster).map(\.server)

@@ -4,18 +4,19 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// What operators ask for by mistake.
+/// A scenario in which an operator sends invalid requests.
 extension World {
     private typealias Mistake = (request: ClientRequest, error: FlotillaError.Code)
 
     private static var patience: UInt32 { 5_000 }
 
-    /// Each mistake must get the error that says what is wrong, and leave the cluster as it was.
+    /// Sends a series of invalid requests. Each must be rejected with the specific error code, and must leave the
+    /// cluster unchanged.
     func tryMistakes(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let members = Array(nodes.prefix(3))
         let request = startRequest(&random, machine: "list", on: members)
         let cluster = request.cluster
-        // An impatient client repeats its request while the first one is still being carried out.
+        // Send the start request twice, like a client that retries while its first request is still in progress.
         _ = trialClient.ask(.startCluster(request), of: members[0])
         guard start(request, by: trialClient, at: members[0]), lead(cluster, members[0]),
             reached("be level: \(state(of: cluster))", advance(for: Self.healLimit) { self.areLevel(cluster) }),
@@ -85,7 +86,8 @@ extension World {
         ]
     }
 
-    /// Stops a server twice, and then sends requests that a stopped server must refuse.
+    /// Sends concurrent restart and stop requests to a member, and then sends requests that a stopped member must
+    /// reject.
     private func misuseStoppedServer(
         of request: ClientRequest.StartCluster, on host: Int, _ trialClient: TrialClient
     ) -> Bool {
@@ -112,8 +114,8 @@ extension World {
 
     // MARK: Directories
 
-    /// Opens a data directory in ways that must be refused: as a second node and as the doctor while it is in use, and
-    /// then with another node name or another log directory.
+    /// Checks that a data directory cannot be opened by a second node or by `Doctor` while it is in use, nor afterwards
+    /// with a different node name or write-ahead log directory.
     private func misuseDirectory(of host: Int, _ random: inout Randomness) -> Bool {
         let computer = computers[host]
         expect(.locked, "a second node", open(computer, as: computer.name))

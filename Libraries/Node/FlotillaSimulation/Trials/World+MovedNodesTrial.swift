@@ -1,10 +1,10 @@
 import FlotillaKernel
 import FlotillaWire
 
-/// Nodes that have another address after a restart.
+/// A scenario in which nodes restart with different addresses.
 extension World {
-    /// Two nodes get new addresses at the same time, or swap theirs, while the rest keep theirs. Neither is told the
-    /// other's new address. They must still find each other, because a cluster whose third member is off needs both.
+    /// Restarts two nodes at the same time with new or swapped addresses, without configuring either with the other's
+    /// new address. The two nodes must still find each other, because a cluster whose third member is off needs both.
     func tryMovedNodes(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let moved = [nodes[0], nodes[1]]
         let request = startRequest(&random, on: moved + [nodes[2]])
@@ -31,7 +31,7 @@ extension World {
         turnOff(nodes[2], &random)
         let goesOn = takesCommands(request.cluster, from: trialClient)
         turnOn(nodes[2], &random)
-        // In the end an operator writes the new addresses into the settings.
+        // Finally, update the `peers` settings with the new addresses, as an operator would.
         for host in moved { computers[host].addressInSettings = computers[host].address }
         return goesOn && serve([nodes[2]]) && end(request.cluster, trialClient) && isGone(request.cluster)
     }

@@ -3,13 +3,13 @@ import FlotillaKernel
 import FlotillaStorage
 import FlotillaWire
 
-/// Members that move to other nodes.
+/// A scenario in which members are moved to other nodes.
 extension World {
-    /// What goes wrong during a move.
+    /// The kinds of disturbance that the scenario injects while a member is being moved.
     private enum MoveTrouble {
         /// The current leader crashes, up to three times.
         case crashes
-        /// The old member or another one is deleted while the new one can't be reached.
+        /// The moving member or another member is deleted while the new member is unreachable.
         case lostMember
         /// The node of the new member is decommissioned.
         case leavingTarget
@@ -17,8 +17,8 @@ extension World {
         case cancellation
     }
 
-    /// Two operators move members at the same time, while something goes wrong. Each move must end, and leave the
-    /// number of voters unchanged.
+    /// Requests two moves of members at the same time, and injects a disturbance. Each move must complete or be
+    /// cancelled, and leave the number of voters unchanged.
     func tryMoves(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let size = min(nodes.count - 1, random.pick([1, 2, 3, 3, 3, 3, 3, 3]))
         let request = startRequest(&random, on: Array(nodes.prefix(size)))
@@ -60,7 +60,7 @@ extension World {
         return takesCommands(cluster, from: trialClient) && end(cluster, trialClient) && isGone(cluster)
     }
 
-    /// Finishes the upgrade, and waits until a cluster has the format level for moves.
+    /// Approves the format level that moves require, and waits until the cluster has committed that level.
     func canMove(_ cluster: ClusterID, _ trialClient: TrialClient) -> Bool {
         guard let host = servers(of: cluster).first?.host else { return false }
         _ = answer(to: .fleet(.approveFormatLevel(.moves)), of: host, by: trialClient)
@@ -94,7 +94,7 @@ extension World {
         return serve(nodes)
     }
 
-    /// Cancels a move at any of its steps, by moving the old member to where it is.
+    /// Cancels a move in progress after a random delay, by requesting a move of the old member to its current node.
     private func cancelMove(of cluster: ClusterID, _ trialClient: TrialClient, _ random: inout Randomness) {
         wait(random.time(0...500_000_000))
         guard let (host, leader) = leader(of: cluster), let move = leader.core.configuration.move,
@@ -106,7 +106,7 @@ extension World {
         _ = advance(for: 4_000_000_000) { trialClient.response(asked) != nil }
     }
 
-    /// Deletes a member once the start of the move is committed.
+    /// Waits up to a second for the start of a move to be committed, and then deletes `member` on its node.
     private func lose(_ member: Member, of cluster: ClusterID, _ trialClient: TrialClient) -> Bool {
         _ = advance(for: 1_000_000_000) { self.leader(of: cluster)?.server.core.committedConfiguration.move != nil }
         guard let (host, server) = servers(of: cluster).first(where: { $1.uid == member.uid }) else { return true }

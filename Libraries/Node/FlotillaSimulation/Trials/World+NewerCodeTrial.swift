@@ -4,10 +4,10 @@ import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
-/// Code that has dropped an old version of a machine.
+/// A scenario in which new code no longer supports an old state machine version.
 extension World {
-    /// A member with a snapshot gets code that can't run its cluster's version any more. It must apply nothing until it
-    /// has its old code back.
+    /// Restarts a member that has a snapshot with code that no longer supports its cluster's state machine version. The
+    /// member must halt, and must catch up once the old code is restored.
     func tryNewerCode(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let members = Array(nodes.prefix(3))
         let request = startRequest(&random, machine: SilentCounter.name, on: members)

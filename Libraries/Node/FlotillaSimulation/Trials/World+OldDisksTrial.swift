@@ -1,11 +1,12 @@
 import FlotillaKernel
 import FlotillaWire
 
-/// Nodes that come back with an old or an empty disk.
+/// A scenario in which nodes restart with an old copy of their disk or with an empty disk.
 extension World {
-    /// One or two nodes go down at the same time, as many as all clusters can do without. Each comes back with an empty
-    /// disk, or with a copy from before its last start. A node with an old copy has forgotten its promises, so no node
-    /// may let it in. With an empty disk it counts as a new node, and gets members again.
+    /// Turns off one or two nodes at the same time, without breaking any cluster's majority. Each restarts with an
+    /// empty disk, or with a copy from before its last start. A node with an old copy has lost votes and
+    /// acknowledgements, so the other nodes must reject it. A node with an empty disk must be accepted as a new node
+    /// and get members again.
     func tryOldDisks(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         var hosts: [Int] = []
         for node in nodes where hosts.count < min(2, (nodes.count - 1) / 2) && canSpare(hosts + [node]) {
@@ -28,7 +29,8 @@ extension World {
         // Give the other nodes time to record the restarts.
         wait(random.time(1_000_000_000...3_000_000_000))
         for host in hosts { turnOff(host, &random) }
-        // A dead connection that has not been noticed yet would look like a new one.
+        // Wait until the other nodes have noticed the closed connections, which the later check would otherwise mistake
+        // for new connections.
         let isNoticed = advance(for: Self.healLimit) { !hosts.contains { self.isConnected($0, with: others) } }
         guard reached("notice that nodes are down", isNoticed) else { return false }
         for host in hosts {
@@ -51,7 +53,7 @@ extension World {
         return end(request.cluster, trialClient) && isGone(request.cluster)
     }
 
-    /// Copies the disk of a node, and starts it again.
+    /// Kills a node, copies its disk, restarts the node, and returns the copy.
     private func copyDisk(of host: Int, _ random: inout Randomness) -> DiskCopy {
         computers[host].kill("its disk is copied")
         let copy = computers[host].disk.copy()

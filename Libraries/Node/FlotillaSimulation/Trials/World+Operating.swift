@@ -3,11 +3,12 @@ import FlotillaKernel
 import FlotillaStorage
 import FlotillaWire
 
-/// What operators do in more than one trial.
+/// Operator actions that several scenarios share.
 extension World {
     private static var week: UInt64 { 604_800_000_000_000 }
 
-    /// Lets weeks pass in a moment: all computers sleep, and wake up together. Nodes that are off stay off.
+    /// Simulates one to five weeks passing by moving the clocks of all hosts forward together. Nodes that are off stay
+    /// off.
     func letWeeksPass(_ random: inout Randomness) {
         note("weeks pass")
         let time = random.time(Self.week...5 * Self.week)
@@ -20,20 +21,20 @@ extension World {
         if random.chance(perMille: 500) { computers[host].losePower() } else { computers[host].kill("killed") }
     }
 
-    /// Starts a node again that was turned off.
+    /// Restarts a node that `turnOff` has stopped.
     func turnOn(_ host: Int, _ random: inout Randomness) {
         let pause = random.time(0...500_000_000)
         if computers[host].isPowered { computers[host].startSoon(after: pause) } else { computers[host].restorePower() }
     }
 
-    /// Waits until some nodes serve.
+    /// Waits until the nodes on all of `hosts` have started and are serving requests.
     func serve(_ hosts: [Int]) -> Bool {
         let doServe = advance(for: Self.healLimit) { hosts.allSatisfy { self.computers[$0].serving != nil } }
         return reached("start: \(stateOfClusters)", doServe)
     }
 
-    /// Introduces to the fleet each wiped node that got a server before it met the other nodes. Such a node is a fleet
-    /// of its own, and it logs that the operator must have it meet the others.
+    /// Introduces to the fleet each wiped node that started a member before it contacted the other nodes. Such a node
+    /// forms a fleet of its own until an operator introduces it.
     func introduceUsedNewcomers(among nodes: [Int], _ trialClient: TrialClient) {
         for host in nodes where computers[host].wasWiped {
             let rows = computers[host].serving?.kernel?.roster.nodes.filter { !$0.id.isStandIn } ?? []
@@ -45,7 +46,8 @@ extension World {
         }
     }
 
-    /// Writes off the earlier disks of wiped nodes. In a founded fleet, a node gets no new cluster before that.
+    /// Runs `node rebuild` for each node that has restarted with a new data directory. In an established fleet, such a
+    /// node gets no new members until then.
     func rebuildCandidates(among nodes: [Int], _ trialClient: TrialClient) {
         func isCandidate(_ host: Int) -> Bool {
             nodes.contains {
@@ -61,8 +63,8 @@ extension World {
         }
     }
 
-    /// Approves the format level that some nodes have, if other nodes can't adopt it by themselves. That happens when
-    /// nobody knows any more which level a lost disk had offered.
+    /// Approves the highest format level that any node uses, if other nodes cannot adopt that level automatically. This
+    /// happens when no node knows any longer which level a lost disk supported.
     func finishBlockedUpgrade(at host: Int, _ trialClient: TrialClient) {
         let rows = computers[host].serving?.kernel?.roster.nodes ?? []
         guard let level = rows.map(\.level).max(),
@@ -74,7 +76,7 @@ extension World {
 
     // MARK: Clusters
 
-    /// Asks the current leader to delete a cluster, until that succeeds.
+    /// Asks the current leader to delete a cluster, and retries until the deletion succeeds.
     func end(_ cluster: ClusterID, _ trialClient: TrialClient) -> Bool {
         var asked: UInt64?
         let isOver = advance(for: Self.healLimit) { [self] in
@@ -91,18 +93,18 @@ extension World {
         return reached("end a cluster: \(state(of: cluster))", isOver)
     }
 
-    /// Waits until no node that is up has a server of a deleted cluster, whether running, stopped or damaged.
+    /// Waits until no running node has a member of a deleted cluster, whether running, stopped or corrupted.
     func isGone(_ cluster: ClusterID) -> Bool {
         let isGone = advance(for: Self.healLimit) { self.hosts(of: cluster).isEmpty }
         return reached("let go of a deleted cluster on \(hosts(of: cluster)): \(state(of: cluster))", isGone)
     }
 
-    /// The nodes that have anything of a cluster.
+    /// Returns the names of the running nodes that have a member of the cluster, whether running, stopped or `lost`.
     func hosts(of cluster: ClusterID) -> [NodeName] {
         computers.filter { $0.serving?.kernel?.hasAnything(of: cluster) ?? false }.map(\.name)
     }
 
-    /// Has a node delete one server, without the consent of its cluster.
+    /// Asks a node to delete one member without removing it from its cluster's configuration.
     func delete(_ server: ServerUID, of name: ClusterName, on host: Int, _ trialClient: TrialClient) -> Bool {
         checker.departures.permit(server)
         let request = ClientRequest.fleet(.controlServer(name, server, .delete, timeoutMilliseconds: 5_000))
@@ -112,7 +114,7 @@ extension World {
 
     // MARK: Members
 
-    /// Whether every cluster keeps a majority without these computers. Clusters that have no majority anyway are
+    /// Returns whether every cluster keeps a majority without these hosts. Clusters that already lack a majority are
     /// ignored.
     func canSpare(_ hosts: [Int]) -> Bool {
         computers.flatMap { $0.serving?.kernel?.hostedServers ?? [] }.allSatisfy { server in
@@ -123,7 +125,7 @@ extension World {
         }
     }
 
-    /// The world's clusters that have a member on a node.
+    /// Returns the clusters of the main workload that have a member on `host`.
     func clusters(on host: Int) -> [ClusterID] {
         plan.options.clusters.indices.compactMap { cluster in
             guard let leader = leader(of: cluster)?.server,
@@ -133,7 +135,8 @@ extension World {
         }
     }
 
-    /// Gives a cluster a member on a node. A member from an earlier disk of that node is removed first.
+    /// Ensures that a cluster has a member on `host`. A member that belongs to an earlier disk of that node is removed
+    /// first.
     func renew(_ cluster: ClusterID, on host: Int) -> Bool {
         let computer = computers[host]
         let isThere = advance(for: Self.healLimit) { [self] in

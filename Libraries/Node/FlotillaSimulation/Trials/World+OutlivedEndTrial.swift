@@ -2,12 +2,12 @@ import FlotillaConsensus
 import FlotillaKernel
 import FlotillaWire
 
-/// A member that outlives the deletion of its cluster.
+/// A scenario in which a member survives the deletion of its cluster.
 extension World {
-    /// Two of three members delete their cluster, and go down before the third hears of it. An operator believes them
-    /// lost, and makes the third the only member. Then their nodes come back and report the deletion. The survivor must
-    /// keep what it has acknowledged since, even if it does not know yet how much of its log is committed. Finally the
-    /// others join again, and the cluster is deleted on all nodes.
+    /// Deletes a cluster on two of its three members, which go down before the third learns of the deletion. An
+    /// operator then shrinks the cluster to the third member. When the other nodes return and report the deletion, the
+    /// survivor must keep the commands that it has acknowledged since, even if it does not yet know its commit index.
+    /// Finally, the other nodes rejoin, and the cluster is deleted on all nodes.
     func tryOutlivedEnd(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let survivor = nodes[0]
         let others = [nodes[1], nodes[2]]
@@ -35,8 +35,8 @@ extension World {
         return end(request.cluster, trialClient) && isGone(request.cluster)
     }
 
-    /// Has two members delete a cluster while the third is cut off, and turns their nodes off once nothing of it is
-    /// left there.
+    /// Deletes a cluster while `survivor` is partitioned from the other two members, and turns off the other two nodes
+    /// once they have deleted their members.
     private func endWithout(
         _ survivor: Int, _ cluster: ClusterID, _ trialClient: TrialClient, _ random: inout Randomness
     ) -> Bool {
@@ -46,24 +46,25 @@ extension World {
         else { return false }
         let others = servers(of: cluster).map(\.host).filter { $0 != survivor }
         cut(survivor, from: others)
-        // Drop the messages in flight, which would otherwise arrive after the cut ends.
+        // Drop the messages in flight, which would otherwise arrive after the partition heals.
         for other in others { network.reset(survivor, other) }
         for _ in 0..<random.number(0...5) { guard takesCommands(cluster, from: trialClient) else { return false } }
         guard end(cluster, trialClient) else { return false }
         let isOver = advance(for: Self.healLimit) { self.hosts(of: cluster) == [self.computers[survivor].name] }
-        // Wait until the deletion is durable. A server that came back with the deletion in its log would replay the log
-        // up to it.
+        // Wait until the deletion is durable. Otherwise a member could reappear after the restart and replay its log up
+        // to the deletion entry.
         wait(1_000_000_000)
         for other in others { turnOff(other, &random) }
         join(survivor, with: others)
-        // What the two committed after the cut is lost. An operator who shrinks three members to one accepts that.
+        // Tell the checker to discard the entries that the other two members committed during the partition. A shrink
+        // is allowed to lose them.
         checker.goesOn(cluster, through: last)
         ledger.copies(trialName.description, to: trialName.description, through: last)
         return reached("be gone from two of three nodes: \(hosts(of: cluster))", isOver)
     }
 
-    /// Starts a node with a stalled disk, so that its server needs a while to record that it leads. Meanwhile the other
-    /// nodes report their deletions to it.
+    /// Starts a node with a stalled disk, so that its member takes a while to become leader. Meanwhile, the other nodes
+    /// report the cluster's deletion to this node.
     private func startSlowly(_ host: Int, _ random: inout Randomness) {
         turnOn(host, &random)
         _ = advance(for: Self.healLimit, every: 0) { self.computers[host].serving != nil }

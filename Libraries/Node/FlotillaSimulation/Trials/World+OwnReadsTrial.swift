@@ -2,23 +2,24 @@ import FlotillaKernel
 import FlotillaMachine
 import FlotillaWire
 
-/// Applications that run a node, and read its machines without a connection.
+/// A scenario in which applications embed a node and read its state machines in-process.
 extension World {
-    /// The progress of a consistent read.
+    /// The status of one in-process linearizable read.
     private final class OwnRead {
         var isOver = false
         var isAnswered = false
     }
 
-    /// A leader is cut off, and a new leader takes commands. A consistent read at any member must see those commands or
-    /// fail. Each read must end exactly once, even if the node stops. In the end the leader must answer a read.
+    /// Partitions a leader, and lets a new leader commit commands. An in-process linearizable read at any member must
+    /// see those commands or fail. Each read must complete exactly once, even if the node stops. Finally, a read at the
+    /// leader must succeed.
     func tryOwnReads(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let (old, others) = (nodes[0], Array(nodes[1...2]))
         let request = startRequest(&random, on: [old] + others)
         let cluster = request.cluster
         guard start(request, by: trialClient, at: old), lead(cluster, old) else { return false }
         cut(old, from: others)
-        // The first read reaches the old leader before it steps down.
+        // Start the first read immediately, so that it reaches the old leader before that member steps down.
         var reads = [read(request, at: old)]
         let takes = takesCommands(cluster, from: trialClient)
         reads += ([old] + others).map { read(request, at: $0) }

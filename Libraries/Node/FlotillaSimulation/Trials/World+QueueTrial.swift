@@ -4,10 +4,10 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 
-/// Consumers that share a queue.
+/// A scenario in which several consumers share a queue.
 extension World {
-    /// Consumers take messages while leaders change and all nodes are paused, and one consumer gives up. No session may
-    /// expire. Each message must be delivered, and settled only once.
+    /// Runs consumers while leaders change and all nodes are paused, and finally stops one consumer abruptly. No
+    /// session may expire. Each message must be delivered, and must be settled only once.
     func tryConsumers(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let members = Array(nodes.prefix(3))
         let request = startRequest(&random, machine: "queue", on: members)
@@ -18,7 +18,8 @@ extension World {
             QueueConsumer(cluster, truth, seed: random.bits(), world: self)
         }
         defer { for consumer in consumers { _ = consumer.giveUp() } }
-        // Waiting messages are delivered together, and these four exceed the size limit of a command.
+        // Enqueue four messages before the consumers start, so that their combined delivery exceeds the size limit of a
+        // command.
         guard enqueue(4, to: cluster, truth, trialClient, &random) else { return false }
         for consumer in consumers { consumer.start() }
         for _ in 0..<random.number(2...4) {
@@ -43,7 +44,8 @@ extension World {
         return end(cluster, trialClient) && isGone(cluster)
     }
 
-    /// Pauses the members for longer than a lease, or has all computers sleep that long.
+    /// Pauses the members' processes for longer than a session lease, or moves the clocks of all hosts forward by that
+    /// time, as a suspend would.
     private func standStill(_ members: [Int], _ random: inout Randomness) {
         let time = random.time(leaseNanoseconds...2 * leaseNanoseconds)
         guard time <= 6_000_000_000, random.chance(perMille: 500) else {
@@ -57,7 +59,7 @@ extension World {
 
     private var leaseNanoseconds: UInt64 { UInt64(plan.options.sessions?.leaseMilliseconds ?? 60_000) * 1_000_000 }
 
-    /// Adds messages one after the other. Each has a key, so that it can be sent again.
+    /// Enqueues `count` messages, one at a time. Each has a deduplication key, so that it can safely be resent.
     private func enqueue(
         _ count: Int, to cluster: ClusterID, _ truth: QueueTruth, _ trialClient: TrialClient, _ random: inout Randomness
     ) -> Bool {
@@ -68,7 +70,7 @@ extension World {
             let number = expect(nil, for: "a message", in: cluster, trialClient) {
                 trialClient.submit(Queue.Command.enqueue(body, key: key), to: $0, on: $1)
             }
-            // A reply that can't be read counts as none.
+            // Treat a reply that cannot be decoded as a missing reply.
             guard let reply = number.flatMap(trialClient.answer),
                 case .enqueued(let id, _)? = try? Queue.Reply(wholePiece: reply)
             else { return reached("enqueue a message: \(state(of: cluster))", false) }
@@ -77,7 +79,7 @@ extension World {
         return true
     }
 
-    /// How many messages a member's queue has, including dead letters.
+    /// Returns the number of messages in a member's queue, including dead letters.
     private func messages(in server: HostedServer) -> UInt64 {
         let names = ["queue_messages_ready", "queue_messages_held", "queue_messages_delayed", "queue_dead_letters"]
         return server.machine.overview.filter { names.contains($0.name) }.reduce(0) { $0 + $1.value }

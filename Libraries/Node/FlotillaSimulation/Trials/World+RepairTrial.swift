@@ -4,11 +4,11 @@ import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
-/// Segment repairs that random faults rarely cause.
+/// Scenarios for segment repairs that random faults rarely cause.
 extension World {
-    /// Of three members, one has a damaged entry, one lacks that entry because it caught up from a snapshot, and the
-    /// third is down. The first two must serve. The damaged one can't be repaired yet, but it must still release its
-    /// log files.
+    /// Tests a three-member cluster in which one member has a corrupted entry, one lacks that entry because it caught
+    /// up from a snapshot, and the third is down. The first two members must keep serving. The corrupted member cannot
+    /// be repaired yet, but its node must still release old write-ahead log files.
     func tryLonelyRepair(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let (whole, hurt, late) = (nodes[0], nodes[1], nodes[2])
         let request = startRequest(&random, on: [whole, hurt, late])
@@ -19,7 +19,8 @@ extension World {
         }
         let isFilled = fill(plan.options.logFilesBehind + 2, of: request.cluster, from: trialClient)
         if let leader = leader(of: request.cluster) {
-            // The leader then drops old entries, so the late member never gets them.
+            // Take a snapshot so that the leader compacts its log, and the lagging member never receives the old
+            // entries.
             _ = trialClient.ask(.takeSnapshot(leader.server.uid, timeoutMilliseconds: 3_000), of: leader.host)
         }
         wait(random.time(500_000_000...3_000_000_000))
@@ -34,7 +35,8 @@ extension World {
         let directory = SegmentFormat.directory(of: server.uid, in: "/data/servers")
         computers[hurt].kill("killed")
         _ = computers[hurt].disk.damageSegment(in: directory, using: &random)
-        // In the end, no member may have a good copy of the damaged entry left.
+        // Mark the disk as corrupted so that the member may be replaced, because no intact copy of the entry may
+        // survive.
         computers[hurt].isDamaged = true
         computers[whole].losePower()
         computers[hurt].startSoon(after: random.time(0...500_000_000))
@@ -50,13 +52,15 @@ extension World {
         return true
     }
 
-    /// A leader without followers writes committed entries and later ones into one segment, and takes a snapshot. So the
-    /// snapshot covers the beginning of the segment, and a repair keeps only the live entries of that part. The member must
-    /// still read the rest of its log from the repaired segment.
+    /// Tests the repair of a segment whose beginning is covered by a snapshot. A partitioned leader writes committed
+    /// and uncommitted entries into one segment, and takes a snapshot. Of the covered part, the repair keeps only the
+    /// entries to which the snapshot refers. The member must still be able to read the rest of its log from the
+    /// repaired segment.
     func tryCoveredRepair(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let (one, two, three) = (nodes[0], nodes[1], nodes[2])
         let request = startRequest(&random, machine: "kv", on: [one, two, three])
-        // The first entry of a term is not live, so a gap follows the values.
+        // Change the leader after the writes. No snapshot refers to a term's first entry, so the repaired segment will
+        // have a gap after the values.
         guard start(request, by: trialClient, at: two), lead(request.cluster, two),
             write(random.number(1...4), to: request.cluster, from: trialClient), lead(request.cluster, one)
         else { return false }
@@ -65,7 +69,7 @@ extension World {
         if hasUncommittedInSegments(request.cluster, on: one, trialClient) {
             takeSnapshots(of: request.cluster, on: [one], trialClient)
         }
-        // With the longest log, it leads again and commits all of it.
+        // The first member has the longest log, so it becomes leader again and commits all of its entries.
         join(one, with: [two, three])
         let takes = write(TrialClient.keys, to: request.cluster, from: trialClient)
         join(two, with: [three])

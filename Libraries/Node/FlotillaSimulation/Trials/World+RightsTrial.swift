@@ -1,17 +1,18 @@
 import FlotillaKernel
 import FlotillaWire
 
-/// Access files that change while nodes run.
+/// A scenario in which the access file changes while nodes are running.
 extension World {
-    /// A client is restricted to reads, then loses all rights, and then gets them all back. Each change must take
-    /// effect at once, on open connections too.
+    /// Restricts a client to reads, then revokes all of its permissions, and then restores them. Each change must take
+    /// effect immediately, including on open connections.
     func tryLostRights(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let request = startRequest(&random, machine: "list", on: Array(nodes.prefix(3)))
         let cluster = request.cluster
         guard start(request, by: trialClient, at: nodes[0]), lead(cluster, nodes[0]),
             let server = leader(of: cluster)?.server
         else { return false }
-        // The node must cope with a session that is open, and with one that waits for its entry.
+        // Before revoking permissions, open one session and start opening a second, because the node must handle both
+        // states.
         _ = monitoredSession(of: server, on: nodes[0], trialClient)
         _ = trialClient.ask(.openSession(server.uid, home: nil, timeoutMilliseconds: 3_000), of: nodes[0])
         wait(random.time(0...random.pick([1_000_000, 50_000_000])))
@@ -21,7 +22,8 @@ extension World {
         expect(.forbidden, from: .deleteCluster(server.uid, timeoutMilliseconds: 3_000), at: nodes[0], trialClient)
 
         giveTrialClient(nil)
-        // The first request may find its connection closed. The second then opens a new one.
+        // Send two requests. The first may fail because its old connection was closed, in which case the second tests a
+        // new connection.
         for _ in 0..<2 {
             let asked = trialClient.ask(.listClusters(after: nil), of: nodes[0])
             guard reached("close a connection", advance(for: Self.healLimit) { trialClient.isOver(asked) }) else {
@@ -29,7 +31,8 @@ extension World {
             }
             if trialClient.response(asked) != nil { fail(.kernel, "a client without any right is answered") }
         }
-        // Nodes log refusals at the end of a turn, or up to a second later.
+        // Wait before restoring the permissions, because nodes log a rejected request up to a second later and the
+        // simulator checks that event.
         wait(2_500_000_000)
         giveTrialClient(Self.allRights)
         return end(cluster, trialClient) && isGone(cluster)

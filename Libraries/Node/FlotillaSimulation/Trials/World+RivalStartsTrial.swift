@@ -3,9 +3,9 @@ import FlotillaKernel
 import FlotillaStorage
 import FlotillaWire
 
-/// Concurrent starts of clusters with the same name.
+/// A scenario in which clusters with the same name are started concurrently.
 extension World {
-    /// What goes wrong while the starts are under way.
+    /// The kinds of fault that the scenario injects while the cluster starts are in progress.
     private enum StartTrouble: CaseIterable {
         case none
         /// One node is off.
@@ -16,14 +16,16 @@ extension World {
         case crash
     }
 
-    /// Two or three operators start clusters with the same name on random nodes, at about the same time. At most one of
-    /// the clusters may ever get a leader. An operator who repeats the start must end up with one cluster, and nothing
-    /// may be left of the others.
+    /// Starts two or three clusters with the same name on random nodes, at about the same time. At most one of the
+    /// clusters may ever elect a leader. After retrying, an operator must end up with exactly one cluster, and no
+    /// members of the others may remain.
     func tryRivalStarts(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let trouble = random.pick(StartTrouble.allCases)
-        // Only the mode `chosen` keeps a name unique while nodes are silent, and only among clusters of the same size.
+        // Use `.chosen` whenever there is a fault. Only that mode keeps a name unique while nodes are unreachable, and
+        // only among clusters of the same size.
         let mode: ClientRequest.StartCluster.Mode = trouble == .none ? random.pick([.chosen, .named]) : .chosen
-        // Usually two clusters fit side by side, so that a node's local check of the name is not what stops the second.
+        // Usually choose clusters small enough that their majorities can be on separate nodes. Otherwise a node's local
+        // name check, not the fleet-wide check, would reject the second cluster.
         let fits = random.chance(perMille: 750)
         let size = fits ? random.pick([1, 2, 3, 3, 3].filter { $0 + $0 / 2 < nodes.count }) : 3
         let order = random.shuffled(nodes)
@@ -49,7 +51,7 @@ extension World {
         if trouble == .silentNode { turnOn(nodes[0], &random) }
         guard serve(nodes), reached("connect all nodes", advance(for: Self.healLimit) { self.areConnected(nodes) })
         else { return false }
-        // All requests are over by then.
+        // Wait until all start requests have completed or timed out.
         wait(4_000_000_000)
         return keepOne(of: rivals, on: nodes, isCalm: trouble == .none, trialClient, &random)
     }
@@ -59,7 +61,8 @@ extension World {
     ) -> Bool {
         var winners: [ClusterID] { rivals.filter(checker.firstElections.wasLed) }
         var losers: [ClusterID] { rivals.filter { !winners.contains($0) && !hosts(of: $0).isEmpty } }
-        // A member stays if its node has missed that its start was given up. Its operator deletes it.
+        // After a fault, a member may remain because its node missed that the start was abandoned. Delete such members
+        // as an operator would.
         if !advance(for: isCalm ? Self.healLimit : 5_000_000_000, until: { losers.isEmpty }) {
             guard reached("give up all starts but one: \(losers.map { state(of: $0) })", !isCalm) else { return false }
             for loser in losers { guard deleteServers(of: loser, trialClient) else { return false } }
@@ -78,7 +81,8 @@ extension World {
         return end(cluster, trialClient) && isGone(cluster)
     }
 
-    /// Deletes what is left of a start, unless that has got a leader meanwhile.
+    /// Deletes the remaining members of an abandoned cluster start, unless the cluster has elected a leader in the
+    /// meantime.
     private func deleteServers(of cluster: ClusterID, _ trialClient: TrialClient) -> Bool {
         for (host, server) in servers(of: cluster) where !checker.firstElections.wasLed(cluster) {
             report.count("members of given-up starts that stay")

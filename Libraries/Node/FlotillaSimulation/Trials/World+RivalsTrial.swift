@@ -2,38 +2,40 @@ import FlotillaConsensus
 import FlotillaKernel
 import FlotillaWire
 
-/// Members that each go on alone without knowing of the others. Their operator keeps one of the histories.
+/// A scenario in which `server shrink` splits a cluster into several histories. The operator keeps one history and
+/// deletes the others, which are called *rivals*.
 extension World {
-    /// A step on the way back to a single history.
+    /// One step in returning a split cluster to a single history.
     private enum Step {
-        /// Two nodes reach each other again.
+        /// The partition between two nodes heals.
         case join(Int, Int)
-        /// The rival on a node is deleted.
+        /// The member of a discarded history is deleted from this node.
         case delete(Int)
-        /// The history that is kept gets a member on a node.
+        /// A member on this node is added to the history that the operator keeps.
         case add(Int)
         case restart(Int)
     }
 
-    /// A cluster with more than one history.
+    /// The state of a cluster that has been split into several histories.
     private struct Division {
         var cluster: ClusterID
-        /// The members that have gone on alone and will be deleted, with their nodes.
+        /// The members that were shrunk into separate histories and will be deleted, with their hosts.
         var rivals: [(host: Int, server: ServerUID)] = []
-        /// The bounds on the counter in the history that is kept. A command whose answer was lost may or may not count.
+        /// The lower bound on the counter in the history that the operator keeps. `most` is the upper bound, which
+        /// includes commands whose replies were lost.
         var least: Int64 = 0
         var most: Int64 = 0
     }
 
-    /// What a rival adds to its counter. It is so large that the sum shows if any of it leaks into the history that is
-    /// kept.
+    /// The amount that each discarded history adds to its counter. The amount is large enough that any leak into the
+    /// kept history shows in the total.
     private static var rivalAmount: Int64 { 1_000_000 }
 
-    /// Two or three members are cut off from each other, and each is made the only member. The operator keeps one,
-    /// deletes the others, and adds new members on their nodes. That happens in random order, while nodes restart and
-    /// connections come back. In a variant the operator was too quick, and the other members still have a majority. The
-    /// operator then deletes all rivals before the nodes are connected again. The history that is kept must lose no
-    /// command and no member.
+    /// Tests recovery from a split brain. Two or three members are partitioned from each other, and each is shrunk to a
+    /// single-member cluster. The operator keeps one history, deletes the others, and adds new members on their nodes,
+    /// in random order, while nodes restart and partitions heal. In a variant, only a minority is shrunk while the
+    /// other members keep their majority, and the operator deletes the shrunk members before the partitions heal. The
+    /// kept history must lose no command and no member.
     func tryRivals(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let isUndone = random.chance(perMille: 300)
         let members = Array(nodes.prefix(isUndone && nodes.count >= 5 ? 5 : 3))
@@ -41,7 +43,7 @@ extension World {
         guard start(request, by: trialClient, at: members[0]), takesCommands(request.cluster, from: trialClient) else {
             return false
         }
-        // A command may have been sent twice.
+        // Wait for any duplicate of the command to be applied, because `takesCommands` may have sent it twice.
         wait(1_000_000_000)
         let isSettled = advance(for: Self.healLimit) { self.isSettled(request.cluster, count: members.count) }
         guard reached("be level: \(state(of: request.cluster))", isSettled) else { return false }
@@ -67,9 +69,9 @@ extension World {
 
     // MARK: Several histories
 
-    /// Cuts members off, and makes some of them the only member of their own history.
+    /// Partitions the members, and shrinks `survivor` and each of `rivals` into a separate single-member history.
     ///
-    /// - Parameter survivor: the member that is kept; `nil` if all members but the rivals stay together.
+    /// - Parameter survivor: The host whose history is kept, or `nil` if all members except the rivals stay together.
     private func divide(
         _ division: inout Division, _ members: [Int], keeping survivor: Int?, rivals: [Int], _ trialClient: TrialClient
     ) -> Bool {
@@ -107,7 +109,7 @@ extension World {
         }
     }
 
-    /// Returns the leader with the highest term among the servers that `isMeant` selects.
+    /// Returns the leader with the highest term among the members for which `isMeant` returns `true`.
     private func leader(
         of cluster: ClusterID, among isMeant: (ServerUID) -> Bool
     ) -> (host: Int, server: HostedServer)? {
@@ -115,7 +117,7 @@ extension World {
             .max { $0.server.core.term < $1.server.core.term }
     }
 
-    /// The leader of the history that is kept.
+    /// Returns the leader of the history that the operator keeps.
     private func leader(of division: Division) -> (host: Int, server: HostedServer)? {
         leader(of: division.cluster) { uid in !division.rivals.contains { $0.server == uid } }
     }
@@ -124,9 +126,10 @@ extension World {
         division.rivals.contains { $0.server == server.uid }
     }
 
-    /// Has a leader add to its counter.
+    /// Sends a command that adds `amount` to the counter of the member that `leader` returns, and retries until a reply
+    /// arrives.
     ///
-    /// - Returns: how often the command was sent until it was answered; `nil` if no answer came in time.
+    /// - Returns: The number of times that the command was sent, or `nil` if no reply arrived in time.
     private func count(
         _ amount: Int64, _ trialClient: TrialClient, by leader: () -> (host: Int, server: HostedServer)?
     ) -> Int64? {
@@ -142,7 +145,7 @@ extension World {
         return isTaken ? Int64(asked.count) : nil
     }
 
-    /// Has the history that is kept take a command.
+    /// Adds one to the counter in the history that the operator keeps, and updates the expected bounds.
     private func takesMore(_ division: inout Division, _ trialClient: TrialClient) -> Bool {
         let sent = count(1, trialClient) { [division] in self.leader(of: division) }
         division.least += 1
@@ -159,8 +162,8 @@ extension World {
         let deletions = rivals.map { Step.delete($0) }
         let joins = pairs(of: members, cuttingOff: isUndone ? rivals : members).map { Step.join($0, $1) }
         let restarts = (0..<random.number(0...2)).map { _ in Step.restart(random.pick(members)) }
-        // Members that hear of a rival give up their own history. So the rivals must be deleted before the nodes are
-        // connected.
+        // In this variant, delete the shrunk members before healing the partitions, because members that learn of a
+        // shrink abandon their own history.
         if isUndone { return random.shuffled(deletions + restarts) + random.shuffled(joins + restarts) }
         return random.shuffled(deletions + joins + restarts + members[1...].map { Step.add($0) })
     }
@@ -168,7 +171,8 @@ extension World {
     private func performSteps(
         _ steps: [Step], _ division: inout Division, _ trialClient: TrialClient, _ random: inout Randomness
     ) -> Bool {
-        // If the other members have stayed together, deleting a rival's whole cluster would delete them too.
+        // Delete a shrunk member's whole cluster only if the kept history was shrunk too. Otherwise the deletion would
+        // also reach the members that stayed together.
         let endsClusters = leader(of: division).map { $0.server.core.term.rawValue >= RaftServer.termsSkipped } ?? false
         for step in steps {
             note("\(step)")
@@ -180,12 +184,12 @@ extension World {
                         ? endRival(on: host, in: division, trialClient) : done(.delete, on: host, trialClient)
                 else { return false }
             case .add(let host):
-                // A rival on that node must be deleted first.
+                // Skip this step while the node still has a member of a discarded history.
                 guard
                     !servers(of: division.cluster).contains(where: { $0.host == host && isRival($0.server, division) }),
                     let leader = leader(of: division), let process = computers[leader.host].serving
                 else { break }
-                // If this is refused, the node gets its member at the end.
+                // Ignore a rejection, because `isWhole` adds any missing members at the end.
                 _ = process.act {
                     $0.addMember(to: self.trialName, on: computers[host].name, role: .promotable(target: .zero))
                 }
@@ -201,15 +205,15 @@ extension World {
         return true
     }
 
-    /// Deletes a rival by asking it to delete its whole cluster.
+    /// Deletes the member of a discarded history by asking that member to delete its whole cluster.
     private func endRival(on host: Int, in division: Division, _ trialClient: TrialClient) -> Bool {
         guard let rival = division.rivals.first(where: { $0.host == host })?.server else { return true }
         let response = answer(to: .deleteCluster(rival, timeoutMilliseconds: 5_000), of: host, by: trialClient)
         return reached("end what has gone on alone on n\(host + 1): \(said(response))", response == .done)
     }
 
-    /// Gives the kept history a member on each node, and checks that all have what was acknowledged, and no more than
-    /// was sent.
+    /// Gives the kept history a member on each node, and checks that all members have applied every acknowledged
+    /// command and nothing that was not sent to that history.
     private func isWhole(_ division: Division, _ members: [Int], _ trialClient: TrialClient) -> Bool {
         var division = division
         guard takesMore(&division, trialClient) else { return false }

@@ -3,11 +3,11 @@ import FlotillaKernel
 import FlotillaStorage
 import FlotillaWire
 
-/// A node of another fleet.
+/// A scenario in which a node of another fleet appears.
 extension World {
-    /// While a node is down, a used node of another fleet takes its name and its address. The two fleets dial each
-    /// other and must stay apart, even after restarts. They connect only if an operator has them meet. In the end the
-    /// original node comes back.
+    /// While a node is down, starts a node that already belongs to another fleet under the same name and address. The
+    /// two fleets dial each other but must stay separate, even after restarts, unless an operator introduces them.
+    /// Finally, the original node returns.
     func trySecondFleet(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let (computer, others) = (computers[nodes[0]], Array(nodes[1...]))
         let (host, rest) = (computer.number, computers.indices.filter { $0 != computer.number })

@@ -5,10 +5,11 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 
-/// Commands that are abandoned or never applied, and keep-alives that can't be confirmed.
+/// A scenario with commands that are abandoned or never applied, and keep-alives that a leader cannot confirm.
 extension World {
-    /// A caller stops waiting for a command, a second command is appended in a session that has ended, and a third is
-    /// overwritten. Nodes must release the first, and must not report the others as applied.
+    /// Tests three commands that get no normal reply: the client abandons the first, the second is appended in a closed
+    /// session, and the third is overwritten. Nodes must stop tracking the first command, and must not report the other
+    /// two as applied.
     func tryVainCommands(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let members = Array(nodes.prefix(3))
         let request = startRequest(&random, machine: SilentCounter.name, on: members)
@@ -29,8 +30,8 @@ extension World {
             && end(cluster, trialClient) && isGone(cluster)
     }
 
-    /// Sends keep-alives to a leader that is cut off. It can't promise another lease to a session that it knows, and it
-    /// can't say that a session of the next leader has ended.
+    /// Sends keep-alives to a partitioned leader. That leader must not renew a session that it knows, and must not
+    /// report a session opened under the next leader as expired.
     private func keepAtOldLeader(of cluster: ClusterID, _ members: [Int], _ trialClient: TrialClient) -> Bool {
         guard let known = openSession(of: cluster, trialClient), let (host, server) = leader(of: cluster) else {
             return true
@@ -54,7 +55,7 @@ extension World {
         return true
     }
 
-    /// Ends a session, and waits until all members know that.
+    /// Closes a session, and waits until all members have applied its removal.
     func end(_ session: UInt64, of cluster: ClusterID, _ trialClient: TrialClient) -> Bool {
         let isOver = advance(for: Self.healLimit, every: 200_000_000) { [self] in
             guard let (host, server) = leader(of: cluster) else { return false }
@@ -69,7 +70,9 @@ extension World {
         return reached("end session \(session): \(state(of: cluster))", isOver)
     }
 
-    /// - Returns: `nil` if the leader has changed meanwhile.
+    /// Opens a session at the cluster's leader.
+    ///
+    /// - Returns: The session ID, or `nil` if the request failed, for example because the leader changed.
     private func openSession(of cluster: ClusterID, _ trialClient: TrialClient) -> UInt64? {
         guard let (host, server) = leader(of: cluster) else { return nil }
         let asked = trialClient.ask(.openSession(server.uid, home: nil, timeoutMilliseconds: 3_000), of: host)
@@ -78,7 +81,8 @@ extension World {
         return opened.id
     }
 
-    /// Sends a command whose reply never comes, and then one that says that nobody waits for it any more.
+    /// Sends a command that never gets a reply, and then a second command whose `lowestOpenSerial` shows that the
+    /// client has abandoned the first. Checks that the node then stops keeping the first command open.
     private func giveUpWaiting(in session: UInt64, of cluster: ClusterID, _ trialClient: TrialClient) {
         guard let (host, server) = leader(of: cluster) else { return }
         let sent = (1...2).map { (serial: UInt64) in
@@ -92,8 +96,8 @@ extension World {
         fail(.client, "n\(host + 1) keeps a command open whose caller has given up")
     }
 
-    /// Has a leader append a command while it is cut off. After snapshots cover its index, checks that no member
-    /// reports that entry as applied.
+    /// Makes a partitioned leader append a command that the next leader overwrites. After snapshots cover the command's
+    /// index, checks that no member reports that entry as applied.
     private func awaitOverwritten(in cluster: ClusterID, _ members: [Int], _ trialClient: TrialClient) -> Bool {
         guard let (host, server) = leader(of: cluster) else { return true }
         let others = members.filter { $0 != host }

@@ -1,11 +1,11 @@
 import FlotillaKernel
 import FlotillaWire
 
-/// Disks on which nothing becomes durable for a while.
+/// A scenario in which disks complete no operations for a while.
 extension World {
-    /// The disk of a follower stalls, and the leader is asked to hand over to that follower. The handover fails, so the
-    /// old leader stays, and its machine must get all the events that it waits for. Then the leader's disk stalls.
-    /// Another member must take over, even though the leader can still send messages.
+    /// Stalls a follower's disk and requests a leadership transfer to that follower. The transfer fails, and the old
+    /// leader's state machine must still receive all events that it waits for. Then stalls the leader's disk. Another
+    /// member must take over, even though the leader can still send messages.
     func tryStalledDisk(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let (home, other) = (nodes[0], nodes[1])
         let request = startRequest(&random, machine: "list", on: [home, other, nodes[2]])
@@ -15,7 +15,7 @@ extension World {
         computers[other].disk.standStill()
         let appended = trialClient.append(UInt64(random.number(1...3)), to: server.uid, on: home)
         _ = advance(for: Self.healLimit, every: 1_000_000) { trialClient.isOver(appended) }
-        // The list machine has set a timer, which fires before this handover is given up.
+        // The append has set a timer in `AppendList`, which fires before this leadership transfer is abandoned.
         _ = lead(request.cluster, other, within: 300_000_000)
         let isTold = advance(for: Self.healLimit) { [self] in
             leader(of: request.cluster).map { waitsForNothing($0.server.machine) } ?? false
@@ -28,7 +28,7 @@ extension World {
         }
         computers[home].disk.standStill()
         defer { computers[home].disk.goOn() }
-        // A stalled disk is only noticed when something is written to it.
+        // Send a command, because a node notices a stalled disk only when it writes to the disk.
         var sent = trialClient.append(1, to: server.uid, on: home)
         let isReplaced = advance(for: Self.healLimit) { [self] in
             if trialClient.refusal(sent) != nil { sent = trialClient.append(1, to: server.uid, on: home) }

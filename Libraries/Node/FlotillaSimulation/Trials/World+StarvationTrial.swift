@@ -2,11 +2,11 @@ import FlotillaConsensus
 import FlotillaKernel
 import FlotillaWire
 
-/// Clusters outgrow the disk or the memory of one node. Its members keep their votes while the data does not fit, and catch
-/// up without an operator once most of the data is deleted.
+/// A scenario in which clusters outgrow the disk or memory of one node. That node's members must remain voters while
+/// the data does not fit, and must catch up without an operator once most of the data is deleted.
 extension World {
     private static let smallNodeBytes = 3 << 20
-    /// Together, the items have about twice the size of the small node.
+    /// The number of items to store. Together, they take about twice the capacity of the small node.
     private static let starvingItems = 480
 
     func tryStarvedMembers(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
@@ -49,7 +49,8 @@ extension World {
         return endAll(clusters, trialClient)
     }
 
-    /// Another program takes all free disk space. The node must still return the space of deleted data.
+    /// Simulates another program using all free disk space. The node must still be able to reclaim the space of deleted
+    /// data.
     private func tryBlockedReclaiming(
         on small: Computer, _ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness
     ) -> Bool {

@@ -3,10 +3,11 @@ import FlotillaKernel
 import FlotillaStorage
 import FlotillaWire
 
-/// Clusters that are deleted while members are stopped.
+/// A scenario in which a cluster is deleted while some of its members are stopped.
 extension World {
-    /// One or two of three members are stopped, the leader is asked to delete the cluster, and its node may crash. Then
-    /// the members are started again. If the operator was told "deleted", none of them may answer a command or a query.
+    /// Stops one or two of three members, asks the leader to delete the cluster, and sometimes crashes the leader's
+    /// node. Then restarts the stopped members. If the deletion was reported as successful, no member may answer a
+    /// command or query.
     func tryStoppedMembers(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let members = Array(nodes.prefix(3))
         let request = startRequest(&random, on: members)
@@ -25,7 +26,7 @@ extension World {
         if crashes { turnOff(host, &random) }
         for other in stopped {
             _ = answer(to: .fleet(.inspectCluster(trialName, cluster)), of: other, by: trialClient)
-            // The server may be gone with its cluster.
+            // Ignore the response, because the member may already have been deleted with its cluster.
             _ = answer(to: .controlServer(trialName, .start, timeoutMilliseconds: 5_000), of: other, by: trialClient)
         }
         for _ in 0..<5 {
@@ -37,7 +38,7 @@ extension World {
         }
         if crashes { turnOn(host, &random) }
         guard serve(members) else { return false }
-        // The outcome was unknown, so the operator repeats the request for as long as the cluster has a leader.
+        // If the deletion was not confirmed, repeat the request once the cluster has a leader, as an operator would.
         var isEnded = true
         _ = advance(for: Self.healLimit) { [self] in
             guard trialClient.response(asked) != .done, !hosts(of: cluster).isEmpty else { return true }

@@ -3,10 +3,11 @@ import FlotillaKernel
 import FlotillaWire
 import NIOCore
 
-/// Recovery after a majority is lost for good.
+/// A scenario that tests recovery from the permanent loss of a majority.
 extension World {
-    /// Two of three members are deleted or just ignored, and the third is made the only member. It must serve with all
-    /// its data, and no other member may lead. The others must be members again once they are added.
+    /// Shrinks a three-member cluster to one member, after either deleting the other two members or leaving them
+    /// running. The survivor must serve with all of its data, and no other member may stay leader. It must then be
+    /// possible to add the other two nodes again.
     func trySurvivor(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let survivor = nodes[0]
         let lost = [nodes[1], nodes[2]]
@@ -18,12 +19,14 @@ extension World {
         let isLevel = advance(for: Self.healLimit) { self.areLevel(request.cluster) }
         guard reached("be level: \(state(of: request.cluster))", isLevel) else { return false }
         checker.departures.permit(request.cluster)
-        // Stop both first. Otherwise the leader would replace the deleted members.
+        // Stop both members before deleting either, because the leader would otherwise replace the first deleted
+        // member.
         for control in random.chance(perMille: 500) ? [ServerControl.stop, .delete] : [] {
             for host in lost { guard done(control, on: host, trialClient) else { return false } }
         }
         guard done(.shrink, on: survivor, trialClient) else { return false }
-        // Until the others hear of it, their old leader would take commands too, and lose them.
+        // Wait until the survivor is the leader. Until the other members learn of the shrink, their old leader would
+        // accept commands that are later lost.
         let isAlone = advance(for: Self.healLimit) { self.leader(of: request.cluster)?.host == survivor }
         guard reached("lead alone: \(state(of: request.cluster))", isAlone),
             takesCommands(request.cluster, from: trialClient)
@@ -51,7 +54,7 @@ extension World {
         return reached("be three again: \(state(of: request.cluster))", isWhole)
     }
 
-    /// Starts each server separately, as a user's own deployment tool would.
+    /// Starts each member with a separate request, as a user's own deployment tool would.
     private func startOneByOne(
         _ request: ClientRequest.StartCluster, _ trialClient: TrialClient, _ random: inout Randomness
     ) -> Bool {
@@ -65,7 +68,7 @@ extension World {
         for node in request.nodes {
             guard let host = computers.first(where: { $0.name == node }) else { return false }
             let response = answer(to: single, of: host.number, by: trialClient)
-            // The running members may have started this server already.
+            // Accept `alreadyStarted` too, because the members that are already running may have started this member.
             let isThere =
                 if case .error(let error)? = response { error.code == .alreadyStarted } else { response == .done }
             guard reached("start a server on \(node): \(said(response))", isThere) else { return false }
@@ -75,7 +78,8 @@ extension World {
         return reached("have an election: \(said(response))", response == .done)
     }
 
-    /// Has a node apply `control` to its server of the trial's cluster, and returns whether that succeeded.
+    /// Asks a node to perform `control`, such as stop or delete, on its member of the scenario's cluster. Returns
+    /// whether the request succeeded.
     func done(_ control: ServerControl, on host: Int, _ trialClient: TrialClient) -> Bool {
         let response = answer(
             to: .controlServer(trialName, control, timeoutMilliseconds: 5_000), of: host, by: trialClient)

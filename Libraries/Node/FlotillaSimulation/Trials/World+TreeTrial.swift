@@ -2,10 +2,10 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 
-/// Clients of a tree.
+/// A scenario that tests the transactions, leases and watches of a tree.
 extension World {
-    /// Transactions, leases and watches go on while leaders change, nodes are killed and wall clocks jump. In the end all
-    /// keys with a lifetime must be gone, and each watch must have arrived at the tree's items.
+    /// Runs transactions, leases and watches while leaders change, nodes are killed and wall clocks jump. At the end,
+    /// all keys with a lease or time to live must have expired, and each watch's copy of its keys must match the tree.
     func tryTree(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let members = Array(nodes.prefix(3))
         var request = startRequest(&random, machine: Tree.registryName, on: members)
@@ -43,7 +43,8 @@ extension World {
         return end(request.cluster, trialClient) && isGone(request.cluster)
     }
 
-    /// A dispatcher waits at a member while nothing happens.
+    /// Checks that a client's watch dispatcher long-polls while the tree does not change, instead of sending queries
+    /// continuously.
     private func checkQuiet(_ client: TreeWatchers) {
         let before = client.answers
         wait(3_000_000_000)
@@ -52,7 +53,7 @@ extension World {
         }
     }
 
-    /// A watch may start at the compacted revision, and must get a delete there.
+    /// Checks that a watch can start at the compacted revision, and receives a deletion that happened at that revision.
     private func keepsDeleteAtCompaction(_ caller: TreeCaller) -> Bool {
         let key = Tree.Key("/last")
         var revision: Int64 = 0
@@ -66,7 +67,7 @@ extension World {
             }
         }
         guard isCompacted else { return false }
-        // The sweep begins some seconds later.
+        // Wait for the tree to discard the compacted history, which starts a few seconds after the compaction.
         wait(8_000_000_000)
         return repeatUntilTrue { done in
             caller.ask(.changes(Tree.ChangeRequest(from: Tree.Position(revision: revision), in: [Tree.KeyRange(key)])))

@@ -4,11 +4,13 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// What all trials share: starting their own clusters, and checking that those serve.
+/// Helpers that all scripted scenarios share, for starting their clusters and checking that the clusters serve
+/// requests.
 extension World {
-    /// Runs a trial on the nodes that are up and undamaged.
+    /// Runs a scripted scenario on the nodes that are up and have no corrupted disk. The scenario is skipped if there
+    /// are fewer than three such nodes, or if the simulation uses custom state machines.
     ///
-    /// - Returns: whether all its steps succeeded in time.
+    /// - Returns: Whether all steps succeeded in time.
     func hold(_ trial: Trial) -> Bool {
         guard machines == nil else { return true }
         trialsHeld += 1
@@ -20,7 +22,8 @@ extension World {
         let trialClient = TrialClient(world: self)
         defer { trialClient.close() }
         introduceUsedNewcomers(among: nodes, trialClient)
-        // A node that doesn't know yet that a disk was replaced would start a member for the old disk.
+        // Wait until all nodes are connected. A node that has not yet learnt of a replaced disk would assign a new
+        // member to the old disk.
         guard reached("connect all nodes", advance(for: Self.healLimit) { self.areConnected(nodes) }) else {
             return false
         }
@@ -103,7 +106,7 @@ extension World {
         return isReached
     }
 
-    /// The name of the trial's cluster.
+    /// The name of the current scenario's cluster.
     var trialName: ClusterName {
         // A word with a number is always a valid name.
         try! ClusterName("trial\(trialsHeld)")
@@ -119,7 +122,7 @@ extension World {
             timeoutMilliseconds: timeoutMilliseconds)
     }
 
-    /// Starts a cluster on healthy nodes.
+    /// Sends a request to start a cluster, retrying after transient errors, and returns whether the cluster started.
     func start(_ request: ClientRequest.StartCluster, by trialClient: TrialClient, at node: Int) -> Bool {
         let response = answer(to: .startCluster(request), of: node, by: trialClient)
         let isStarted = if case .clusterStarted? = response { true } else { false }
@@ -150,7 +153,7 @@ extension World {
     /// Describes a response for a failure message.
     func said(_ response: ClientResponse?) -> String { response.map { "\($0)" } ?? "no answer" }
 
-    /// The servers of a cluster on the nodes that serve.
+    /// Returns a cluster's members that are not stopped, with their host numbers, on all nodes that are serving.
     func servers(of cluster: ClusterID) -> [(host: Int, server: HostedServer)] {
         computers.flatMap { computer in
             (computer.serving?.kernel?.hostedServers ?? [])
@@ -165,7 +168,8 @@ extension World {
         }
     }
 
-    /// Waits until a cluster takes a command.
+    /// Sends a command to a counter cluster, retrying every second, and returns whether a reply arrived within
+    /// `healLimit`.
     func takesCommands(_ cluster: ClusterID, from trialClient: TrialClient) -> Bool {
         var open: UInt64?
         var sent: UInt64 = 0
@@ -179,14 +183,15 @@ extension World {
         return reached("take a command: \(state(of: cluster))", isTaken)
     }
 
-    /// Has a cluster take enough long commands to fill `files` log files.
+    /// Writes enough large commands to a cluster to fill `files` write-ahead log files.
     func fill(_ files: Int, of cluster: ClusterID, from trialClient: TrialClient) -> Bool {
         write(max(1, files * plan.options.walFileBytes / TrialClient.longBytes), to: cluster, from: trialClient)
     }
 
-    /// Starts a neighbour of the trial's cluster that fills the logs of some nodes. They then flush their other servers.
+    /// Starts an additional cluster that fills the write-ahead logs of these hosts, which makes their other members
+    /// flush their entries to segments.
     ///
-    /// - Returns: the neighbour; `nil` if it has failed.
+    /// - Returns: The ID of the additional cluster, or `nil` if a step failed.
     func fillLogs(of hosts: [Int], _ trialClient: TrialClient) -> ClusterID? {
         var random = Randomness.of("neighbour", trialsHeld, seed: plan.seed)
         var request = startRequest(&random, on: hosts)
@@ -198,14 +203,14 @@ extension World {
         return request.cluster
     }
 
-    /// Has a cluster take `count` long commands.
+    /// Writes `count` large commands to a cluster, and returns whether all of them succeeded in time.
     func write(_ count: Int, to cluster: ClusterID, from trialClient: TrialClient) -> Bool {
         submit(count, to: cluster, from: trialClient) { _, server, host in trialClient.write(to: server, on: host) }
     }
 
-    /// Has a cluster take `count` commands, each at least once.
+    /// Sends `count` commands to a cluster's leader, and retries until each has succeeded at least once.
     ///
-    /// - Parameter send: sends the command with the given number to a server on a node.
+    /// - Parameter send: Sends the command with the given number to the given member and host.
     func submit(
         _ count: Int, to cluster: ClusterID, from trialClient: TrialClient, _ send: (Int, HostedServer, Int) -> UInt64
     ) -> Bool {
@@ -213,15 +218,15 @@ extension World {
         var open: [(command: Int, ticket: UInt64)] = []
         var asked: Int?
         let isFull = advance(for: 2 * Self.healLimit) { [self] in
-            // Don't wait for a former leader. If it handed over because it can't apply its commands, it answers only
-            // once it can.
+            // Stop waiting for replies if the leader has changed. A former leader that stepped down because it cannot
+            // apply its commands replies only after it has recovered.
             guard
                 open.allSatisfy({ trialClient.isOver($0.ticket) })
                     || leader(of: cluster).map({ $0.host != asked }) ?? false
             else {
                 return false
             }
-            // A busy node refuses some commands. Send those again.
+            // Resend the commands that got no result, because a busy node rejects some commands.
             missing.replaceSubrange(
                 ..<open.count, with: open.filter { trialClient.answer($0.ticket) == nil }.map(\.command))
             open = []
@@ -235,12 +240,12 @@ extension World {
 
     private static var burst: Int { 20 }
 
-    /// Describes the servers of a trial's cluster for a failure message.
+    /// Describes the members of a scenario's cluster for a failure message.
     func state(of cluster: ClusterID) -> String {
         servers(of: cluster).map { "n\($0.host + 1) \(summary(of: $0.server))" }.joined(separator: "; ")
     }
 
-    /// Lets time pass, whatever happens.
+    /// Runs the simulation for the given virtual time, or until a violation occurs.
     func wait(_ nanoseconds: UInt64) { _ = advance(for: nanoseconds) { false } }
 }
 

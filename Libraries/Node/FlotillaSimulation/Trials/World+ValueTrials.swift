@@ -5,10 +5,10 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Damaged values that snapshots refer to.
+/// Scenarios that corrupt a value which is stored in a segment and to which a snapshot refers.
 extension World {
-    /// A value that a snapshot refers to is damaged on all three members. No member may answer a query with a wrong
-    /// value. The cluster must keep its members and all other values, take commands, and be healthy again once the
+    /// Corrupts a value to which a snapshot refers, on all three members. No member may answer a query with a wrong
+    /// value. The cluster must keep its members and all other values, accept commands, and be healthy again once the
     /// value is overwritten.
     func tryLostValue(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let members = Array(nodes.prefix(3))
@@ -23,7 +23,8 @@ extension World {
             computers[host].startSoon(after: random.time(0...500_000_000))
         }
         guard serve(members) else { return false }
-        // This often lasts longer than members wait for each other before they give the entry up.
+        // Query for up to 25 seconds, which is often longer than members try to repair an entry from each other before
+        // they give up.
         for _ in 0..<random.pick([1, 12, 25, 25]) {
             let asked = servers(of: cluster).map { trialClient.value(ofKey: lost.key, in: $1.uid, on: $0, .consistent) }
             wait(1_000_000_000)
@@ -42,7 +43,8 @@ extension World {
         return true
     }
 
-    /// One member's disk can't read the sector of a value any more. That member must fetch the value from the others.
+    /// Makes the sector that holds a value unreadable on one member's disk. That member must fetch the value from the
+    /// other members.
     func tryBadSector(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         guard let cluster = startStoreInSegments(on: Array(nodes.prefix(3)), trialClient, &random) else { return false }
         guard let (host, path, offset) = lastValue(of: cluster).map({ random.pick($0.places) }) else { return true }
@@ -53,7 +55,7 @@ extension World {
         return true
     }
 
-    /// Starts a store, and has its members take snapshots and write their values into segments.
+    /// Starts a key-value cluster, and makes its members take snapshots and flush their values to segments.
     private func startStoreInSegments(
         on members: [Int], _ trialClient: TrialClient, _ random: inout Randomness
     ) -> ClusterID? {
@@ -73,15 +75,15 @@ extension World {
 
     /// A value, and the position of its last byte on each member's disk.
     private struct StoredValue {
-        /// The number of the trial client's command that wrote it.
+        /// The request number of the `TrialClient` command that wrote the value.
         var writer: UInt64
         var places: [(host: Int, path: String, offset: Int)]
 
         var key: Int { Int(writer % UInt64(TrialClient.keys)) }
     }
 
-    /// Returns the value that was written last. It is `nil` unless that is the last entry on all members, lies in a
-    /// segment, and is covered by a snapshot.
+    /// Returns the location of the most recently written value. Returns `nil` unless, on all three members, the value
+    /// is the last log entry, is stored in a segment, and is covered by a snapshot.
     private func lastValue(of cluster: ClusterID) -> StoredValue? {
         var value = StoredValue(writer: 0, places: [])
         for (host, server) in servers(of: cluster) {
