@@ -5,7 +5,8 @@ import FlotillaWire
 import NIOCore
 import Testing
 
-/// Restored states are held against the ledger of what every member has become.
+/// Tests that `AuditedMachine` checks restored snapshots against the states that other members recorded in
+/// `ApplyLedger`.
 @Suite struct AuditedMachineTests {
     private final class Failures {
         var list: [String] = []
@@ -20,7 +21,7 @@ import Testing
         ledger.fail = { [failures] in failures.list.append($0) }
     }
 
-    /// Entries with consecutive indexes from `first` on.
+    /// Encodes commands as log entries with consecutive indexes, starting at `first`.
     private func run(_ commands: [some WireCodable], first: UInt64 = 1) -> ByteBuffer {
         var run = ByteBuffer()
         for (number, command) in commands.enumerated() {
@@ -79,11 +80,11 @@ import Testing
         return try AppendList.Answer(from: &reader).elements
     }
 
-    @Test func `a restored machine goes on where the others are`() throws {
+    @Test func `a restored state machine matches the original and applies later entries identically`() throws {
         let first = try make("list", on: 0)
         try apply(run(appends(0..<40, each: 3)), to: first)
         let all = try pieces(of: first)
-        // One piece of its own, and more than one with lists.
+        // The snapshot has the audit wrapper's own first chunk, followed by several chunks of lists.
         #expect(all.count > 3)
         #expect(all[0].readableBytes == 16)
         let second = try restore(all, as: "list", on: 1)
@@ -96,7 +97,7 @@ import Testing
     }
 
     @Test(arguments: ["kv", "counter", "list"])
-    func `every machine can be frozen while it goes on`(name: String) throws {
+    func `a snapshot is not affected by entries that are applied after it was taken`(name: String) throws {
         let machine = try make(name, on: 0)
         let put = KeyValue.Command.put(KeyValue.Key("k"), ByteBuffer(string: "v"), ifIndex: nil)
         try apply(run([put, put]), to: machine)
@@ -109,7 +110,7 @@ import Testing
         #expect(failures.list == [])
     }
 
-    @Test func `a state that is not the one that the others had is found`() throws {
+    @Test func `a restored state that differs from the other members' state is reported`() throws {
         let machine = try make("counter", on: 0)
         try apply(run([5, 6] as [Int64]), to: machine)
         let all = try pieces(of: machine)
@@ -124,7 +125,7 @@ import Testing
             _ = try restore(other, as: "counter", on: 1)
             #expect(failures.list.count == 1 && failures.list[0].contains("nobody has applied"))
         }
-        // Another state under the right chain shows at the next reply.
+        // A wrong state with the correct running hash is detected only when it produces a different reply.
         failures.list = []
         var otherState = all
         otherState[1].setInteger(12 as Int64, at: 0, endianness: .little)
@@ -136,7 +137,8 @@ import Testing
         #expect(failures.list.count == 1 && failures.list[0].contains("differ after entry 3"))
     }
 
-    /// Where the lists in a piece end: each is 8 bytes key, 4 bytes count and 8 bytes for each element.
+    /// Returns the offsets at which the lists in a snapshot chunk end. Each list has an 8-byte key, a 4-byte count and
+    /// 8 bytes for each element.
     private func listEnds(in piece: ByteBuffer) -> Set<Int> {
         var ends: Set<Int> = []
         var position = 0
@@ -147,7 +149,7 @@ import Testing
         return ends
     }
 
-    @Test func `pieces that are cut or missing are refused`() throws {
+    @Test func `restoring fails if snapshot chunks are truncated, missing or duplicated`() throws {
         let machine = try make("list", on: 0)
         try apply(run(appends(0..<10, each: 10)), to: machine)
         let all = try pieces(of: machine)
@@ -155,7 +157,8 @@ import Testing
             for length in 0..<all[position].readableBytes {
                 var cut = all
                 cut[position] = try #require(all[position].getSlice(at: 0, length: length))
-                // A piece may end behind a list: that it is cut can only be seen by whoever keeps it.
+                // Skip truncations at the end of a list, which leave a valid chunk that the state machine cannot
+                // recognize as truncated.
                 if position > 0, listEnds(in: all[position]).contains(length) { continue }
                 #expect(throws: WireError.self) { try restore(cut, as: "list", on: 1) }
             }

@@ -2,9 +2,9 @@ import FlotillaSimulation
 import FlotillaStorage
 import Testing
 
-@Suite("The contents on a simulated disk")
+@Suite("File contents on a simulated disk")
 struct DiskContentsTests {
-    @Test func `an operation completes later, and says how long it took`() throws {
+    @Test func `a disk operation completes asynchronously and reports its duration`() throws {
         let world = DiskWorld()
         let process = DiskProcess(world)
         let token = process.submit(.list(path: "/"))
@@ -14,7 +14,7 @@ struct DiskContentsTests {
         #expect(world.scheduler.now >= DiskSettings().metadataNanoseconds.lowerBound)
     }
 
-    @Test func `what was synced survives every power failure, and of the rest each sector is old or new`() throws {
+    @Test func `a power failure keeps synced data and leaves each unsynced sector old or new`() throws {
         var outcomes: Set<String> = []
         for seed in 1...60 as ClosedRange<UInt64> {
             var settings = DiskSettings()
@@ -36,7 +36,7 @@ struct DiskContentsTests {
         #expect(outcomes.isSuperset(of: ["1111", "2222"]) && outcomes.count > 4)
     }
 
-    @Test func `a torn sector begins new and ends old`() throws {
+    @Test func `a torn sector starts with new data and ends with old data`() throws {
         var torn = 0
         for seed in 1...60 as ClosedRange<UInt64> {
             let world = DiskWorld(seed: seed)
@@ -53,7 +53,7 @@ struct DiskContentsTests {
         #expect(torn > 10)
     }
 
-    @Test func `a sync promises only what was written when it was asked for`() throws {
+    @Test func `an fsync makes durable only the data that was written before it was submitted`() throws {
         let world = DiskWorld()
         let process = DiskProcess(world)
         let file = try process.makeDurable("/f", bytes(1, 8_192))
@@ -68,7 +68,7 @@ struct DiskContentsTests {
         #expect(world.disk.durableContents("/f") == world.disk.contents("/f"))
     }
 
-    @Test func `a write through a file opened for durable writes is durable when it completes`() throws {
+    @Test func `a write to a file opened with dataSync is durable when the write completes`() throws {
         let world = DiskWorld()
         let process = DiskProcess(world)
         let file = try process.open("/f", [.write, .create, .direct, .dataSync])
@@ -80,7 +80,7 @@ struct DiskContentsTests {
         #expect(world.disk.durableContents("/f") == bytes(0, 4_096) + bytes(7, 4_096))
     }
 
-    @Test func `bytes that share a sector with the end of a file are not forgotten`() throws {
+    @Test func `an fsync persists all writes that share a file's last partial sector`() throws {
         let world = DiskWorld()
         let process = DiskProcess(world)
         let file = try process.open("/f", [.write, .create])
@@ -92,7 +92,7 @@ struct DiskContentsTests {
         #expect(world.disk.durableContents("/f") == bytes(2, 100) + bytes(1, 100) + bytes(3, 100))
     }
 
-    @Test func `the growth of a file is lost or kept by chance until a sync`() throws {
+    @Test func `a power failure may keep or lose the unsynced growth of a file`() throws {
         var sizes: Set<Int> = []
         for seed in 1...40 as ClosedRange<UInt64> {
             let world = DiskWorld(seed: seed)
@@ -106,7 +106,7 @@ struct DiskContentsTests {
         #expect(sizes.allSatisfy { 1_024...4_096 ~= $0 })
     }
 
-    @Test func `a read past the end gives fewer bytes`() throws {
+    @Test func `a read past the end of a file returns only the bytes that exist`() throws {
         let process = DiskProcess(DiskWorld())
         let file = try process.makeDurable("/f", bytes(5, 700))
         #expect(try process.read(file, at: 512, count: 512) == bytes(5, 188))

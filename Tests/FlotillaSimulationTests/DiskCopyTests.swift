@@ -4,7 +4,7 @@ import Testing
 
 @Suite("A copy of a simulated disk")
 struct DiskCopyTests {
-    @Test func `brings back what was there, for good, and nothing else`() throws {
+    @Test func `restoring a disk copy durably brings back its files and removes newer files`() throws {
         let world = DiskWorld()
         let process = DiskProcess(world)
         try process.perform(.makeDirectory(path: "/d"))

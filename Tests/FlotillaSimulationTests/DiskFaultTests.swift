@@ -13,7 +13,7 @@ import Testing
 
 @Suite("The faults of a simulated disk")
 struct DiskFaultTests {
-    @Test func `the end of a process leaves its writes in flight to chance, and what was written in the cache`() throws
+    @Test func `a process exit keeps completed writes and randomly applies writes in flight`() throws
     {
         var outcomes: Set<String> = []
         for seed in 1...60 as ClosedRange<UInt64> {
@@ -37,7 +37,7 @@ struct DiskFaultTests {
         #expect(outcomes.isSuperset(of: ["111", "333"]) && outcomes.count > 3)
     }
 
-    @Test func `a failed sync that marks its sectors clean lets later ones lie`() throws {
+    @Test func `after a failed fsync marks sectors clean, later fsyncs succeed without writing them`() throws {
         let world = DiskWorld()
         let process = DiskProcess(world)
         let file = try process.makeDurable("/f", bytes(1, 4_096))
@@ -46,7 +46,7 @@ struct DiskFaultTests {
         #expect(try process.failure(.syncData(file)) == EIO)
         #expect(try process.failure(.syncData(file)) == nil)
         #expect(try process.read(file, count: 4_096) == bytes(2, 4_096))
-        // Past the cache the truth is seen.
+        // A direct read bypasses the page cache, and shows that the new data never reached the disk.
         let direct = try process.open("/f", [.direct])
         #expect(try process.read(direct, count: 4_096) == bytes(1, 4_096))
         world.disk.losePower()
@@ -54,7 +54,7 @@ struct DiskFaultTests {
         #expect(world.disk.counts.failedSyncs == 1 && world.disk.counts.powerLosses == 1)
     }
 
-    @Test func `a failed sync that leaves its sectors dirty can be made good`() throws {
+    @Test func `after a failed fsync leaves sectors dirty, the next fsync makes them durable`() throws {
         let world = DiskWorld()
         let process = DiskProcess(world)
         let file = try process.makeDurable("/f", bytes(1, 4_096))
@@ -66,7 +66,7 @@ struct DiskFaultTests {
         #expect(world.disk.contents("/f") == bytes(2, 4_096))
     }
 
-    @Test func `a durable write can fail as a sync does`() throws {
+    @Test func `an injected fsync failure also fails a synchronous write`() throws {
         let world = DiskWorld()
         let process = DiskProcess(world)
         let file = try process.makeDurable("/f", bytes(1, 4_096), .dataSync)
@@ -78,7 +78,7 @@ struct DiskFaultTests {
         #expect(world.disk.durableContents("/f") == bytes(1, 4_096))
     }
 
-    @Test func `one write and one read fail when they are told to`() throws {
+    @Test func `an injected write or read failure affects only the next write or read`() throws {
         let world = DiskWorld()
         let process = DiskProcess(world)
         let file = try process.makeDurable("/f", bytes(1, 4_096))
@@ -92,7 +92,7 @@ struct DiskFaultTests {
         #expect(world.disk.counts.failedWrites == 1 && world.disk.counts.failedReads == 1)
     }
 
-    @Test func `a full disk takes what needs no room`() throws {
+    @Test func `a full disk rejects growth and new files but allows overwrites and renames`() throws {
         let world = DiskWorld()
         let process = DiskProcess(world)
         let file = try process.makeDurable("/f", bytes(1, 4_096))
@@ -109,7 +109,7 @@ struct DiskFaultTests {
         #expect(try process.failure(.write(file, at: 4_096, count: 4_096, from: memory)) == nil)
     }
 
-    @Test func `a full disk that copies on write takes as much as it was given back`() throws {
+    @Test func `a full copy-on-write disk allows overwrites only up to the amount of freed space`() throws {
         var settings = DiskSettings()
         settings.copiesOnWrite = true
         let world = DiskWorld(settings: settings)
@@ -128,7 +128,7 @@ struct DiskFaultTests {
         #expect(try process.failure(.write(file, at: 4_096, count: 4_096, from: memory)) == nil)
     }
 
-    @Test func `a slow disk takes longer, and a disk that stands still completes nothing`() throws {
+    @Test func `a slow disk takes longer, and a stalled disk completes nothing until the stall ends`() throws {
         let world = DiskWorld()
         let process = DiskProcess(world)
         world.disk.slowness = 1_000
@@ -152,8 +152,8 @@ struct DiskFaultTests {
         #expect(try DiskProcess(world).perform(.list(path: "/")) == .names([]))
     }
 
-    @Test func `damage at rest spares the last write, what is not durable and the header`() throws {
-        // Unoptimised code compares buffers much faster than arrays.
+    @Test func `injected log corruption never hits the header, the last durable write or unsynced data`() throws {
+        // Returns one 4 KiB block as a `ByteBuffer`, because debug builds compare buffers much faster than arrays.
         func block(_ number: Int, of bytes: [UInt8]) -> ByteBuffer {
             ByteBuffer(bytes: bytes[(number * 4_096)..<((number + 1) * 4_096)])
         }
@@ -187,7 +187,7 @@ struct DiskFaultTests {
         #expect(places == [1, 2, 3])
     }
 
-    @Test func `a write that a power failure took back is no witness for the one before`() throws {
+    @Test func `a log write may be corrupted only if a later write has survived the power failure`() throws {
         for seed in 1...60 as ClosedRange<UInt64> {
             let world = DiskWorld(seed: seed)
             let process = DiskProcess(world)
@@ -207,7 +207,7 @@ struct DiskFaultTests {
         }
     }
 
-    @Test func `the same seed gives the same disk`() throws {
+    @Test func `the same seed produces the same disk operations and contents`() throws {
         func trace(seed: UInt64) throws -> [String] {
             let world = DiskWorld(seed: seed)
             var trace: [String] = []

@@ -3,19 +3,22 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
-/// Many lives of one node's storage on one disk, checked against what was appended and what was told to be durable.
+/// Runs one node's storage through many restarts on the same disk. After each restart, checks the recovered log against
+/// the entries that were appended and those that were reported as durable.
 struct DiskLogHistory {
     let world: DiskWorld
     let method: WALSyncMethod
     var random: Randomness
-    /// All that was appended, and how far it was told to be durable.
+    /// All entries that were appended. `durable` is the number of entries that the write-ahead log has reported as
+    /// durable.
     private(set) var entries: [[UInt8]] = []
     private(set) var durable = 0
     /// The term of each entry.
     private var terms: [UInt64] = []
-    /// Whether files are released as soon as they are full, so that they are used again.
+    /// Whether write-ahead log files are released as soon as they are full, so that they get recycled.
     private let releases: Bool
-    /// How many of the entries are in segments, which are not on this disk, and what was released for that.
+    /// The number of entries that are treated as flushed to segments, which this test does not simulate. `released` is
+    /// the sequence number of the last released log file.
     private var flushed = 0
     private var released: UInt64 = 0
     private var term: UInt64 = 0
@@ -23,7 +26,7 @@ struct DiskLogHistory {
     private var lives: UInt64 = 0
     private var incarnation = Incarnation(0)
     private var nodeID: NodeID?
-    /// How many lives came as far as having a log.
+    /// The number of process runs that completed recovery.
     private(set) var recoveries = 0
 
     init(seed: UInt64, method: WALSyncMethod, disk: DiskSettings = DiskSettings()) {
@@ -33,20 +36,20 @@ struct DiskLogHistory {
         releases = seed.isMultiple(of: 2)
     }
 
-    /// Starts a life and lets it recover; checks what it finds.
+    /// Starts a new process, runs it until recovery has finished, and checks the recovered state.
     mutating func start() throws -> DiskLogLife {
         let life = begin()
         try recover(life)
         return life
     }
 
-    /// Lets a life recover; checks what it finds.
+    /// Runs a process until recovery has finished, and checks the recovered state.
     mutating func recover(_ life: DiskLogLife) throws {
         while life.found == nil { try #require(life.step()) }
         try check(life)
     }
 
-    /// Starts a life.
+    /// Starts a new process without waiting for its recovery.
     mutating func begin() -> DiskLogLife {
         lives += 1
         var base = RecoveredBase()
@@ -55,7 +58,7 @@ struct DiskLogHistory {
         return DiskLogLife(world, method: method, salt: random.bits(), base: base)
     }
 
-    /// Lets a life write for so many steps of the world at most.
+    /// Appends random entries and terms to a process's write-ahead log for up to `steps` simulation events.
     mutating func work(_ life: DiskLogLife, steps: Int) {
         for _ in 0..<steps where life.failure == nil {
             switch random.number(0...9) {
@@ -66,7 +69,7 @@ struct DiskLogHistory {
             case 5: life.log?.idle()
             default: break
             }
-            // With nothing in flight the world stands still until the next entries.
+            // Ignore the result, because the simulation may have no pending event until more entries are appended.
             _ = life.step()
             note(life)
             release(life)
@@ -80,13 +83,13 @@ struct DiskLogHistory {
         life.append([.filesReleased(oldest: full.sequence + 1)])
     }
 
-    /// Lets a life finish what it has begun.
+    /// Runs the simulation until all of a process's pending disk operations have completed.
     mutating func settle(_ life: DiskLogLife) {
         while life.step() {}
         note(life)
     }
 
-    /// Takes over what has become durable.
+    /// Records the index and term that the process's write-ahead log has reported as durable.
     mutating func note(_ life: DiskLogLife) {
         durable = max(durable, life.durableIndex)
         durableTerm = max(durableTerm, life.durableTerm)
@@ -101,8 +104,8 @@ struct DiskLogHistory {
         life.append([DiskLogLife.record(entries[first...], term: lives)])
     }
 
-    /// Checks what a life has found: all that was durable, and nothing that was not appended. From now on that is
-    /// what must stay.
+    /// Checks that recovery found everything that was reported as durable, and nothing that was not appended. The
+    /// recovered state then becomes the baseline that later recoveries must preserve.
     private mutating func check(_ life: DiskLogLife) throws {
         let found = try #require(try life.found?.get())
         recoveries += 1
@@ -121,7 +124,7 @@ struct DiskLogHistory {
         durableTerm = found.term
     }
 
-    /// Cuts off a life by a power failure, or by the end of its process alone.
+    /// Terminates a process, randomly either by a power failure or by a process crash.
     mutating func cutOff(_ life: DiskLogLife) {
         note(life)
         if random.chance(perMille: 700) { world.disk.losePower() } else { life.end() }

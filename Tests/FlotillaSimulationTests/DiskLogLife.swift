@@ -3,18 +3,18 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// One life of a node's storage on a simulated disk: directory, recovery, write-ahead log, and a server whose log
-/// grows.
+/// One run of a node's storage on a simulated disk, from startup to crash. The run opens the data directory, recovers,
+/// and appends one member's entries to the write-ahead log.
 ///
-/// Unchecked, because a world runs on one thread: that of its test.
+/// `@unchecked Sendable` is safe because the simulation runs on the single thread of its test.
 final class DiskLogLife: @unchecked Sendable {
-    /// What recovery found.
+    /// The state that recovery has read from the disk.
     struct Found {
         var nodeID: NodeID
         var incarnation: Incarnation
         var mode: WALWriteMode
         var node: RecoveredNode
-        /// The encoded entries of the server.
+        /// The member's recovered log entries, in encoded form.
         var entries: [[UInt8]]
         var term: UInt64
     }
@@ -29,14 +29,14 @@ final class DiskLogLife: @unchecked Sendable {
     private(set) var log: WriteAheadLog?
     private(set) var failure: StorageError?
     private var isNew = false
-    /// The last file that is full, and its last entry.
+    /// The sequence number of the most recent full write-ahead log file, and the index of its last entry.
     private(set) var full: (sequence: UInt64, last: Int)?
-    /// How far entries, and the term, are durable.
+    /// The highest entry index that has been reported as durable. `durableTerm` is the last term reported as durable.
     private(set) var durableIndex = 0
     private(set) var durableTerm: UInt64 = 0
 
     static let uid = ServerUID(high: 1, low: 2)
-    // The text is a valid name.
+    // `n1` is a valid node name, so this cannot throw.
     static let name = try! NodeName("n1")
 
     static func settings(_ method: WALSyncMethod) -> WALSettings {
@@ -50,7 +50,9 @@ final class DiskLogLife: @unchecked Sendable {
         return settings
     }
 
-    /// - Parameter base: what stands of the server in segments.
+    /// Starts a process that opens the data directory and runs recovery.
+    ///
+    /// - Parameter base: The part of the member's log that is assumed to be in segments.
     init(_ world: DiskWorld, method: WALSyncMethod, salt: UInt64, base: RecoveredBase) {
         self.world = world
         settings = Self.settings(method)
@@ -62,25 +64,26 @@ final class DiskLogLife: @unchecked Sendable {
         }
         let completions = self.completions
         mount = world.disk.mount { completions.add($0) }
-        // The closure above ran inside the initializer of the files.
+        // `filesMount` is set, because the initializer of `AsyncFiles` has called the closure above.
         self.filesMount = filesMount!
         _ = Task(executorPreference: world.executor) { await self.open(salt, base) }
     }
 
-    /// Lets the next thing happen; `false` when there is none.
+    /// Runs the next simulation event. Returns `false` if no event is pending.
     func step() -> Bool {
         guard world.scheduler.step() else { return false }
         drive()
         return true
     }
 
-    /// Ends the process.
+    /// Simulates the exit of the process.
     func end() {
         mount.end()
         filesMount.end()
     }
 
-    /// Appends records, behind the creation of their server if it was not found.
+    /// Appends records to the write-ahead log, preceded by the member's creation record if recovery did not find the
+    /// member.
     func append(_ records: [WALRecord]) {
         log?.append(isNew ? [Self.creation] + records : records)
         isNew = false
@@ -179,10 +182,10 @@ final class DiskLogLife: @unchecked Sendable {
     }
 }
 
-/// Records of the one server that a life has.
+/// Write-ahead log records for the single member that the tests use.
 extension DiskLogLife {
     static var creation: WALRecord {
-        // The texts are valid names.
+        // `kv` is a valid cluster name, so this cannot throw.
         let cluster = try! ClusterName("kv")
         let id = ServerID(cluster: cluster, node: name)
         let address = NodeAddress(host: "127.0.0.1", port: 7401)

@@ -6,7 +6,7 @@ import Testing
 @Suite("A write-ahead log on a simulated disk")
 struct DiskLogTests {
     @Test(arguments: [WALSyncMethod.auto, .datasync, .oSync, .sync])
-    func `keeps through crashes at any moment what it told to be durable, and makes nothing up`(
+    func `recovery after a crash finds all entries reported as durable and no invented entries`(
         method: WALSyncMethod
     ) throws {
         var recoveries = 0
@@ -20,7 +20,7 @@ struct DiskLogTests {
         #expect(recoveries > 1_000 && cutOff > 100)
     }
 
-    /// One life; `false` when it was cut off before it had recovered.
+    /// Starts a process, lets it write, and crashes it. Returns `false` if the crash came before recovery had finished.
     private func live(_ history: inout DiskLogHistory) throws -> Bool {
         let life = history.begin()
         if history.random.chance(perMille: 250) {
@@ -38,7 +38,7 @@ struct DiskLogTests {
     }
 
     @Test(arguments: [WALSyncMethod.auto, .datasync], [false, true])
-    func `survives a power failure before any operation of its first start, and before any of its second`(
+    func `the log recovers from a power failure at any operation of the first or second startup`(
         method: WALSyncMethod, isSecond: Bool
     ) throws {
         try crashAtEachOperation(method, isSecond: isSecond) {
@@ -48,10 +48,10 @@ struct DiskLogTests {
         }
     }
 
-    /// A log file may have got its name just before, without a sync of the directory. If the next start wrote to it, a
-    /// power failure would take the file away with all its entries.
+    /// The killed process may have named a log file without syncing its directory. If the next process wrote to that
+    /// file without syncing the directory, a power failure would lose the file and all its entries.
     @Test(arguments: [WALSyncMethod.auto, .datasync], [false, true])
-    func `a start that is killed leaves nothing that the next one must not build on`(
+    func `entries written after a killed startup survive a later power failure`(
         method: WALSyncMethod, isSecond: Bool
     ) throws {
         try crashAtEachOperation(method, isSecond: isSecond) {
@@ -65,7 +65,8 @@ struct DiskLogTests {
         }
     }
 
-    /// Cuts a life off before each of the operations of its start and of its first files in turn.
+    /// Runs 80 times, crashing a starting process at each of its first 80 disk operations in turn, and calls `body`
+    /// after each crash.
     private func crashAtEachOperation(
         _ method: WALSyncMethod, isSecond: Bool, _ crash: @escaping (SimulatedDisk) -> Void,
         then body: (inout DiskLogHistory) throws -> Void
@@ -90,7 +91,7 @@ struct DiskLogTests {
     }
 
     @Test(arguments: [WALSyncMethod.auto, .datasync])
-    func `refuses damage in what was durable, or has lost nothing by it`(method: WALSyncMethod) throws {
+    func `corruption of durable log data either fails recovery or loses no entries`(method: WALSyncMethod) throws {
         var refused = 0
         var harmless = 0
         for seed in 1...300 as ClosedRange<UInt64> {
@@ -114,10 +115,12 @@ struct DiskLogTests {
         #expect(refused > 150 && harmless > 5)
     }
 
-    /// If the next start read it from there and counted it as durable, a power failure would take it away.
+    /// If the next process read the unsynced data from the page cache and treated it as durable, a power failure would
+    /// lose that data.
     @Test(arguments: [WALSyncMethod.auto, .datasync, .oSync])
-    func `what a failed sync left in the cache alone is not taken for durable`(method: WALSyncMethod) throws {
-        // A direct write that fails leaves nothing in the cache that the disk does not hold.
+    func `recovery does not treat data left in the cache by a failed fsync as durable`(method: WALSyncMethod) throws {
+        // `.auto` uses direct writes here. A failed direct write leaves no data that was marked clean without reaching
+        // the disk.
         for seed in 1...20 as ClosedRange<UInt64> {
             var history = DiskLogHistory(seed: seed, method: method)
             let life = try history.start()
@@ -134,7 +137,7 @@ struct DiskLogTests {
     }
 
     @Test(arguments: [WALSyncMethod.auto, .datasync, .oSync, .sync])
-    func `waits for room where what is overwritten needs some, and keeps what it told to be durable`(
+    func `the log waits for space on a full copy-on-write disk and keeps its durable entries`(
         method: WALSyncMethod
     ) throws {
         var settings = DiskSettings()
@@ -149,7 +152,7 @@ struct DiskLogTests {
                 disk.isFull = true
                 history.work(life, steps: history.random.number(10...200))
                 #expect(life.failure == nil, "seed \(seed)")
-                // Some end without room.
+                // Crash some of the processes while the disk is still full.
                 let goesOn = history.random.chance(perMille: 600)
                 if !goesOn { history.cutOff(life) }
                 disk.isFull = false
@@ -163,7 +166,7 @@ struct DiskLogTests {
         #expect(refused > 300)
     }
 
-    @Test func `the same seed gives the same lives`() throws {
+    @Test func `the same seed produces the same disk operations across restarts`() throws {
         func trace(_ seed: UInt64) throws -> [String] {
             var history = DiskLogHistory(seed: seed, method: .auto)
             var trace: [String] = []

@@ -10,9 +10,9 @@ import Testing
     import Darwin
 #endif
 
-@Suite("The names on a simulated disk")
+@Suite("Directory entries on a simulated disk")
 struct DiskNamesTests {
-    @Test func `a sync of a file does not make its name durable, a sync of its directory does`() throws {
+    @Test func `a new file's name becomes durable by an fsync of its directory, not of the file`() throws {
         var kept = 0
         for seed in 1...40 as ClosedRange<UInt64> {
             let world = DiskWorld(seed: seed)
@@ -32,7 +32,7 @@ struct DiskNamesTests {
         #expect(kept > 5 && kept < 35)
     }
 
-    @Test func `a sync of a directory promises only the names of the time when it was asked for`() throws {
+    @Test func `a directory fsync makes durable only the entries created before it was submitted`() throws {
         let world = DiskWorld()
         let process = DiskProcess(world)
         let sync = process.submit(.syncDirectory(path: "/"))
@@ -42,7 +42,7 @@ struct DiskNamesTests {
         #expect(world.disk.exists("/f") && !world.disk.isDurable("/f"))
     }
 
-    @Test func `what was made in a directory that is lost is lost with it`() throws {
+    @Test func `a power failure that loses a new directory also loses the files in it`() throws {
         var lost = 0
         for seed in 1...20 as ClosedRange<UInt64> {
             let world = DiskWorld(seed: seed)
@@ -57,7 +57,7 @@ struct DiskNamesTests {
         #expect(lost > 0)
     }
 
-    @Test func `a rename that replaces a file leaves the old one or the new one, whole`() throws {
+    @Test func `a power failure after a replacing rename leaves the complete old or new file`() throws {
         var outcomes: Set<[UInt8]> = []
         for seed in 1...60 as ClosedRange<UInt64> {
             let world = DiskWorld(seed: seed)
@@ -74,7 +74,7 @@ struct DiskNamesTests {
         #expect(outcomes == [bytes(1, 600), bytes(2, 900)])
     }
 
-    @Test func `a removed file can still be read by who has it open, and comes back if its removal is lost`() throws {
+    @Test func `a removed file stays readable while open, and may reappear after a power failure`() throws {
         var outcomes: Set<Bool> = []
         for seed in 1...20 as ClosedRange<UInt64> {
             let world = DiskWorld(seed: seed)
@@ -90,7 +90,7 @@ struct DiskNamesTests {
         #expect(outcomes == [true, false])
     }
 
-    @Test func `names are listed in order`() throws {
+    @Test func `a directory listing is sorted by name`() throws {
         let process = DiskProcess(DiskWorld())
         for name in ["b", "a", "c"] { _ = try process.open("/\(name)", [.write, .create]) }
         try process.perform(.makeDirectory(path: "/a.d"))
@@ -99,7 +99,7 @@ struct DiskNamesTests {
         #expect(try process.perform(.list(path: "/a.d")) == .names(["x"]))
     }
 
-    @Test func `errors are those of a real system`() throws {
+    @Test func `invalid operations fail with the same errno values as on a real file system`() throws {
         var settings = DiskSettings()
         settings.takesDirect = false
         let old = DiskProcess(DiskWorld(settings: settings))

@@ -2,9 +2,9 @@ import FlotillaSimulation
 import FlotillaStorage
 import Testing
 
-/// A machine with a disk and nothing else.
+/// A minimal simulation that consists of one disk, a scheduler and an executor.
 ///
-/// Unchecked, because a world runs on one thread: that of its test.
+/// `@unchecked Sendable` is safe because the simulation runs on the single thread of its test.
 final class DiskWorld: @unchecked Sendable {
     let scheduler = Scheduler()
     let executor = SimulatedExecutor()
@@ -16,7 +16,7 @@ final class DiskWorld: @unchecked Sendable {
         executor.onEnqueue = { [weak self] in self?.planDrain() }
     }
 
-    /// Lets everything happen that is planned.
+    /// Runs scheduled events until none is left.
     func settle() { while scheduler.step() {} }
 
     private func planDrain() {
@@ -25,7 +25,7 @@ final class DiskWorld: @unchecked Sendable {
     }
 }
 
-/// A process on a disk that does one thing after the other, or several at once.
+/// A simulated process that submits operations to a disk, either one at a time or concurrently.
 final class DiskProcess {
     let mount: DiskMount
     private let scheduler: Scheduler
@@ -45,13 +45,13 @@ final class DiskProcess {
         return lastToken
     }
 
-    /// The completion of an operation if there is one by now.
+    /// Returns the completion of an operation, or `nil` if the operation has not completed yet.
     func completion(_ token: UInt64) -> FileCompletion? {
         for completion in queue.take() { arrived[completion.token] = completion }
         return arrived[token]
     }
 
-    /// Lets the world go on until an operation is complete.
+    /// Runs the simulation until an operation completes, and returns its result.
     func wait(for token: UInt64) throws -> FileValue {
         while true {
             if let completion = completion(token) { return try completion.result.get() }
@@ -79,7 +79,7 @@ final class DiskProcess {
         return Array(memory.bytes[..<got])
     }
 
-    /// The number of the error that an operation fails with; `nil` when it succeeds.
+    /// Performs an operation and returns the `errno` with which it fails, or `nil` if it succeeds.
     func failure(_ operation: FileOperation) throws -> Int32? {
         do {
             try perform(operation)
@@ -89,7 +89,7 @@ final class DiskProcess {
         }
     }
 
-    /// Makes a file with durable contents under a durable name.
+    /// Creates a file with the given contents, and syncs both the file and the root directory.
     func makeDurable(_ path: String, _ bytes: [UInt8], _ options: OpenOptions = []) throws -> OpenFile {
         let file = try open(path, [.write, .createNew, options])
         try write(file, bytes)
@@ -107,5 +107,5 @@ final class DiskProcess {
     struct Unexpected: Error {}
 }
 
-/// So many bytes of one value.
+/// Returns `count` bytes that all have the same value.
 func bytes(_ value: UInt8, _ count: Int) -> [UInt8] { [UInt8](repeating: value, count: count) }

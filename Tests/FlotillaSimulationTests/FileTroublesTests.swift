@@ -10,11 +10,11 @@ import Testing
     import Darwin
 #endif
 
-@Suite("A simulated disk in trouble with the files of servers")
+@Suite("Faults of members' files on a simulated disk")
 struct FileTroublesTests {
     private let world = DiskWorld()
 
-    /// A process on the disk, with a segment of one server and a file of the log.
+    /// Creates a process on the disk, and opens one segment file and one write-ahead log file.
     private func files() throws -> (process: DiskProcess, segment: OpenFile, log: OpenFile) {
         let process = DiskProcess(world)
         for path in ["/servers", "/wal"] { try process.perform(.makeDirectory(path: path)) }
@@ -24,7 +24,7 @@ struct FileTroublesTests {
         return (process, segment, log)
     }
 
-    @Test func `refuses a read, but no second one at once, and none of the log`() throws {
+    @Test func `a read fault fails a segment read but not its immediate retry or a write-ahead log read`() throws {
         let (process, segment, log) = try files()
         world.disk.troubles.refusedReads = 1_000
         let memory = AlignedMemory(capacity: 512)
@@ -33,7 +33,7 @@ struct FileTroublesTests {
         #expect(try process.failure(.read(log, at: 0, count: 512, into: memory)) == nil)
     }
 
-    @Test func `has no room for servers' files while the log has`() throws {
+    @Test func `a full-disk fault keeps segments from growing but not the write-ahead log`() throws {
         let (process, segment, log) = try files()
         world.disk.troubles.isFull = true
         let memory = DiskProcess.memory(bytes(2, 512))
@@ -42,7 +42,7 @@ struct FileTroublesTests {
         #expect(try process.failure(.write(log, at: 1_024, count: 512, from: memory)) == nil)
     }
 
-    @Test func `reads a sector that went bad only once it is written again`() throws {
+    @Test func `a bad sector stays unreadable until it is written again`() throws {
         let (process, segment, _) = try files()
         var random = Randomness(seed: 1)
         #expect(world.disk.spoilServerFile(using: &random) != nil)
@@ -52,7 +52,7 @@ struct FileTroublesTests {
         #expect(try process.read(segment, count: 1_024) == bytes(3, 1_024))
     }
 
-    @Test func `forgets a file that is lost, whatever the power does`() throws {
+    @Test func `a lost file does not reappear after a power failure`() throws {
         let (process, _, _) = try files()
         try process.perform(.syncDirectory(path: "/servers"))
         world.disk.loseFile("/servers/1.seg")
@@ -60,7 +60,7 @@ struct FileTroublesTests {
         #expect(!world.disk.exists("/servers/1.seg"))
     }
 
-    @Test func `takes its time for single operations`() throws {
+    @Test func `a delay fault slows down individual reads of a segment`() throws {
         let (process, segment, _) = try files()
         world.disk.troubles.lateOperations = 1_000
         world.disk.troubles.lateness = 3_000_000_000

@@ -1,15 +1,16 @@
 import FlotillaSimulation
 import Testing
 
-@Suite("Trials of the fleet")
+@Suite("Scripted fleet scenarios")
 struct FleetTrialTests {
-    /// Each trial, and something that it must have led to in one of a few worlds. A trial that gives up early passes too.
+    /// Each argument pairs a scenario with an event that it must cause for at least one of ten seeds. A scenario that
+    /// gives up early also passes, so passing alone does not show that it tested anything.
     @Test(arguments: [
         (Trial.Kind.moves, "members moved"), (.decommission, "members moved"), (.damagedMembers, "damaged servers"),
         (.healing, "leaders balanced"), (.healing, "censuses that fail"),
         (.forgottenNode, "nodes that learn that they are forgotten"),
     ])
-    func `reach what they are there for`(_ kind: Trial.Kind, _ count: String) {
+    func `each scenario causes the event that it is meant to test`(_ kind: Trial.Kind, _ count: String) {
         let isReached = (1...10 as ClosedRange<UInt64>).contains { seed in
             var options = WorldOptions(seed: seed, trial: kind)
             options.activeNanoseconds = min(options.activeNanoseconds, 1_000_000_000)

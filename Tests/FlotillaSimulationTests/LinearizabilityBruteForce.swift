@@ -1,17 +1,19 @@
 import FlotillaSimulation
 
-/// An object as plainly as it can be said, for histories of a few operations.
+/// A straightforward sequential specification of an object, for brute-force checks of short histories.
 protocol PlainObject {
     associatedtype Input
     associatedtype Output
     associatedtype State
 
     var initial: State { get }
-    /// The states that can follow; no output stands for an unknown outcome.
+    /// Returns the states that can result from an operation in `state`. An `output` of `nil` means that the outcome is
+    /// unknown.
     func states(after input: Input, _ output: Output?, in state: State) -> [State]
 }
 
-/// Tries all orders of a history of one object, with each choice of the operations of unknown outcome.
+/// Checks linearizability by trying every order of one object's history, with every subset of the operations whose
+/// outcome is unknown.
 struct BruteForce<Object: PlainObject> {
     var object: Object
     var history: [Operation<Object.Input, Object.Output>]
@@ -60,8 +62,8 @@ struct PlainList: PlainObject {
     }
 }
 
-/// A register that guesses the index of each command that does not tell it: one of those that the history mentions, or
-/// one that it does not.
+/// A register specification for brute-force checks. If a command's reply lacks its log index, the specification tries
+/// every index that the history mentions, and also an index that it does not mention.
 struct PlainRegister: PlainObject {
     struct State {
         var current: (value: UInt64, index: UInt64?)?

@@ -19,17 +19,17 @@ struct LinearizabilityCheckerTests {
 
     private let checker = LinearizabilityChecker(model: RegisterModel())
 
-    @Test func `finds nothing wrong with nothing`() {
+    @Test func `an empty history is linearizable`() {
         #expect(checker.check([]).verdict == .linearizable)
     }
 
-    @Test func `takes operations that touch for concurrent`() {
+    @Test func `an operation invoked at the instant another returns is concurrent with it`() {
         #expect(checker.check([put(1, "a", 0...10), get(nil, "a", 10...20)]).verdict == .linearizable)
         #expect(checker.check([put(1, "a", 0...10), get(nil, "a", 11...20)]).verdict != .linearizable)
         #expect(checker.check([put(1, "a", 10...10), get(nil, "a", 10...10)]).verdict == .linearizable)
     }
 
-    @Test func `finds and names the one object of many that is wrong`() {
+    @Test func `the report names the one key among many whose history is not linearizable`() {
         var history: [Entry] = []
         for key in 0..<20 {
             history.append(put(1, "key\(key)", 0...10))
@@ -43,7 +43,7 @@ struct LinearizabilityCheckerTests {
         #expect(report.verdict == report.parts[13].verdict)
     }
 
-    @Test func `explains a violation in a few lines`() {
+    @Test func `a violation's description lists the ordered operations and the one that does not fit`() {
         let history = [
             put(1, "a", 0...10), put(2, "b", 0...10), put(3, "a", 12...20), get(3, "a", 21...22), get(1, "a", 25...30),
         ]
@@ -62,8 +62,8 @@ struct LinearizabilityCheckerTests {
             ])
     }
 
-    @Test func `says when it gives up`() {
-        // Each order of the puts is possible, none explains the read.
+    @Test func `a key is reported as undecided when its search reaches the step limit`() {
+        // The puts can be ordered in many ways, but no order explains the final read, so the search takes many steps.
         var history = (1...8).map { put($0, "a", 0...10) } + (1...8).map { get($0, "a", 0...10) }
         history += [get(nil, "a", 20...30), put(1, "b", 0...10)]
         let hasty = LinearizabilityChecker(model: RegisterModel(), limit: 50).check(history)
@@ -73,7 +73,7 @@ struct LinearizabilityCheckerTests {
         #expect(checker.check(history).violations.count == 1)
     }
 
-    @Test func `names a violation rather than an object it gave up`() {
+    @Test func `the overall verdict prefers a violation to an undecided key`() {
         var history = (1...8).map { put($0, "a", 0...10) } + [get(nil, "a", 20...30)]
         history += [put(1, "b", 0...10), get(nil, "b", 20...30)]
         let hasty = LinearizabilityChecker(model: RegisterModel(), limit: 5).check(history)

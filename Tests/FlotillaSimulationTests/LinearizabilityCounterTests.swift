@@ -5,7 +5,7 @@ import Testing
 struct LinearizabilityCounterTests {
     private typealias Entry = Operation<CounterModel.Input, Int64>
 
-    /// A client's operation on the one counter. Without an answer its outcome is unknown.
+    /// Returns a client's operation on the counter. An `output` of `nil` means that the outcome is unknown.
     private func entry(
         _ client: Int, _ times: ClosedRange<UInt64>, _ input: CounterModel.Input, _ output: Int64?
     ) -> Entry {
@@ -18,7 +18,7 @@ struct LinearizabilityCounterTests {
         LinearizabilityChecker(model: CounterModel()).check(history).verdict == .linearizable
     }
 
-    @Test func `explains additions that overlap in either order`() {
+    @Test func `overlapping additions may take effect in either order`() {
         #expect(isLinearizable([entry(1, 0...10, .add(1), 3), entry(2, 0...10, .add(2), 2)]))
         #expect(isLinearizable([entry(1, 0...10, .add(1), 1), entry(2, 0...10, .add(2), 3)]))
         #expect(!isLinearizable([entry(1, 0...10, .add(1), 3), entry(2, 0...10, .add(2), 3)]))
@@ -26,7 +26,7 @@ struct LinearizabilityCounterTests {
     }
 
     @Test(arguments: [1, 3, 0, -1] as [Int64])
-    func `finds that an acknowledged addition is missing`(amount: Int64) {
+    func `a total that lacks an acknowledged addition is a violation`(amount: Int64) {
         let history = [entry(1, 0...10, .add(8), 8), entry(1, 11...20, .add(amount), 8 + amount)]
         #expect(isLinearizable(history + [entry(2, 30...40, .get, 8 + amount)]))
         #expect(!isLinearizable(history + [entry(2, 30...40, .get, 8 + (amount == 0 ? 1 : 0))]))
@@ -34,7 +34,7 @@ struct LinearizabilityCounterTests {
     }
 
     @Test(arguments: [2, 3, -4] as [Int64])
-    func `finds that an addition counts twice`(amount: Int64) {
+    func `a total that includes an addition twice is a violation`(amount: Int64) {
         let history = [entry(1, 0...10, .add(amount), amount), entry(2, 30...40, .get, 2 * amount)]
         #expect(!isLinearizable(history))
         let unknown = [entry(1, 0...10, .add(amount), nil), entry(2, 30...40, .get, 2 * amount)]
@@ -42,7 +42,7 @@ struct LinearizabilityCounterTests {
     }
 
     @Test(arguments: [4, 5, -4] as [Int64])
-    func `explains an addition of unknown outcome that is seen late, or never`(amount: Int64) {
+    func `an addition with unknown outcome may take effect late or never`(amount: Int64) {
         let history = [
             entry(1, 0...10, .add(1), 1), entry(2, 5...5, .add(amount), nil), entry(3, 20...30, .get, 1),
         ]
@@ -52,7 +52,7 @@ struct LinearizabilityCounterTests {
     }
 
     @Test(arguments: [4, 5, -4] as [Int64])
-    func `finds an addition of unknown outcome that is seen and then no more`(amount: Int64) {
+    func `an addition with unknown outcome must not disappear after it was read`(amount: Int64) {
         let history = [
             entry(1, 0...10, .add(1), 1), entry(2, 5...5, .add(amount), nil),
             entry(3, 20...30, .get, 1 + amount), entry(3, 40...50, .get, 1),
@@ -61,12 +61,12 @@ struct LinearizabilityCounterTests {
         #expect(isLinearizable(history.dropLast()))
     }
 
-    @Test func `finds an addition of unknown outcome that is seen before it was invoked`() {
+    @Test func `an addition with unknown outcome must not be read before it was invoked`() {
         #expect(!isLinearizable([entry(1, 20...20, .add(4), nil), entry(2, 0...10, .get, 4)]))
         #expect(isLinearizable([entry(1, 20...20, .add(4), nil), entry(2, 0...20, .get, 4)]))
     }
 
-    @Test func `wraps around`() {
+    @Test func `the counter wraps around on overflow`() {
         #expect(isLinearizable([entry(1, 0...10, .add(.max), .max), entry(1, 11...20, .add(1), .min)]))
     }
 }

@@ -1,25 +1,25 @@
 import FlotillaSimulation
 import Testing
 
-/// Holds the checker against one that tries everything, on many small histories, good and bad.
-@Suite("The linearizability checker and one that tries all orders")
+/// Compares the linearizability checker with a brute-force checker on many small valid and invalid histories.
+@Suite("The linearizability checker compared with brute force")
 struct LinearizabilityCrossCheckTests {
     @Test(arguments: [0, 300, 700, 1000])
-    func `agree on registers`(indexPerMille: Int) {
+    func `the checker agrees with brute force on register histories`(indexPerMille: Int) {
         expectAgreement(
             of: RegisterModel(), on: HistoryRegister(indexPerMille: indexPerMille), seed: UInt64(indexPerMille)
         ) { BruteForce(object: PlainRegister($0), history: $0).isLinearizable() }
     }
 
     @Test(arguments: [HistoryCounter.Amounts.powersOfTwo, .small, .signed])
-    func `agree on counters`(amounts: HistoryCounter.Amounts) {
+    func `the checker agrees with brute force on counter histories`(amounts: HistoryCounter.Amounts) {
         expectAgreement(of: CounterModel(), on: HistoryCounter(amounts: amounts), seed: 11) {
             BruteForce(object: PlainCounter(), history: $0).isLinearizable()
         }
     }
 
     @Test(arguments: [0, 500, 1000])
-    func `agree on lists`(lengthPerMille: Int) {
+    func `the checker agrees with brute force on list histories`(lengthPerMille: Int) {
         expectAgreement(
             of: ListModel(), on: HistoryList(lengthPerMille: lengthPerMille), seed: UInt64(lengthPerMille)
         ) { BruteForce(object: PlainList(), history: $0).isLinearizable() }

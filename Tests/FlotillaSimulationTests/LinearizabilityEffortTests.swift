@@ -1,13 +1,14 @@
 import FlotillaSimulation
 import Testing
 
-/// The effort on histories as long as those of a simulation, counted in configurations, which no machine changes.
+/// Tests the checker's cost on histories as long as those of a simulation. The cost is counted in search steps, so it
+/// does not depend on the hardware.
 @Suite("The effort of the linearizability checker")
 struct LinearizabilityEffortTests {
     private static let maker = HistoryMaker(
         clients: 20, keys: 10, operations: 1_000, unknownPerMille: 100, pace: 1_000)
 
-    @Test func `is about one configuration for each operation when the answers tell the order`() {
+    @Test func `the search takes about one step per operation when the results reveal the order`() {
         expectEffort(within: 1_600, RegisterModel(), HistoryRegister(indexPerMille: 1_000))
         expectEffort(within: 1_600, CounterModel(), HistoryCounter(amounts: .powersOfTwo))
         expectEffort(within: 1_600, CounterModel(), HistoryCounter(amounts: .small))
@@ -15,7 +16,7 @@ struct LinearizabilityEffortTests {
         expectEffort(within: 1_600, ListModel(), HistoryList(lengthPerMille: 0))
     }
 
-    @Test func `is a few configurations for each operation when the answers do not tell the order`() {
+    @Test func `the search takes a few steps per operation when the results do not reveal the order`() {
         expectEffort(within: 6_000, RegisterModel(), HistoryRegister(indexPerMille: 500))
         expectEffort(within: 6_000, RegisterModel(), HistoryRegister(indexPerMille: 0))
         expectEffort(within: 6_000, CounterModel(), HistoryCounter(amounts: .signed))

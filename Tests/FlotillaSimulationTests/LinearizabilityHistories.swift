@@ -1,13 +1,15 @@
 import FlotillaSimulation
 
-/// A real object that histories are made with, independent of the model it is checked against.
+/// A working implementation of an object, used to generate test histories. It is independent of the model against which
+/// the histories are checked.
 protocol HistoryObject {
     associatedtype Input
     associatedtype Output
 
-    /// Draws an operation, the so-manyth on this object, and does it.
+    /// Performs a random operation, and returns its input and output. `number` is the count of earlier operations on
+    /// this object.
     mutating func act(_ number: Int, _ randomness: inout Randomness) -> (Input, Output)
-    /// An answer that is wrong in some way.
+    /// Returns a random replacement for `output`, which is probably wrong.
     func spoiled(_ output: Output, _ randomness: inout Randomness) -> Output
 }
 
@@ -16,9 +18,11 @@ struct HistoryMaker {
     var clients = 3
     var keys = 1
     var operations = 7
-    /// How many of a thousand operations have an unknown outcome. Half of these take effect, some of them late.
+    /// The probability, per thousand, that an operation has an unknown outcome. Half of these operations take effect,
+    /// some of them late.
     var unknownPerMille = 0
-    /// The longest time between two instants of a client.
+    /// The longest interval between a client's consecutive events: an operation's invocation, its effect and its
+    /// return.
     var pace: UInt64 = 20
 
     private struct Planned {
@@ -30,7 +34,7 @@ struct HistoryMaker {
         var hasEffect: Bool
     }
 
-    /// A linearizable history, in an order that tells nothing.
+    /// Returns a linearizable history, with its operations listed in random order.
     func make<Object: HistoryObject>(
         _ object: Object, _ randomness: inout Randomness
     ) -> [Operation<Object.Input, Object.Output>] {
@@ -54,7 +58,7 @@ struct HistoryMaker {
         return history
     }
 
-    /// A history that may have become bad.
+    /// Returns a history with up to two random changes to results or times, which may make it non-linearizable.
     func makeSpoiled<Object: HistoryObject>(
         _ object: Object, _ randomness: inout Randomness
     ) -> [Operation<Object.Input, Object.Output>] {
@@ -91,9 +95,9 @@ struct HistoryMaker {
     }
 }
 
-/// A key of a key-value machine.
+/// One key of a key-value state machine, for generating register histories.
 struct HistoryRegister: HistoryObject {
-    /// How many of a thousand answers tell an index.
+    /// The probability, per thousand, that a result includes a log index.
     var indexPerMille: Int
     private var current: (value: UInt64, index: UInt64)?
     private var last: UInt64 = 0
@@ -137,9 +141,9 @@ struct HistoryRegister: HistoryObject {
     }
 }
 
-/// A counter.
+/// A counter for generating test histories.
 struct HistoryCounter: HistoryObject {
-    /// Which amounts are added.
+    /// The kinds of amounts that the generated additions use.
     enum Amounts {
         case powersOfTwo
         case small
@@ -168,9 +172,9 @@ struct HistoryCounter: HistoryObject {
     }
 }
 
-/// A list.
+/// An append-only list for generating test histories.
 struct HistoryList: HistoryObject {
-    /// How many of a thousand appends are answered with the length.
+    /// The probability, per thousand, that the result of an append includes the list's length.
     var lengthPerMille: Int
     private var elements: [UInt64] = []
 

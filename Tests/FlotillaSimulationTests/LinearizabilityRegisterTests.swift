@@ -5,7 +5,7 @@ import Testing
 struct LinearizabilityRegisterTests {
     private typealias Entry = Operation<RegisterModel.Input, RegisterModel.Output>
 
-    /// A client's operation on the one register. Without an answer its outcome is unknown.
+    /// Returns a client's operation on the register. An `output` of `nil` means that the outcome is unknown.
     private func entry(
         _ client: Int, _ times: ClosedRange<UInt64>, _ input: RegisterModel.Input, _ output: RegisterModel.Output?
     ) -> Entry {
@@ -23,7 +23,7 @@ struct LinearizabilityRegisterTests {
         return violation
     }
 
-    @Test func `explains a read by a put that is still under way`() {
+    @Test func `a read may return the value of a put that has not returned yet`() {
         let history = [
             entry(1, 0...10, .put(7), .stored(index: 5)),
             entry(2, 2...4, .get, .absent),
@@ -32,7 +32,7 @@ struct LinearizabilityRegisterTests {
         #expect(verdict(history) == .linearizable)
     }
 
-    @Test func `finds a stale read`() {
+    @Test func `a read of an overwritten value is a violation`() {
         let history = [
             entry(1, 0...10, .put(7), .stored(index: 5)),
             entry(1, 20...30, .put(8), .stored(index: 6)),
@@ -42,21 +42,21 @@ struct LinearizabilityRegisterTests {
         #expect(violation(history)?.unplaced == [2])
     }
 
-    @Test func `finds a stale read of a key that was put`() {
+    @Test func `a read that finds no value after a completed put is a violation`() {
         let history = [
             entry(1, 0...10, .put(7), .stored(index: nil)), entry(2, 40...50, .get, .absent),
         ]
         #expect(violation(history)?.unplaced == [1])
     }
 
-    @Test func `finds a read of a value that nobody put`() {
+    @Test func `a read of a value that was never put is a violation`() {
         let history = [
             entry(1, 0...10, .put(7), .stored(index: 5)), entry(2, 5...50, .get, .value(9, index: nil)),
         ]
         #expect(violation(history)?.unplaced == [1])
     }
 
-    @Test func `finds that one client sees the past of what another has seen`() {
+    @Test func `reading an older value after another client has read a newer value is a violation`() {
         let history = [
             entry(1, 0...10, .put(7), .stored(index: nil)),
             entry(1, 20...90, .put(8), .stored(index: nil)),
@@ -67,7 +67,7 @@ struct LinearizabilityRegisterTests {
         #expect(verdict([history[0], history[1], history[3]]) == .linearizable)
     }
 
-    @Test func `finds two conditional puts that both succeed on one version`() {
+    @Test func `two conditional puts that both succeed on the same index are a violation`() {
         let history = [
             entry(1, 0...10, .put(7), .stored(index: 5)),
             entry(2, 20...40, .put(8, ifIndex: 5), .stored(index: 6)),
@@ -76,7 +76,7 @@ struct LinearizabilityRegisterTests {
         #expect(violation(history)?.unplaced == [2])
     }
 
-    @Test func `finds a lost update`() {
+    @Test func `a conflict that reports the index of an overwritten value is a violation`() {
         let history = [
             entry(1, 0...10, .put(7, ifIndex: 0), .stored(index: 5)),
             entry(2, 20...40, .put(8, ifIndex: 5), .stored(index: 6)),
@@ -88,7 +88,7 @@ struct LinearizabilityRegisterTests {
                 == .linearizable)
     }
 
-    @Test func `finds indexes that fall from one put to a later one, and says what was to come first`() {
+    @Test func `a later put with a lower log index is a violation whose description names that put`() {
         let history = [
             entry(1, 0...10, .put(7), .stored(index: 6)), entry(2, 20...30, .put(8), .stored(index: 5)),
         ]
@@ -97,21 +97,21 @@ struct LinearizabilityRegisterTests {
         #expect(found?.description.hasSuffix("client 2, 20..30: put 8 -> stored at index 5") == true)
     }
 
-    @Test func `finds two puts at one index`() {
+    @Test func `two puts with the same log index are a violation`() {
         let history = [
             entry(1, 0...10, .put(7), .stored(index: 5)), entry(2, 0...10, .put(8), .stored(index: 5)),
         ]
         #expect(violation(history) != nil)
     }
 
-    @Test func `finds a read that has the index of another put`() {
+    @Test func `a read that reports a different log index than the value's put is a violation`() {
         let history = [
             entry(1, 0...10, .put(7), .stored(index: 5)), entry(2, 20...30, .get, .value(7, index: 6)),
         ]
         #expect(violation(history) != nil)
     }
 
-    @Test func `finds a deleted value that comes back`() {
+    @Test func `a read of a deleted value is a violation`() {
         let history = [
             entry(1, 0...10, .put(7), .stored(index: 5)),
             entry(1, 20...30, .delete, .deleted(index: 6)),
@@ -121,7 +121,7 @@ struct LinearizabilityRegisterTests {
         #expect(verdict([history[0], history[1], entry(2, 40...50, .get, .absent)]) == .linearizable)
     }
 
-    @Test func `explains a read by a put of unknown outcome, however late`() {
+    @Test func `a put with unknown outcome may take effect arbitrarily late`() {
         let history = [
             entry(1, 0...10, .put(7), .stored(index: 5)),
             entry(2, 20...20, .put(8), nil),
@@ -131,7 +131,7 @@ struct LinearizabilityRegisterTests {
         #expect(verdict(history) == .linearizable)
     }
 
-    @Test func `leaves out a put of unknown outcome that nobody sees`() {
+    @Test func `a put with unknown outcome may never take effect`() {
         let history = [
             entry(1, 0...10, .put(7), .stored(index: 5)),
             entry(2, 20...20, .put(8), nil),
@@ -140,7 +140,7 @@ struct LinearizabilityRegisterTests {
         #expect(verdict(history) == .linearizable)
     }
 
-    @Test func `finds a put of unknown outcome that is seen and then no more`() {
+    @Test func `a put with unknown outcome must not be undone after its value was read`() {
         let history = [
             entry(1, 0...10, .put(7), .stored(index: 5)),
             entry(2, 20...20, .put(8), nil),
@@ -150,14 +150,14 @@ struct LinearizabilityRegisterTests {
         #expect(violation(history)?.unplaced == [3])
     }
 
-    @Test func `finds a put of unknown outcome that is seen before it was invoked`() {
+    @Test func `a put with unknown outcome must not be read before it was invoked`() {
         let history = [
             entry(2, 20...20, .put(8), nil), entry(3, 10...15, .get, .value(8, index: nil)),
         ]
         #expect(violation(history) != nil)
     }
 
-    @Test func `explains a deletion and a conflict by puts that are seen in no other way`() {
+    @Test func `an unread put with unknown outcome can explain a successful delete or a conflict`() {
         let deleted = [entry(1, 0...0, .put(7), nil), entry(2, 20...30, .delete, .deleted(index: 6))]
         #expect(verdict(deleted) == .linearizable)
         let conflict = [
@@ -171,7 +171,7 @@ struct LinearizabilityRegisterTests {
         #expect(violation(backwards) != nil)
     }
 
-    @Test func `finds an answer of the wrong kind`() {
+    @Test func `a put that returns the result of a get is a violation`() {
         #expect(violation([entry(1, 0...10, .put(7), .absent)]) != nil)
     }
 }

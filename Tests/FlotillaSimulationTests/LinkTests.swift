@@ -3,17 +3,18 @@ import FlotillaKernel
 import FlotillaSimulation
 import Testing
 
-/// Networks of which a part does not work, for good: whoever can reach a majority both ways must lead, and stay.
-@Suite("Links that are down for good")
+/// Tests permanent partial partitions. If some node can exchange messages with a majority, the cluster must have a
+/// stable leader.
+@Suite("Leadership under permanent link failures")
 struct LinkTests {
-    /// Whether one node reaches another, by their numbers.
+    /// Returns whether messages from the node numbered `from` reach the node numbered `to`.
     private typealias Reach = (_ from: Int, _ to: Int) -> Bool
 
     /// Ten election timeouts.
     private static let patience: UInt64 = 5_000_000_000
 
-    /// Starts a cluster on all nodes, cuts links, and says what became of its leadership: how many elections there were
-    /// after the first ten election timeouts, and whether a leader serves at the end of ten more.
+    /// Starts a cluster on all nodes, blocks the links that `reaches` excludes, and waits for twenty election timeouts.
+    /// Returns whether a leader is serving at the end, and the number of elections in the second half of that time.
     private func leadership(nodes: Int, seed: UInt64, _ reaches: Reach) -> (serves: Bool, changes: Int) {
         var options = WorldOptions()
         options.nodes = nodes
@@ -25,7 +26,8 @@ struct LinkTests {
         for from in 0..<nodes {
             for to in 0..<nodes where from != to && !reaches(from, to) { world.network.block(from: from, to: to) }
         }
-        // Until those who are cut off have noticed, an old leader may still believe that it leads.
+        // Wait before counting elections, because a partitioned leader needs time to notice the partition and step
+        // down.
         _ = world.advance(for: Self.patience) { false }
         let before = world.report.elections
         _ = world.advance(for: Self.patience) { false }
@@ -40,9 +42,9 @@ struct LinkTests {
         }
     }
 
-    /// A leader that is heard, but hears nobody, must not stay in office: it can commit nothing.
+    /// A leader that can send messages but receives none must step down, because it cannot commit anything.
     @Test(arguments: 0..<64)
-    func `three nodes have one stable leader wherever two reach each other, whatever else is cut`(mask: Int) {
+    func `three nodes have a stable leader whenever two of them can reach each other`(mask: Int) {
         let links = [(0, 1), (0, 2), (1, 0), (1, 2), (2, 0), (2, 1)]
         let reaches: Reach = { from, to in
             links.firstIndex { $0 == (from, to) }.map { mask & (1 << $0) == 0 } ?? true
@@ -52,7 +54,7 @@ struct LinkTests {
         #expect(outcome.changes <= 2)
     }
 
-    /// Every graph of five nodes, one of each shape.
+    /// One representative of every undirected graph on five nodes, up to isomorphism.
     static let meshes: [Int] = {
         let pairs = Mesh.pairs
         var seen: Set<Int> = []
@@ -60,7 +62,7 @@ struct LinkTests {
     }()
 
     @Test(arguments: LinkTests.meshes)
-    func `five nodes have one stable leader wherever one reaches two others, whatever else is cut`(mesh: Int) {
+    func `five nodes have a stable leader whenever one of them can reach two others`(mesh: Int) {
         let reaches: Reach = { Mesh.connects(mesh, $0, $1) }
         let outcome = leadership(nodes: 5, seed: UInt64(mesh) + 100, reaches)
         #expect(outcome.serves == canLead(nodes: 5, reaches))
@@ -68,7 +70,7 @@ struct LinkTests {
     }
 }
 
-/// Undirected graphs of five nodes, as the bits of their ten pairs.
+/// Undirected graphs on five nodes, each represented as a bit mask over the ten pairs of nodes.
 enum Mesh {
     static let pairs: [(Int, Int)] = (0..<5).flatMap { left in ((left + 1)..<5).map { (left, $0) } }
 
@@ -77,7 +79,7 @@ enum Mesh {
         return pairs.firstIndex { $0 == pair }.map { mesh & (1 << $0) != 0 } ?? true
     }
 
-    /// The smallest number that the graph has under any renaming of its nodes.
+    /// Returns the smallest bit mask that represents the graph under any renumbering of its nodes.
     static func canonical(_ mesh: Int) -> Int {
         permutations([0, 1, 2, 3, 4]).map { names in
             pairs.indices.reduce(0) { bits, position in

@@ -2,9 +2,9 @@ import FlotillaSimulation
 import FlotillaWire
 import Testing
 
-@Suite("What replies prove about locks")
+@Suite("The mutual exclusion check for locks")
 struct LockHoldsTests {
-    @Test func `sessions may have a lock one after the other, and other locks at the same time`() throws {
+    @Test func `sessions may hold the same lock in sequence, and different locks at the same time`() throws {
         let holds = LockHolds()
         try holds.note("a", heldBy: 1, from: 5, through: 5)
         try holds.note("a", heldBy: 1, from: 5, through: 9)
@@ -14,7 +14,7 @@ struct LockHoldsTests {
     }
 
     @Test(arguments: [(5, 9), (9, 9), (3, 5), (1, 20), (7, 8)] as [(UInt64, UInt64)])
-    func `two may never have it at the same entry, whoever is known first`(_ first: UInt64, _ last: UInt64) throws {
+    func `two sessions that hold a lock at the same log index are a violation`(_ first: UInt64, _ last: UInt64) throws {
         let holds = LockHolds()
         try holds.note("a", heldBy: 1, from: 5, through: 5)
         try holds.note("a", heldBy: 1, from: 5, through: 9)

@@ -3,7 +3,7 @@ import Testing
 
 @Suite("The scheduler")
 struct SchedulerTests {
-    @Test func `lets things happen in the order of time, and of planning where times are equal`() {
+    @Test func `events run in time order, and events with equal times run in scheduling order`() {
         let scheduler = Scheduler()
         var seen: [String] = []
         scheduler.at(20) { seen.append("late at \(scheduler.now)") }
@@ -25,7 +25,7 @@ struct SchedulerTests {
         #expect(scheduler.happened == 5)
     }
 
-    @Test func `keeps the luck of one part of the world apart from the others`() {
+    @Test func `each label and number gets its own reproducible random stream`() {
         var one = Randomness.of("disk", 1, seed: 7)
         var again = Randomness.of("disk", 1, seed: 7)
         var other = Randomness.of("disk", 2, seed: 7)

@@ -3,7 +3,7 @@ import FlotillaKernel
 import FlotillaSimulation
 import Testing
 
-/// Whole nodes whose disks stand still for a while.
+/// Tests how complete simulated nodes react when their disks stall.
 @Suite("A simulated disk that stalls")
 struct StalledDiskTests {
     private func world(seed: UInt64) -> World {
@@ -18,7 +18,7 @@ struct StalledDiskTests {
     }
 
     @Test(arguments: 1...8 as ClosedRange<UInt64>)
-    func `costs a leader its place within moments, and the cluster serves on`(seed: UInt64) throws {
+    func `a leader whose disk stalls is quickly replaced, and the cluster keeps serving`(seed: UInt64) throws {
         let world = world(seed: seed)
         defer { world.finish() }
         let old = try #require(world.leader(of: 0)).host
@@ -35,7 +35,7 @@ struct StalledDiskTests {
     }
 
     @Test(arguments: 1...4 as ClosedRange<UInt64>)
-    func `ends a node when it hangs, which comes back when the disk does`(seed: UInt64) throws {
+    func `a node exits when its disk hangs, and serves again when the disk recovers`(seed: UInt64) throws {
         let world = world(seed: seed)
         defer { world.finish() }
         let old = try #require(world.leader(of: 0)).host
@@ -50,7 +50,7 @@ struct StalledDiskTests {
         #expect(world.settle() == nil)
     }
 
-    @Test func `that only looks hung because the process stood still ends nothing`() throws {
+    @Test func `a node that was paused for a long time does not mistake its disk for hung`() throws {
         let world = world(seed: 5)
         defer { world.finish() }
         let computer = world.computers[try #require(world.leader(of: 0)).host]

@@ -3,7 +3,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
-@Suite("Disk work in the trace")
+@Suite("Storage jobs and log records in the trace hash")
 struct TraceStorageTests {
     private let server = ServerUID(high: 1, low: 1)
     private let other = ServerUID(high: 1, low: 2)
@@ -20,7 +20,7 @@ struct TraceStorageTests {
         #expect(all.latest.isEmpty, "disk work adds no events")
     }
 
-    @Test func `the kind, server and contents of a record change the hash`() {
+    @Test func `the trace hash depends on the kind, member and contents of each log record`() {
         let records: [WALRecord] = [
             .truncated(server, from: 1), .truncated(server, from: 2), .truncated(other, from: 1),
             .lastApplied(server, 1), .snapshotFloor(server, 1, 1), .snapshotFloor(server, 1, 2),
@@ -29,7 +29,7 @@ struct TraceStorageTests {
         check(records) { $0.mix($1) }
     }
 
-    @Test func `the kind, number, server and contents of a job change the hash`() {
+    @Test func `the trace hash depends on the kind, number, member and contents of each storage job`() {
         let work: [StorageJob.Work] = [
             .flush(FlushOrder([], number: 1, salt: 1)), .flush(FlushOrder([], number: 2, salt: 1)),
             .flush(FlushOrder([], number: 1, salt: 2)), .read([], maxBytes: 1), .read([], maxBytes: 2),

@@ -6,7 +6,7 @@ import Testing
 
 @testable import FlotillaSimulation
 
-@Suite("A simulated world")
+@Suite("A complete simulation")
 struct WorldTests {
     private func options(_ body: (inout WorldOptions) -> Void = { _ in }) -> WorldOptions {
         var options = WorldOptions()
@@ -16,7 +16,7 @@ struct WorldTests {
         return options
     }
 
-    @Test func `starts, works and comes to a good end where nothing goes wrong`() {
+    @Test func `a simulation without faults passes with one election and no unknown outcomes`() {
         let world = World(Plan(seed: 1, options: options()))
         #expect(world.run() == nil)
         #expect(world.report.answers > 100)
@@ -24,7 +24,7 @@ struct WorldTests {
         #expect(world.report.elections == 1)
     }
 
-    @Test func `with an access file refuses an intruder, and nobody else`() {
+    @Test func `with an access file, nodes reject the intruder's requests and serve other clients`() {
         let options = options {
             $0.hasAccessFile = true
             $0.activeNanoseconds = 15_000_000_000
@@ -36,7 +36,7 @@ struct WorldTests {
     }
 
     @Test(arguments: seeds(quick: 2, full: 6))
-    func `does the same again from the same seed, byte for byte`(seed: UInt64) {
+    func `two runs with the same seed produce identical traces`(seed: UInt64) {
         var lines: [[String]] = [[], []]
         var hashes: [UInt64] = []
         for run in 0...1 {
@@ -50,20 +50,20 @@ struct WorldTests {
         #expect(lines[0].count > 1_000)
     }
 
-    @Test func `counts the two members of a shared seat as one voter`() throws {
+    @Test func `the majority check counts the old and new member of a move as one voter`() throws {
         let world = World(Plan(seed: 1, options: options()))
         world.begin()
         try #require(world.awaitStart())
         var members = try #require(world.leader(of: 0)).server.core.configuration
         #expect(world.hasGoodMajority(members, without: 2))
 
-        // The configuration before the move has two voters, and has no majority without the old member.
+        // The configuration before the move has two voters, so it has no majority without the old member.
         members.move = ClusterConfiguration.Move(old: members.members[2].uid, new: members.members[1].uid)
         try #require(members.sharedSeat != nil)
         #expect(!world.hasGoodMajority(members, without: 2))
     }
 
-    @Test func `does something else from another seed`() {
+    @Test func `runs with different seeds produce different traces`() {
         let hashes = (1...4).map { seed in
             let world = World(Plan(seed: UInt64(seed)))
             _ = world.run()
@@ -72,7 +72,7 @@ struct WorldTests {
         #expect(Set(hashes).count == 4)
     }
 
-    @Test func `draws nothing else when faults are left out of a plan`() {
+    @Test func `removing faults from a plan leaves its options and remaining faults unchanged`() {
         let plan = Plan(seed: 1)
         let kept: Set<Int> = [0, 2]
         #expect(plan.faults.count > 3)
@@ -80,8 +80,8 @@ struct WorldTests {
         #expect(plan.keeping(kept).faults == plan.faults.filter { kept.contains($0.number) })
     }
 
-    @Test func `finds that a majority that never comes back breaks liveness, and says what it waits for`() {
-        // Damage on two of three disks, which the drawer of faults would never do.
+    @Test func `the permanent loss of a majority is reported as a liveness violation naming the cluster`() {
+        // This test wipes two of three disks, which the fault injector would never do.
         let world = World(Plan(seed: 3, options: options()))
         world.begin()
         #expect(world.awaitStart())
@@ -94,7 +94,7 @@ struct WorldTests {
         #expect(violation?.text.contains("kv0") == true)
     }
 
-    @Test func `has its clients leave a cluster that was given up, even if that lives on`() {
+    @Test func `clients stop using a cluster whose start was abandoned, even if it keeps running`() {
         let world = World(Plan(seed: 1, options: options()))
         defer { world.finish() }
         world.begin()
@@ -107,7 +107,7 @@ struct WorldTests {
         #expect(world.violation == nil && world.report.answers == answers)
     }
 
-    @Test func `shrinks a plan that fails to the faults that matter`() {
+    @Test func `the shrinker reduces a failing plan to the faults that cause the failure`() {
         let options = options { $0.activeNanoseconds = 2_000_000_000 }
         let faults: [Fault] = [
             .reset(0, 1), .wallJump(1, by: 5_000_000_000), .pause(.node(0), for: 100_000_000), .reset(1, 2),

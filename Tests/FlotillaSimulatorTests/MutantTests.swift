@@ -1,7 +1,7 @@
 import FlotillaSimulator
 import Testing
 
-@Suite("The form of planted bugs")
+@Suite("Parsing mutant files")
 struct MutantTests {
     private static let good = """
         A bug that does
@@ -31,7 +31,7 @@ struct MutantTests {
 
         """
 
-    @Test func `are read with all their changes in order`() throws {
+    @Test func `parsing a mutant file yields its summary, its rule and all its changes in order`() throws {
         let mutant = try Mutant(name: "bug", text: Self.good)
         #expect(mutant.summary == "A bug that does something wrong.")
         #expect(mutant.rule == "election safety")
@@ -55,7 +55,7 @@ struct MutantTests {
         ),
         ("A bug.\nrule: r\nfile: A\n<<<\nx\n===\nisPlanted(\"bug\")\n>>>\nmore\n", "line 9 is not expected: more"),
     ])
-    func `are refused with a reason when they are not in that form`(_ text: String, _ reason: String) {
+    func `a malformed mutant file is rejected with the reason`(_ text: String, _ reason: String) {
         #expect(throws: MutantError(mutant: "bug", reason: reason)) { try Mutant(name: "bug", text: text) }
     }
 }

@@ -2,7 +2,7 @@ import FlotillaSimulator
 import Foundation
 import Testing
 
-@Suite("Planting bugs")
+@Suite("Inserting mutants into the sources")
 struct PlantingTests {
     private static let root = URL(filePath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
         .deletingLastPathComponent().path()
@@ -19,7 +19,7 @@ struct PlantingTests {
         PlantedSources { ["Libraries/A.swift", "Libraries/Protocol/FlotillaWire/B.swift"].contains($0) ? text : nil }
     }
 
-    @Test func `puts each behind its switch, the second into what the first has left`() throws {
+    @Test func `two mutants in one file are applied in sequence, each guarded by its own switch`() throws {
         var sources = sources("import FlotillaWire\n\nlet sum = 1 + 2\n")
         try sources.plant(mutant("one", "1"))
         try sources.plant(mutant("two", "2"))
@@ -34,7 +34,7 @@ struct PlantingTests {
             ])
     }
 
-    @Test func `imports the switch where it is used, except where it is defined`() throws {
+    @Test func `a changed file imports the module of isPlanted unless the file is in that module`() throws {
         var sources = sources("let sum = 1\n")
         try sources.plant(mutant("one", "1"))
         try sources.plant(mutant("other", "1", in: "Libraries/Protocol/FlotillaWire/B.swift"))
@@ -43,20 +43,20 @@ struct PlantingTests {
     }
 
     @Test(arguments: [("3", "nowhere"), ("1", "more than once")])
-    func `refuses a text that does not stand there exactly once`(_ text: String, _ places: String) throws {
+    func `a mutant is rejected unless its original text occurs exactly once`(_ text: String, _ places: String) throws {
         var sources = sources("1 + 1 + 2")
         let error = MutantError(
             mutant: "bug", reason: "in Libraries/A.swift this text stands \(places):\n\(text)")
         #expect(throws: error) { try sources.plant(mutant("bug", text)) }
     }
 
-    @Test func `refuses a file that is not there`() throws {
+    @Test func `a mutant that changes a missing file is rejected`() throws {
         var sources = sources("1")
         let error = MutantError(mutant: "bug", reason: "there is no file Libraries/C.swift")
         #expect(throws: error) { try sources.plant(mutant("bug", "1", in: "Libraries/C.swift")) }
     }
 
-    @Test func `fits every bug of this repository into its sources`() throws {
+    @Test func `every mutant in the repository can be inserted into the current sources`() throws {
         let mutants = try MutantFiles.read(from: Self.root + "Tests/Mutants")
         #expect(mutants.count >= 50)
         let planted = try MutantFiles.plant(mutants, inSourcesAt: Self.root)
@@ -66,7 +66,7 @@ struct PlantingTests {
         }
     }
 
-    @Test func `copies the sources with the bugs and their switch, and no other change`() throws {
+    @Test func `the copied sources contain the mutants and the switch, and no leftover files`() throws {
         let place = FileManager.default.temporaryDirectory.appending(path: "planting-\(UUID())").path()
         defer { try? FileManager.default.removeItem(atPath: place) }
         let mutants = try MutantFiles.read(from: Self.root + "Tests/Mutants")
