@@ -4,7 +4,7 @@ import Glibc
 import NIOCore
 import Testing
 
-/// The doctor reports all damage with its file and offset.
+/// Checks that the doctor reports each kind of corruption with its file and offset.
 @Suite struct DoctorDamageTests {
     private static let node = "\(DoctorDisk.path)/node"
     private static let owner = "\(DoctorDisk.walPath)/owner"
@@ -23,7 +23,7 @@ import Testing
 
     // MARK: Each structure
 
-    @Test func `a flipped byte in an identity file or in highest is reported`() async throws {
+    @Test func `a flipped bit in an identity file or in the file named highest is reported`() async throws {
         let disk = try await DoctorDisk.make()
         for (path, offset) in [(Self.node, 0), (Self.owner, 0), (Self.highest, 0)] as [(String, Int)] {
             let count = disk.disk.contents(path).count
@@ -38,7 +38,8 @@ import Testing
     @Test func `a flipped byte in each structure of the write-ahead log is reported`() async throws {
         let disk = try await DoctorDisk.make()
         let bytes = disk.disk.contents(Self.wal3)
-        // Both file headers, a batch, a record, an entry's header and its body.
+        // Corrupt, in turn: both copies of the file header, a batch header, a record header, an entry header and an
+        // entry body.
         let batch = try #require(batches(bytes).dropFirst(3).first)
         let record = batch + 32
         let entry = record + 32 + 24
@@ -59,7 +60,7 @@ import Testing
         }
     }
 
-    /// The offsets of the batches.
+    /// Returns the file offsets of the batches in a write-ahead log file.
     private func batches(_ bytes: [UInt8]) -> [Int] {
         stride(from: 4_096, to: bytes.count, by: 4_096).filter { Array(bytes[$0..<$0 + 4]) == Array("FBAT".utf8) }
     }
@@ -149,7 +150,7 @@ import Testing
         #expect(live.problems.map(\.entries) == [3...8] && live.problems[0].text.contains("2 entries"))
     }
 
-    @Test func `two swapped files are reported`() async throws {
+    @Test func `two files whose names were swapped are both reported`() async throws {
         let disk = try await DoctorDisk.make()
         let pairs = [
             (Self.wal3, Self.wal4), (Self.segment1, Self.segment2), (Self.segment1, Self.sparse),
@@ -177,8 +178,8 @@ import Testing
         }
     }
 
-    /// The node was killed before it could delete the file.
-    @Test func `damage in a released file of the log is no problem`() async throws {
+    /// Simulates a node that was killed before it could delete a write-ahead log file that it no longer needed.
+    @Test func `corruption in a write-ahead log file that is no longer needed is only a note`() async throws {
         let new = MemoryDisk()
         try await DataDirectory.open(
             path: DoctorDisk.path, walPath: DoctorDisk.walPath, name: Sample.name("n1"), newNodeID: Sample.nodeID,
@@ -203,9 +204,9 @@ import Testing
         }
     }
 
-    // MARK: What belongs to others
+    // MARK: Files of other nodes, formats and members
 
-    @Test func `a file of another node or format is reported`() async throws {
+    @Test func `a file from another node or with an unsupported format version is reported`() async throws {
         let disk = try await DoctorDisk.make()
         let other = try await disk.changed(Self.wal4) { bytes in
             for start in [0, 2_048] { bytes.seal(start..<start + 60) { $0[start + 40] ^= 1 } }
@@ -230,7 +231,7 @@ import Testing
         }
     }
 
-    @Test func `a directory of an unknown server is reported`() async throws {
+    @Test func `the directory of an unknown member is reported`() async throws {
         let disk = try await DoctorDisk.make()
         let copy = MemoryDisk(copying: disk.disk)
         try await copy.files.durablyMakeDirectory(DoctorDisk.servers(9))
@@ -246,15 +247,15 @@ import Testing
         #expect(deleted.problems.isEmpty && deleted.notes.map(\.file) == [DoctorDisk.servers(2)], "\(deleted.findings)")
     }
 
-    @Test func `a missing directory of the log is reported`() async throws {
+    @Test func `a missing write-ahead log directory is reported`() async throws {
         let disk = try await DoctorDisk.make()
         let said = try await disk.examine(walPath: nil)
         #expect(said.problems.map(\.file) == ["\(DoctorDisk.path)/wal"])
         #expect(said.problems[0].advice.contains("--wal-dir"))
     }
 
-    /// The log says that a server has applied entries that don't exist.
-    @Test func `a missing end of the log is reported if it was applied`() async throws {
+    /// The write-ahead log records that a member has applied entries that no file contains.
+    @Test func `applied entries that are missing from the end of a Raft log are reported`() async throws {
         let disk = try await DoctorDisk.make()
         let start = try await Recovery.run(
             settings: TestLog.settings(), nodeID: Sample.nodeID, dataDirectory: DoctorDisk.path,
@@ -268,12 +269,12 @@ import Testing
 }
 
 extension [UInt8] {
-    /// A little-endian number.
+    /// Returns the little-endian number of `count` bytes at `offset`.
     fileprivate func number(at offset: Int, count: Int = 8) -> UInt64 {
         self[offset..<offset + count].reversed().reduce(0) { $0 << 8 | UInt64($1) }
     }
 
-    /// Changes bytes and corrects the checksum behind them.
+    /// Applies `change`, and then recomputes the checksum of `range`, which is stored directly after the range.
     fileprivate mutating func seal(_ range: Range<Int>, _ change: (inout [UInt8]) -> Void) {
         change(&self)
         let checksum = Checksum.crc32c(Array(self[range]))

@@ -2,9 +2,9 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
-/// The doctor examines directories without damage, or without loss of data.
+/// Tests the doctor on data directories in which no data has been lost.
 @Suite struct DoctorTests {
-    @Test func `an undamaged directory has no findings and is not changed`() async throws {
+    @Test func `an intact data directory has no findings and is not changed`() async throws {
         let disk = try await DoctorDisk.make()
         let before = disk.disk.paths.map { ($0, disk.disk.contents($0)) }
         let said = try await disk.examine()
@@ -13,13 +13,13 @@ import Testing
         #expect(said.summary.files == UInt64(before.count))
         #expect(said.summary.bytes == before.reduce(0) { $0 + UInt64($1.1.count) })
         #expect(said.summary.servers == 2 && said.summary.problems == 0)
-        // The entries in segments, and those still in the write-ahead log.
+        // The count includes both the entries in segments and the entries that are still in the write-ahead log.
         #expect(said.summary.entries > disk.released[0].rawValue + 2)
         #expect(disk.disk.paths.elementsEqual(before.map(\.0)))
         #expect(before.allSatisfy { disk.disk.contents($0.0) == $0.1 })
     }
 
-    @Test func `a torn tail is a note with its place`() async throws {
+    @Test func `a torn last batch is reported as a note with its file and offset`() async throws {
         let disk = try await DoctorDisk.make()
         let path = disk.path(in: DoctorDisk.walPath, "0000000000000004", ".wal")
         let bytes = disk.disk.contents(path)
@@ -33,7 +33,7 @@ import Testing
         #expect(said.notes.first?.length == 4_096)
     }
 
-    @Test func `unfinished and unknown files are notes`() async throws {
+    @Test func `unfinished and unknown files are reported as notes`() async throws {
         let disk = try await DoctorDisk.make()
         let names = [
             "\(DoctorDisk.path)/node.tmp", "\(DoctorDisk.path)/lost+found", "\(DoctorDisk.walPath)/readme",
@@ -49,7 +49,7 @@ import Testing
         }
     }
 
-    @Test func `a directory in use is rejected`() async throws {
+    @Test func `a data directory that another process has locked is rejected`() async throws {
         let disk = try await DoctorDisk.make()
         let lock = "\(DoctorDisk.path)/LOCK"
         await #expect(throws: StorageError.self) { try await disk.examine { $0.lock(lock) } }
@@ -61,7 +61,7 @@ import Testing
         #expect(said.findings.isEmpty && said.changes.isEmpty)
     }
 
-    @Test func `a directory that is not a node's is rejected`() async throws {
+    @Test func `a missing or empty directory is rejected as not being a data directory`() async throws {
         let empty = DoctorDisk(disk: MemoryFileSystem(), released: [])
         do {
             _ = try await empty.examine()
@@ -75,7 +75,7 @@ import Testing
         } catch { #expect(error.code == .setting) }
     }
 
-    @Test func `a first start that was interrupted anywhere is no problem`() async throws {
+    @Test func `the doctor finds no problem after a first startup was interrupted at any point`() async throws {
         var notes = 0
         for operations in 0..<40 {
             let new = MemoryDisk()
@@ -91,7 +91,7 @@ import Testing
         #expect(notes > 0)
     }
 
-    @Test func `a segment that a compaction has replaced is a note`() async throws {
+    @Test func `a segment that a compaction has replaced is reported as a note`() async throws {
         let disk = try await DoctorDisk.make()
         let copy = MemoryDisk(copying: disk.disk)
         let files = SegmentFiles(directory: DoctorDisk.servers(1), uid: Sample.uid(1), files: copy.files)
@@ -108,7 +108,7 @@ import Testing
         #expect(written.number == 3)
     }
 
-    @Test func `the segments of a missing snapshot are a note`() async throws {
+    @Test func `segments that were received with a missing snapshot are reported as a note`() async throws {
         let disk = try await DoctorDisk.make()
         let copy = MemoryDisk(copying: disk.disk)
         let files = SegmentFiles(directory: DoctorDisk.servers(1), uid: Sample.uid(1), files: copy.files)
@@ -119,8 +119,9 @@ import Testing
         #expect(said.problems.isEmpty && said.notes.map(\.file) == [files.path(7)], "\(said.findings)")
     }
 
-    /// The doctor keeps no entries, but must follow the log in all cases that recovery handles.
-    @Test func `a random undamaged log has no findings`() async throws {
+    /// The doctor does not keep entries in memory, but must replay appends, overwrites and truncations just as recovery
+    /// does.
+    @Test func `a random intact write-ahead log has no findings`() async throws {
         for seed in 1...30 as ClosedRange<UInt64> {
             let new = MemoryDisk()
             try await DataDirectory.open(
@@ -132,8 +133,8 @@ import Testing
             var last: UInt64 = 0
             for step in 1...40 as ClosedRange<UInt64> {
                 let draw = (seed &* 0x9e37_79b9_7f4a_7c15 &+ step &* 0xbf58_476d_1ce4_e5b9) >> 40
-                // Entries follow the last one, or replace existing ones as those of another leader do, or the log is
-                // truncated.
+                // Each step randomly appends entries, overwrites existing entries as a new leader would, or truncates
+                // the Raft log.
                 let first = draw % 3 == 0 && last > 0 ? draw / 3 % last + 1 : last + 1
                 if draw % 5 == 0, first <= last {
                     await log.write(.truncated(Sample.uid(1), from: LogIndex(first)))

@@ -3,13 +3,14 @@ import Testing
 
 @testable import FlotillaStorage
 
-/// The file with the approved versions of state machines.
+/// Tests the file `approved`, which lists the approved state machine versions.
 @Suite struct ApprovalFileTests {
     private static let path = "\(DoctorDisk.path)/approved"
     private static let approvals = [
         Approval(machine: "bank", version: 3), Approval(machine: "kv", version: 1, isAssumed: true),
     ]
-    /// As in `Libraries/StorageFormats.md`: header, count, two state machines, checksum.
+    /// The expected file contents, as specified in `Libraries/StorageFormats.md`: the header, the count, two state
+    /// machines and the checksum.
     private static let bytes =
         Array("FLOTVERS".utf8) + [1, 0, 0, 0] + [2, 0, 0, 0]
         + [4, 0] + Array("bank".utf8) + [3, 0, 0, 0, 0] + [2, 0] + Array("kv".utf8) + [1, 0, 0, 0, 1]
@@ -32,7 +33,7 @@ import Testing
         #expect(node.approvals == Self.approvals && node.report.harmless == [])
     }
 
-    @Test func `a damaged file counts as missing, and no data is lost`() async throws {
+    @Test func `a corrupted approvals file is treated as missing, and no member loses data`() async throws {
         let file = SettingsFile(.approvals, in: DoctorDisk.path, files: disk.files)
         for place in Self.bytes.indices {
             disk.disk.change(Self.path) { bytes in
@@ -50,7 +51,7 @@ import Testing
         #expect(node.approvals == nil && node.servers.count == 2 && node.report.harmless.map(\.file) == [Self.path])
     }
 
-    @Test func `the doctor reports only a damaged file, as a note`() async throws {
+    @Test func `the doctor accepts an intact approvals file and reports a corrupted file as a note`() async throws {
         let directory = DoctorDisk(disk: disk.disk, released: [])
         #expect(try await directory.examine().findings == [])
         let said = try await directory.changed(Self.path) { $0[20] ^= 1 }.examine()

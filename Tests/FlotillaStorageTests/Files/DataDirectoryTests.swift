@@ -15,7 +15,7 @@ import Testing
             path: "/data/n1", walPath: walPath, name: Sample.name(name), newNodeID: newNodeID, files: disk.files)
     }
 
-    @Test func `each start keeps the identity and raises the incarnation`() async throws {
+    @Test func `each startup keeps the node ID and increments the incarnation`() async throws {
         let first = try await open()
         #expect(first.nodeID == Sample.nodeID && first.incarnation == Incarnation(1))
         #expect(first.walPath == "/data/n1/wal")
@@ -24,7 +24,7 @@ import Testing
         #expect(second.nodeID == Sample.nodeID && second.incarnation == Incarnation(2))
     }
 
-    @Test func `the incarnation is durable before it is returned`() async throws {
+    @Test func `the new incarnation is durable before opening the data directory returns`() async throws {
         let first = try await open()
         try await first.close(disk.files)
         disk.disk.losePower()
@@ -36,21 +36,21 @@ import Testing
             ])
     }
 
-    @Test func `a second process is rejected, with the path in the error`() async throws {
+    @Test func `a locked data directory can't be opened again, and the error names the path`() async throws {
         _ = try await open()
         let error = await #expect(throws: StorageError.self) { try await open() }
         #expect(error?.code == .locked)
         #expect(error?.message.contains("/data/n1") == true)
     }
 
-    @Test func `another node's name is rejected, and the lock released`() async throws {
+    @Test func `opening a data directory under another node name fails and releases the lock`() async throws {
         try await open().close(disk.files)
         let error = await #expect(throws: StorageError.self) { try await open("n2") }
         #expect(error?.code == .wrongNode)
         #expect(try await open().incarnation == Incarnation(2))
     }
 
-    @Test func `an unknown major version is rejected`() async throws {
+    @Test func `an identity file with an unknown major version is rejected`() async throws {
         try await open().close(disk.files)
         disk.disk.change("/data/n1/node") { bytes in
             bytes[8] = 9
@@ -63,7 +63,7 @@ import Testing
         #expect(error?.code == .version)
     }
 
-    @Test func `a damaged byte anywhere in the identity file is reported with its path`() async throws {
+    @Test func `a corrupted byte anywhere in the identity file is reported with the file's path`() async throws {
         try await open().close(disk.files)
         let whole = disk.disk.contents("/data/n1/node")
         for place in whole.indices {
@@ -80,7 +80,7 @@ import Testing
         }
     }
 
-    @Test func `the log's directory must belong to the same node`() async throws {
+    @Test func `a write-ahead log directory that does not belong to the node is rejected`() async throws {
         try await open(walPath: "/fast/wal").close(disk.files)
         let missing = await #expect(throws: StorageError.self) { try await open(walPath: "/other/wal") }
         #expect(missing?.code == .wrongNode)
@@ -93,7 +93,7 @@ import Testing
         #expect(try await open(walPath: "/fast/wal").incarnation == Incarnation(2))
     }
 
-    @Test func `a first start can be repeated after a crash at any operation`() async throws {
+    @Test func `a node's first startup can be repeated after a crash at any file operation`() async throws {
         for operations in 0..<60 {
             let disk = MemoryDisk()
             disk.disk.die(after: operations)
@@ -108,7 +108,7 @@ import Testing
     }
 }
 
-/// A disk in memory, and its files for background jobs.
+/// An in-memory file system, together with an `AsyncFiles` through which background jobs access it.
 struct MemoryDisk {
     let disk: MemoryFileSystem
     let files: AsyncFiles

@@ -4,11 +4,12 @@ import Testing
 
 @testable import FlotillaStorage
 
-/// The format level of a data directory, and of the configurations in its files.
+/// Tests that the format level is stored in the data directory's identity file, and in the cluster configurations in
+/// logs, segments and snapshots.
 @Suite struct FormatLevelTests {
     private static let identity = "\(DoctorDisk.path)/node"
 
-    /// A configuration with a level and an open move.
+    /// A cluster configuration that has a format level and an unfinished move of a member to another node.
     private let moving: ClusterConfiguration = {
         var configuration = Sample.configuration(1)
         var new = Sample.configuration(2).members[0]
@@ -36,8 +37,8 @@ import Testing
             newNodeID: NodeID(high: 3, low: 3), files: disk.files)
     }
 
-    /// Releases 0.1 and 0.2 read major version 1 only.
-    @Test func `the mark raises the major version of the identity file for good`() async throws {
+    /// The higher major version locks out releases 0.1 and 0.2, which read only major version 1.
+    @Test func `recording a format level permanently raises the identity file's major version`() async throws {
         let disk = MemoryDisk(copying: try await DoctorDisk.make().disk)
         try await open(disk).close(disk.files)
         #expect(disk.disk.contents(Self.identity)[8...9] == [1, 0])
@@ -52,14 +53,14 @@ import Testing
         #expect(try await DoctorDisk.recover(disk).formatLevel == .moves)
     }
 
-    @Test func `a directory of a later level is refused`() async throws {
+    @Test func `a data directory with an unsupported format level is rejected`() async throws {
         let disk = MemoryDisk(copying: try await DoctorDisk.make().disk)
         try await mark(disk, with: FormatLevel(FormatLevel.highest.rawValue + 1))
         let error = await #expect(throws: StorageError.self) { try await open(disk) }
         #expect(error?.code == .version)
     }
 
-    @Test func `the write-ahead log keeps level and move`() async throws {
+    @Test func `the write-ahead log preserves a configuration's format level and pending move`() async throws {
         let log = try await TestLog()
         var creation = Sample.creation(1)
         creation.initial.formatLevel = .moves
@@ -70,7 +71,7 @@ import Testing
         #expect(server.configurations.map(\.configuration) == [creation.initial, moving])
     }
 
-    @Test func `a segment keeps level and move`() async throws {
+    @Test func `a segment preserves a configuration's format level and pending move`() async throws {
         let disk = try await SegmentDisk.make()
         let table = MemoryTable()
         table.append(entry, first: 1, count: 1)
@@ -78,7 +79,7 @@ import Testing
         #expect(try await disk.load().set.configurations(behind: .zero).map(\.configuration) == [moving])
     }
 
-    @Test func `a snapshot keeps level and move`() async throws {
+    @Test func `a snapshot preserves a configuration's format level and pending move`() async throws {
         let disk = try await SnapshotDisk()
         var metadata = Sample.metadata(100, term: 7)
         metadata.configuration = moving

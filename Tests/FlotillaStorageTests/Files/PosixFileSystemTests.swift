@@ -6,7 +6,7 @@ import NIOCore
 import Synchronization
 import Testing
 
-/// Real files in a temporary directory.
+/// Tests `PosixFileSystem` with real files in a temporary directory.
 @Suite struct PosixFileSystemTests {
     /// A directory that is deleted at the end of a test.
     private final class Directory {
@@ -17,8 +17,9 @@ import Testing
 
     private let files = AsyncFiles()
 
-    /// The C library puts entries one behind the other, each only as long as its name needs.
-    @Test func `a name is read from a directory entry behind which the memory ends`() throws {
+    /// The C library packs directory entries back to back, and each entry is only as long as its name requires. Reading
+    /// all of `d_name` could therefore cross into unmapped memory.
+    @Test func `the name of a directory entry at the end of mapped memory is read without a crash`() throws {
         let page = sysconf(Int32(_SC_PAGESIZE))
         let pages = try #require(mmap(nil, 2 * page, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0))
         try #require(pages != MAP_FAILED && mprotect(pages + page, page, PROT_NONE) == 0)
@@ -65,7 +66,7 @@ import Testing
         #expect(refused?.path == path && refused?.operation == "write")
     }
 
-    /// In a process of its own, where no other file gets the number of the closed one.
+    /// Runs in a separate process, so that no other test can reuse the number of the closed descriptor.
     @Test func `the error of a failed close names the path`() async throws {
         await #expect(processExitsWith: .success) {
             let path = NSTemporaryDirectory() + "flotilla-close-\(getpid())"
@@ -78,7 +79,7 @@ import Testing
         }
     }
 
-    /// In a process of its own, whose limit is lowered.
+    /// Runs in a separate process, because the test lowers the limit of open files.
     @Test func `files are written although connections have used up all descriptors`() async throws {
         await #expect(processExitsWith: .success) {
             var limit = rlimit(rlim_cur: 512, rlim_max: 512)
@@ -88,7 +89,7 @@ import Testing
             try await files.durablyMakeDirectory(directory)
             let memory = AlignedMemory(capacity: 1)
             for _ in 0..<100 {
-                // Each descriptor that becomes free goes to a new connection.
+                // Take every free descriptor, as new network connections would.
                 while dup(STDERR_FILENO) >= 0 {}
                 try await files.durablyReplace("file", in: directory, count: 1, from: memory)
             }
@@ -98,19 +99,21 @@ import Testing
         }
     }
 
-    /// The system returns this file in short pieces. A buffered read across a bad sector begins in the same way, with
-    /// the part before the sector: only the next read reports the error.
-    @Test func `a short read is not taken for the end of a file`() async throws {
+    /// The kernel returns `/proc/self/maps` in several short reads. A buffered read across a bad sector behaves in the
+    /// same way: it returns the data before the sector, and only the next read reports the error.
+    @Test func `a short read is not mistaken for the end of the file`() async throws {
         let memory = AlignedMemory(capacity: 4 << 20)
         let count = try await files.with("/proc/self/maps") { (file) async throws(FileSystemError) in
             try await files.read(file, at: 0, count: memory.capacity, into: memory)
         }
-        // One of the last lines.
+        // `[stack]` is on one of the file's last lines, so finding it shows that reading continued past the first short
+        // read.
         #expect(String(decoding: memory.bytes[..<count], as: UTF8.self).contains("[stack]"))
     }
 
-    /// Linux refuses to sync `/proc` with `EINVAL`. In a process of its own, since the note is kept for a process.
-    @Test func `a directory that can't be synced is no error, and is noted for the warning`() async throws {
+    /// Syncing `/proc` fails with `EINVAL` on Linux. The test runs in a separate process, because `skipsDirectorySyncs`
+    /// is a process-wide flag.
+    @Test func `an unsupported directory sync succeeds and sets the flag for a warning`() async throws {
         await #expect(processExitsWith: .success) {
             let files = AsyncFiles()
             try await files.perform(.syncDirectory(path: NSTemporaryDirectory()))
@@ -133,11 +136,11 @@ import Testing
         #expect(try await files.size(directory.path + "/a/b/x") == 7)
     }
 
-    @Test func `a file that was closed is not locked, though a forked process still has it open`() async throws {
+    @Test func `closing a file releases its lock even if a forked process has the file open`() async throws {
         let directory = try Directory()
         let first = try await files.open(directory.path + "/lock", .create)
         _ = try await files.perform(.lock(first))
-        // Shares the lock, as the descriptor of a child does.
+        // The duplicate descriptor shares the lock, as a descriptor inherited by a child process would.
         let inherited = dup(first.rawValue)
         defer { close(inherited) }
         _ = try await files.perform(.close(first))
@@ -163,7 +166,7 @@ import Testing
     }
 
     @Test(arguments: WALSyncMethod.allCases)
-    func `a log is written and read on real files`(method: WALSyncMethod) async throws {
+    func `a write-ahead log is written to real files and recovered`(method: WALSyncMethod) async throws {
         let directory = try Directory()
         var settings = TestLog.settings(method: method)
         settings.directory = directory.path

@@ -3,9 +3,9 @@ import FlotillaWire
 import Foundation
 import Testing
 
-/// How programs are identified.
+/// Tests the fingerprint that identifies an executable by its file.
 @Suite struct ProgramFileTests {
-    @Test func `every byte of a program's file changes its identity`() async throws {
+    @Test func `an executable's fingerprint consists of the length and checksum of its whole file`() async throws {
         let own = try #require(try await AsyncFiles().identityOfProgram())
         #expect(try await AsyncFiles().identityOfProgram() == own)
         let bytes = try Data(contentsOf: URL(fileURLWithPath: #filePath))
@@ -14,7 +14,7 @@ import Testing
         await #expect(throws: FileSystemError.self) { try await AsyncFiles().identityOfProgram(at: #filePath + "x") }
     }
 
-    @Test func `cancelling the task ends the reading of a large file`() async throws {
+    @Test func `a cancelled task stops reading the executable and returns no fingerprint`() async throws {
         let task = Task {
             while !Task.isCancelled { await Task.yield() }
             return try await AsyncFiles().identityOfProgram()

@@ -3,7 +3,7 @@ import Testing
 
 @testable import FlotillaStorage
 
-/// The file with the roster of the fleet.
+/// Tests the file `fleet`, which stores the roster, the table of the fleet's nodes.
 @Suite struct RosterFileTests {
     private static let path = "\(DoctorDisk.path)/fleet"
     private let disk: MemoryDisk
@@ -25,7 +25,7 @@ import Testing
         #expect(node.roster == roster && node.report.harmless == [])
     }
 
-    @Test func `a damaged file counts as missing, and no data is lost`() async throws {
+    @Test func `a corrupted roster file is treated as missing, and no member loses data`() async throws {
         let (file, whole) = (
             SettingsFile(.roster, in: DoctorDisk.path, files: disk.files), disk.disk.contents(Self.path)
         )
@@ -41,7 +41,7 @@ import Testing
         #expect(node.roster == nil && node.servers.count == 2 && node.report.harmless.map(\.file) == [Self.path])
     }
 
-    @Test func `the doctor reports only a damaged file, as a note`() async throws {
+    @Test func `the doctor accepts an intact roster file and reports a corrupted file as a note`() async throws {
         let directory = DoctorDisk(disk: disk.disk, released: [])
         #expect(try await directory.examine().findings == [])
         let said = try await directory.changed(Self.path) { $0[20] ^= 1 }.examine()

@@ -4,10 +4,10 @@ import Foundation
 import Glibc
 import Testing
 
-/// A process has threads that don't run state machines: those of handlers, of the program around a node, of another
-/// node.
+/// Tests crashes on threads that don't run the node's state machines, such as the threads of handlers, of the embedding
+/// application, or of another node in the same process.
 @Suite struct ApplyMarkOtherThreadTests {
-    @Test func `entries are not blamed for a crash of another thread`() async throws {
+    @Test func `entries that are being applied are not blamed for a crash on another thread`() async throws {
         let path = Other.directory(of: getpid())
         try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
         defer { try? FileManager.default.removeItem(atPath: path) }
@@ -16,7 +16,8 @@ import Testing
             try file.writeAtTraps()
             mark.begin(ServerUID(high: 1, low: 2), from: 7, through: 20)
             Thread.detachNewThread { abort() }
-            // These entries are being applied until the process ends.
+            // Never call `end`, so that the entries are still marked as being applied when the other thread aborts the
+            // process.
             while true { usleep(1_000) }
         }
         let (mark, file, _) = try ApplyMark.open(in: path)
@@ -25,8 +26,9 @@ import Testing
     }
 }
 
-/// Known to both the test and the process that has ended.
+/// Definitions that the test shares with its crashing child process.
 private enum Other {
-    /// The directory of a test. The process finds it by the process ID of its parent.
+    /// Returns the test's temporary directory. The child process passes its parent's process ID to find the same
+    /// directory.
     static func directory(of process: pid_t) -> String { NSTemporaryDirectory() + "flotilla-other-thread-\(process)" }
 }

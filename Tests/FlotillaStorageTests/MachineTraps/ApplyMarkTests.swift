@@ -3,7 +3,7 @@ import FlotillaWire
 import Foundation
 import Testing
 
-/// The mark of what is being applied, over several processes.
+/// Tests how `ApplyMark` tracks the entries that were being applied when earlier runs of the process terminated.
 @Suite final class ApplyMarkTests {
     private let directory: String
     private let uid = ServerUID(high: 1, low: 2)
@@ -14,12 +14,13 @@ import Testing
         try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
     }
 
-    /// The test run fails if a test leaves files behind.
+    /// Deletes the temporary directory, because the test run fails if a test leaves files.
     deinit { try? FileManager.default.removeItem(atPath: directory) }
 
     private var path: String { "\(directory)/\(ApplyMark.fileName)" }
 
-    /// Simulates a process with the mark. It may end while it applies entries.
+    /// Simulates one run of a node's process. If `body` calls `begin` without `end`, the run is treated as having
+    /// crashed while applying entries.
     @discardableResult
     private func process<Value>(_ body: (ApplyMark) throws -> Value) throws -> Value {
         let (mark, file, _) = try ApplyMark.open(in: directory)
@@ -29,7 +30,7 @@ import Testing
         return value
     }
 
-    @Test func `entries that were being applied at two ends of the process are poisoned until cleared`() throws {
+    @Test func `entries that were being applied during two crashes stay blocked until they are cleared`() throws {
         try process { $0.begin(uid, from: 7, through: 20) }
         #expect(try process { $0.suspect } == ApplyMark.Range(uid: uid, indexes: 7...20))
         try process { second in
@@ -46,7 +47,7 @@ import Testing
         #expect(try process { $0.poison(of: uid) } == nil)
     }
 
-    @Test func `entries that were applied the second time are no longer suspect`() throws {
+    @Test func `entries that are applied successfully after a crash are no longer suspected of causing it`() throws {
         try process { $0.begin(uid, from: 7, through: 20) }
         try process { second in
             second.begin(uid, from: 1, through: 15)
@@ -60,7 +61,7 @@ import Testing
         #expect(try process { $0.poisoned }.isEmpty)
     }
 
-    @Test func `a page of a newer version is rejected, and a damaged one reported and replaced`() throws {
+    @Test func `a mark file with a newer version is rejected, and a corrupted file is reported and replaced`() throws {
         try process { $0.begin(uid, from: 7, through: 20) }
         var bytes = try Data(contentsOf: URL(fileURLWithPath: path))
         #expect(bytes.count == ApplyMarkPage.byteCount)
@@ -82,7 +83,7 @@ import Testing
         next.file.close()
     }
 
-    @Test func `the file has the documented format`() throws {
+    @Test func `the apply mark's file has the documented format`() throws {
         try process { $0.begin(uid, from: 1, through: 4) }
         try process { $0.begin(uid, from: 2, through: 3) }
         try process { $0.begin(other, from: 7, through: 0x0102) }
@@ -95,7 +96,7 @@ import Testing
         #expect(try Data(contentsOf: URL(fileURLWithPath: path)) == expected)
     }
 
-    @Test func `only the newest ranges are kept, and a wrong count does no harm`() throws {
+    @Test func `only the newest poisoned ranges are kept, and a corrupted range count is harmless`() throws {
         for number in 1...200 {
             let server = ServerUID(high: 9, low: UInt64(number))
             for _ in 1...2 { try process { $0.begin(server, from: 1, through: 1) } }

@@ -6,9 +6,9 @@ import Glibc
 import Synchronization
 import Testing
 
-/// Signals that arrive while a state machine applies entries. Each test has its own process for that.
+/// Tests signals that arrive while a state machine applies entries. Each test raises the signal in a child process.
 @Suite struct ApplyMarkTrapTests {
-    @Test func `a trap leaves what was being applied`() async throws {
+    @Test func `a runtime trap records the entries that were being applied`() async throws {
         let place = try Place.make("trap")
         defer { place.remove() }
         await #expect(processExitsWith: .failure) {
@@ -18,7 +18,7 @@ import Testing
         #expect(try place.suspect() == Place.range)
     }
 
-    @Test func `so does a call of abort`() async throws {
+    @Test func `a call to abort records the entries that were being applied`() async throws {
         let place = try Place.make("abort")
         defer { place.remove() }
         await #expect(processExitsWith: .signal(SIGABRT)) {
@@ -28,7 +28,7 @@ import Testing
         #expect(try place.suspect() == Place.range)
     }
 
-    @Test func `so does a stack overflow, if the thread has a stack for signals`() async throws {
+    @Test func `a stack overflow records the entries being applied if the thread has a signal stack`() async throws {
         let place = try Place.make("stack")
         defer { place.remove() }
         await #expect(processExitsWith: .signal(SIGSEGV)) {
@@ -39,7 +39,7 @@ import Testing
         #expect(try place.suspect() == Place.range)
     }
 
-    @Test func `a signal that the program handles reaches it unchanged, and leaves nothing`() async throws {
+    @Test func `a signal that the application handles is passed on and leaves no entries suspected`() async throws {
         let place = try Place.make("handled")
         defer { place.remove() }
         await #expect(processExitsWith: .success) {
@@ -49,7 +49,8 @@ import Testing
             var watch = ApplyMarkWatch(file)
             kill(getpid(), SIGFPE)
             while Handler.code.load(ordering: .acquiring) == Handler.waiting { await Task.yield() }
-            // Zero means that the signal came from `kill`.
+            // An `si_code` of zero means that the signal came from `kill`, so the handler received the original signal
+            // information.
             let code = Handler.code.load(ordering: .relaxed)
             try #require(code == 0)
             try #require(try place.suspect() == Place.range)
@@ -59,12 +60,13 @@ import Testing
         #expect(try place.suspect() == nil)
     }
 
-    @Test func `a forked child that aborts leaves nothing`() async throws {
+    @Test func `an abort in a forked child process does not record the parent's entries`() async throws {
         let place = try Place.make("forked")
         defer { place.remove() }
         await #expect(processExitsWith: .success) {
             try Place("forked", of: getppid()).apply()
-            // Swift hides `fork`, because little works in the child. This one only ends.
+            // Look up `fork` dynamically, because Swift makes it unavailable: few calls are safe in a forked child.
+            // This child only calls `abort`.
             let fork = unsafeBitCast(dlsym(nil, "fork"), to: (@convention(c) () -> pid_t).self)
             let child = fork()
             if child == 0 { abort() }
@@ -78,14 +80,15 @@ import Testing
     }
 }
 
-/// A signal handler of the program that contains the node.
+/// Simulates a signal handler of the application that embeds the node.
 private enum Handler {
     static let waiting = Int32.min
-    /// The signal's code from the system; `waiting` before the signal has arrived.
+    /// The `si_code` of the received signal; `waiting` until the signal has arrived.
     static let code = Atomic<Int32>(waiting)
 
     static func install(for signal: Int32) {
-        // Used here first, because the signal handler must not initialise it.
+        // Access `code` before installing the handler, because the signal handler must not run the static property's
+        // lazy initializer.
         code.store(waiting, ordering: .relaxed)
         var action = sigaction()
         action.sa_flags = SA_SIGINFO
@@ -96,7 +99,7 @@ private enum Handler {
     }
 }
 
-/// The directory of a test. The process that ends finds it by the process ID of its parent.
+/// A test's temporary directory. The crashing child process finds the directory by its parent's process ID.
 private struct Place {
     static let range = ApplyMark.Range(uid: ServerUID(high: 1, low: 2), indexes: 7...20)
     private let directory: String
@@ -120,14 +123,14 @@ private struct Place {
         return (mark, file)
     }
 
-    /// The entries that the next start suspects.
+    /// Returns the entries that the next startup would suspect of having crashed the process.
     func suspect() throws -> ApplyMark.Range? {
         let (mark, file, _) = try ApplyMark.open(in: directory)
         file.close()
         return mark.suspect
     }
 
-    /// Calls itself recursively, once for each step.
+    /// Recurses until `depth` reaches `end`, to overflow the stack.
     @inline(never)
     static func descend(from depth: Int, to end: Int) -> Int {
         depth == end ? depth : descend(from: depth + 1, to: end) / 2 + depth

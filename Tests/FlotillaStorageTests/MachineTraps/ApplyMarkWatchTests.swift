@@ -3,7 +3,7 @@ import FlotillaWire
 import Foundation
 import Testing
 
-/// What a killed process leaves. It can't write anything at its end.
+/// Tests what `ApplyMarkWatch` saves for the case that the process is killed and can't run a signal handler.
 @Suite final class ApplyMarkWatchTests {
     private let directory: String
     private let uid = ServerUID(high: 1, low: 2)
@@ -13,17 +13,17 @@ import Testing
         try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
     }
 
-    /// The test run fails if a test leaves files behind.
+    /// Deletes the temporary directory, because the test run fails if a test leaves files.
     deinit { try? FileManager.default.removeItem(atPath: directory) }
 
-    /// The mark as the next start would find it if the process were killed now.
+    /// Returns the `ApplyMark` that the next startup would load if the process were killed now.
     private func left() throws -> ApplyMark {
         let (mark, file, _) = try ApplyMark.open(in: directory)
         file.close()
         return mark
     }
 
-    @Test func `only entries that take long are written, and also when they are done`() throws {
+    @Test func `only slowly applied entries are saved to the file, and they are removed once applied`() throws {
         let (mark, file, _) = try ApplyMark.open(in: directory)
         defer { file.close() }
         var watch = ApplyMarkWatch(file)
@@ -43,7 +43,7 @@ import Testing
         #expect(changes == [false, true, true, false, true])
     }
 
-    @Test func `after entries that take long, the file does not name those that have just begun`() throws {
+    @Test func `entries that have just started don't replace earlier slow entries in the file`() throws {
         let (mark, file, _) = try ApplyMark.open(in: directory)
         defer { file.close() }
         var watch = ApplyMarkWatch(file)
@@ -56,7 +56,7 @@ import Testing
         #expect(try left().suspect == nil)
     }
 
-    @Test func `a server whose poison was removed stays free of it after a restart`() throws {
+    @Test func `clearing a member's poisoned entries is saved to the file and survives a restart`() throws {
         for _ in 1...2 {
             let (mark, file, _) = try ApplyMark.open(in: directory)
             mark.begin(uid, from: 7, through: 20)
@@ -69,13 +69,13 @@ import Testing
         _ = try watch.look()
         #expect(try left().poison(of: uid) == 7...20)
         mark.clear(uid)
-        // This is written at once, although the node is applying other entries.
+        // The next check must save the cleared state immediately, even though other entries are being applied.
         mark.begin(uid, from: 1, through: 6)
         _ = try watch.look()
         #expect(try left().poison(of: uid) == nil)
     }
 
-    @Test func `a full disk is reported and does no harm`() throws {
+    @Test func `each check reports a full disk as an error, and the apply mark remains usable`() throws {
         try FileManager.default.createSymbolicLink(
             atPath: "\(directory)/\(ApplyMark.fileName)", withDestinationPath: "/dev/full")
         let (mark, file, _) = try ApplyMark.open(in: directory)

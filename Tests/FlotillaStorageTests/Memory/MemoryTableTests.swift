@@ -24,7 +24,7 @@ import Testing
     }
 
     @Test(arguments: [1, 2, 3, 4, 5, 6] as [UInt64])
-    func `a table behaves like an array`(seed: UInt64) {
+    func `a memory table behaves like an array of entries`(seed: UInt64) {
         var random = Random(state: seed &* 7_919)
         let table = MemoryTable()
         var model = Model()
@@ -89,7 +89,7 @@ import Testing
         #expect(extent.bytes == model.bytes(from, reached).count)
     }
 
-    @Test func `the last batches that fit into a number of bytes are found`() {
+    @Test func `the newest entries that fit into a byte limit are found`() {
         let table = MemoryTable()
         for index in 1...10 as ClosedRange<UInt64> {
             table.append(Sample.entryBytes(index...index, term: 1), first: LogIndex(index), count: 1)
@@ -101,7 +101,7 @@ import Testing
         #expect(table.start(ofBytes: 100 * entry, through: 10) == 1)
     }
 
-    @Test func `slices of whole batches share their memory`() {
+    @Test func `a slice of a whole large batch shares the batch's memory`() {
         let table = MemoryTable()
         let batch = Sample.entryBytes(1...50, term: 1, body: 400)
         table.append(batch, first: 1, count: 50)
@@ -113,13 +113,14 @@ import Testing
         #expect(same)
     }
 
-    @Test func `entries that arrive one by one are merged`() {
+    @Test func `entries that are appended one by one are merged into shared buffers`() {
         let table = MemoryTable()
         for index in 1...5_000 as ClosedRange<UInt64> {
             table.append(Sample.entryBytes(index...index, term: 1, body: 260), first: LogIndex(index), count: 1)
         }
         let regions = table.regions(from: 1, through: 5_000)
-        // A chunk holds 218 entries of 300 bytes. At most one chunk's worth is not merged yet.
+        // A 64 KiB chunk holds 218 entries of 300 bytes. Allow up to 218 extra regions for the small buffers that
+        // precede the full-size chunks.
         #expect(regions.count <= 5_000 / 218 + 218)
         let gathered = regions.filter { $0.count > 1 }
         let used = gathered.reduce(0) { $0 + $1.bytes.readableBytes }
@@ -127,7 +128,7 @@ import Testing
         #expect(Double(held) < Double(used) * 1.05)
     }
 
-    @Test func `a slice does not keep its large buffer in memory`() {
+    @Test func `entries in a slice of a large network buffer don't keep that buffer in memory`() {
         let table = MemoryTable()
         var network = ByteBuffer(repeating: 0, count: 1 << 20)
         network.clear()
@@ -136,8 +137,9 @@ import Testing
         #expect(table.slices(from: 1, through: 40)[0].storageCapacity <= 16 << 10)
     }
 
-    @Test func `single entries are found in a batch that replaces one of the same length`() {
-        /// Entries with growing or shrinking bodies: the same number and total size, but other offsets.
+    @Test func `entry lookup uses fresh offsets after a batch is replaced by a batch of the same size`() {
+        /// Encodes entries with these body lengths. Reversing the lengths gives the same entry count and total size,
+        /// but different offsets.
         func batch(_ lengths: [Int]) -> (bytes: ByteBuffer, entries: [ByteBuffer]) {
             var bytes = ByteBuffer()
             let entries = lengths.enumerated().map { number, length in
@@ -169,7 +171,7 @@ import Testing
         return table
     }
 
-    @Test func `a slice that somebody keeps does not change, and does not make chunks large`() {
+    @Test func `slices that a reader holds don't change and don't keep large buffers in memory`() {
         let table = MemoryTable()
         let kept = (1...300 as ClosedRange<UInt64>).map { index in
             table.append(Sample.entryBytes(index...index, term: 1), first: LogIndex(index), count: 1)
@@ -180,7 +182,7 @@ import Testing
         }
     }
 
-    @Test func `entries in a chunk are released exactly, and the last few don't keep its memory`() {
+    @Test func `entries in a shared buffer are released exactly, and the rest move to a small buffer`() {
         let table = table(of: 5_000)
         table.release(through: 4_998)
         #expect(
@@ -189,7 +191,7 @@ import Testing
         #expect(table.byteCount == Sample.entryBytes(4_999...5_000, term: 1).readableBytes)
     }
 
-    @Test func `reading on gives each entry once, also after a release and a truncation`() {
+    @Test func `sequential reads return each entry once, even after a release and a truncation`() {
         let table = table(of: 3_000)
         var next = LogIndex(1)
         while next <= table.lastIndex {

@@ -2,10 +2,10 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
-/// One file of one server can't be read when its node starts.
+/// Tests recovery when one file of one member can't be read at startup.
 @Suite struct BadSectorTests {
-    /// The file system can't read the inode of a file or directory.
-    @Test func `a node starts without the server that has an unreadable inode`() async throws {
+    /// Simulates a file system that can't read the inode of a member's file or directory.
+    @Test func `a node starts without the member that has an unreadable inode`() async throws {
         let made = try await DoctorDisk.make()
         let directory = DoctorDisk.servers(1)
         for path in [directory] + made.disk.names(in: directory).map({ "\(directory)/\($0)" }) {
@@ -18,7 +18,7 @@ import Testing
         }
     }
 
-    @Test func `a node starts without the server that has an unreadable file`() async throws {
+    @Test func `a node starts without the member that has an unreadable file`() async throws {
         let made = try await DoctorDisk.make()
         let directory = DoctorDisk.servers(1)
         let files = made.disk.names(in: directory)

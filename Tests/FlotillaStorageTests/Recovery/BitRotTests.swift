@@ -3,8 +3,9 @@ import FlotillaWire
 import Testing
 
 @Suite struct BitRotTests {
-    /// In a log that ends with a seal, recovery must report every change with its file and place. It may cost only the
-    /// affected servers, or be reported as harmless and change nothing.
+    /// Checks that recovery reports a corrupted byte with its file and offset. The write-ahead log must end with a seal
+    /// (an empty batch), so that corruption can't look like a torn write. If recovery succeeds, only the affected
+    /// members may be `lost`, and all other state must be unchanged.
     private func expectNoticed(_ disk: MemoryFileSystem, _ small: SmallLog, around place: Int) async {
         do {
             let found = try await recover(disk)
@@ -32,17 +33,18 @@ import Testing
         #expect(near, "byte \(place): \(damages)")
     }
 
-    @Test func `a flipped bit in any byte is detected`() async throws {
+    @Test func `a flipped bit in any byte of a write-ahead log file is detected`() async throws {
         let small = try await SmallLog.make(sealed: true)
         let contents = small.disk.contents(small.path)
-        // Corruption of the seal itself looks like a torn write. No data is lost, as a seal has none.
+        // Stop before the seal, the final empty batch. Corruption of the seal looks like a torn write, and loses no
+        // data.
         let seal = small.offsets[small.offsets.count - 2]
         for place in 0..<seal where contents[place] != 0 || place % 128 == 5 || place % 4_096 < 64 {
             await expectNoticed(small.changed { $0[place] ^= 1 << UInt8(place % 8) }, small, around: place)
         }
     }
 
-    @Test func `a zeroed sector before the end is detected`() async throws {
+    @Test func `a zeroed sector before the write-ahead log's last batch is detected`() async throws {
         let small = try await SmallLog.make(sealed: true)
         let contents = small.disk.contents(small.path)
         let seal = small.offsets[small.offsets.count - 2]
@@ -53,7 +55,7 @@ import Testing
         }
     }
 
-    @Test func `an entry with a damaged body keeps its identity`() async throws {
+    @Test func `a corrupted entry body is reported with the entry's member, index and offset`() async throws {
         let small = try await SmallLog.make(sealed: true)
         // The third batch begins with one entry of 5,000 bytes.
         let body = small.offsets[2] + 32 + 32 + 24 + 40
@@ -65,7 +67,7 @@ import Testing
         #expect(damage?.offset == UInt64(body - 40))
     }
 
-    @Test func `a file that has become shorter is damage`() async throws {
+    @Test func `a truncated write-ahead log file is reported as corruption`() async throws {
         let small = try await SmallLog.make(sealed: true)
         let error = await #expect(throws: StorageError.self) {
             try await recover(small.changed { $0.removeLast(4_096) })
@@ -73,7 +75,7 @@ import Testing
         #expect(error?.damages.map(\.kind) == [.fileLength])
     }
 
-    @Test func `a damaged header is repaired from its copy`() async throws {
+    @Test func `a corrupted file header is recovered from its copy`() async throws {
         let small = try await SmallLog.make(sealed: true)
         let found = try await recover(small.changed { bytes in for place in 0..<512 { bytes[place] = 0 } })
         #expect(found.values == small.prefixes[small.prefixes.count - 1])

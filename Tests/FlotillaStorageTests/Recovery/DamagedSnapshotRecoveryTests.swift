@@ -2,7 +2,8 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
-/// A node starts with a damaged snapshot. Its server can vote as long as it knows its members.
+/// Tests starting a node with a corrupted snapshot. The affected member can still vote if the snapshot's metadata,
+/// which contains the cluster configuration, is readable.
 @Suite struct DamagedSnapshotRecoveryTests {
     private func recover(_ change: (inout [UInt8]) -> Void) async throws -> RecoveredNode {
         let whole = try await DoctorDisk.make()
@@ -11,7 +12,7 @@ import Testing
     }
 
     @Test(arguments: [true, false])
-    func `a server whose snapshot has a damaged or a missing end is kept`(isCut: Bool) async throws {
+    func `a member is kept if its snapshot's end block is corrupted or missing`(isCut: Bool) async throws {
         let whole = try #require(try await recover { _ in }.servers.last)
         let node = try await recover { bytes in
             if isCut { bytes.removeLast(100) } else { bytes[bytes.count - 6] ^= 1 }
@@ -22,7 +23,7 @@ import Testing
         #expect(kept.configurations.map(\.configuration) == whole.configurations.map(\.configuration))
     }
 
-    @Test func `a server whose snapshot has damaged metadata is lost`() async throws {
+    @Test func `a member is reported as lost if its snapshot's metadata is corrupted`() async throws {
         let node = try await recover { $0[80] ^= 1 }
         #expect(node.lost.map(\.uid) == [Sample.uid(2)] && node.servers.count == 1)
     }

@@ -2,10 +2,11 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
-/// The record of a vote is damaged in the log, and at the same start the disk can't read a segment of that server. The
-/// next files of the log no longer show the damage. If the server came back then, it would not know that it has voted.
+/// A member's vote record is corrupted in the write-ahead log, and at the same startup, one of the member's segments is
+/// unreadable. The member must be `lost` permanently. Later log files no longer show the corruption, so if the member
+/// were allowed to return, it would not know that it had voted.
 @Suite struct DamagedVoteTests {
-    @Test func `a server with a damaged vote stays lost, whatever else can't be read`() async throws {
+    @Test func `a member with a corrupted vote stays lost even if it also has a disk read error`() async throws {
         let made = try await DoctorDisk.make()
         let start = try await DoctorDisk.recover(MemoryDisk(copying: made.disk)).start
         let log = try await TestLog(on: made.disk, start: start)

@@ -3,10 +3,11 @@ import FlotillaWire
 import NIOCore
 import Testing
 
-/// Recovery loads only the entries that neither segments nor a snapshot replace. With a budget of zero, the first pass
-/// loads nothing.
+/// Checks that recovery loads only the entries that neither segments nor a snapshot replace. With a memory budget of
+/// zero, the first pass over the write-ahead log loads no entries, which forces a second pass.
 @Suite struct FlushedEntriesRecoveryTests {
-    /// The write-ahead log has the entries 1 to 3 of term 1, and after a truncation the entries 4 to 12 of term 2.
+    /// Recovers a member whose write-ahead log has entries 1 to 3 of term 1 and, after a truncation, entries 4 to 12 of
+    /// term 2.
     private func recover(
         budget: Int, flushed: (last: UInt64, term: UInt64)?, live: [UInt64]? = nil, then more: [WALRecord] = []
     ) async throws -> RecoveredServer {
@@ -48,25 +49,25 @@ import Testing
     }
 
     @Test(arguments: [0, Int.max], [nil, [5, 10]] as [[UInt64]?])
-    func `segments from before the truncation are not trusted`(budget: Int, live: [UInt64]?) async throws {
+    func `recovery ignores segments that predate a truncation`(budget: Int, live: [UInt64]?) async throws {
         let server = try await recover(budget: budget, flushed: (9, 1), live: live)
         #expect(server.table.firstIndex == 4 && server.table.entry(at: 4) == Sample.entryBytes(4...4, term: 2))
         #expect(server.files?.segments.lastShown(through: 12) == 3)
     }
 
-    @Test func `an entry stays in memory whose flush hides truncated segments`() async throws {
+    @Test func `recovery keeps entries in memory whose next flush will hide truncated segments`() async throws {
         let server = try await recover(budget: .max, flushed: (12, 2), then: [.truncated(Sample.uid(1), from: 10)])
         #expect(server.table.firstIndex == 7 && server.table.lastIndex == 9)
     }
 
     @Test(arguments: [0, Int.max])
-    func `a snapshot without live entries replaces the log`(budget: Int) async throws {
+    func `entries that a snapshot covers and does not need are not loaded`(budget: Int) async throws {
         #expect(try await recover(budget: budget, flushed: nil, live: []).table.firstIndex == 11)
         let outdated = try await recover(budget: budget, flushed: (9, 1), live: [])
         #expect(outdated.table.firstIndex == 11 && outdated.files?.segments.lookUp(5) == nil)
     }
 
-    @Test func `a log beyond the budget is loaded from its first live entry`() async throws {
+    @Test func `a log that exceeds the memory budget is loaded from its first needed entry`() async throws {
         #expect(try await recover(budget: 0, flushed: (6, 2), live: [5, 9]).table.firstIndex == 9)
         #expect(try await recover(budget: 0, flushed: (6, 2), live: [5]).table.firstIndex == 11)
     }

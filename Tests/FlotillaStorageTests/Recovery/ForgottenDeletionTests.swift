@@ -3,10 +3,10 @@ import Testing
 
 @testable import FlotillaStorage
 
-/// Deletions that the write-ahead log has forgotten.
+/// Tests recovery after the write-ahead log has dropped a deleted member's tombstone with `forgetDeletions`.
 @Suite struct ForgottenDeletionTests {
-    /// The file with the deletion record of the first server still exists.
-    @Test func `a server that is created again after its deletion was forgotten survives a restart`() async throws {
+    /// The log file that contains the original deletion record still exists at the restart.
+    @Test func `a member that is recreated after its tombstone was dropped survives a restart`() async throws {
         let log = try await TestLog()
         await log.write(.serverCreated(Sample.creation(1)))
         await log.write(.serverDeleted(Sample.uid(1), Sample.clusterID, index: 9, term: 3))

@@ -2,10 +2,10 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
-/// The disk can't read a file of the write-ahead log when a node starts.
+/// Tests recovery when the disk can't read a write-ahead log file at startup.
 @Suite struct LogFileReadRetryTests {
     @Test(arguments: [true, false])
-    func `a node starts if a log file is unreadable once, but not if it stays so`(isOver: Bool) async throws {
+    func `recovery survives one failed log read, but not a lasting read error`(isOver: Bool) async throws {
         let made = try await DoctorDisk.make()
         for name in made.disk.names(in: DoctorDisk.walPath) where name.hasSuffix(".wal") {
             let disk = MemoryDisk(copying: made.disk)

@@ -3,11 +3,11 @@ import FlotillaWire
 import NIOCore
 import Testing
 
-/// A valid record is invalid at any other place.
+/// Checks that a valid batch or record fails verification at any other offset or in any other file.
 @Suite struct MisplacedRecordTests {
     private let block = 4_096
 
-    @Test func `a batch at another place in its file is rejected`() async throws {
+    @Test func `a batch that is copied to another offset in its file is rejected`() async throws {
         let small = try await SmallLog.make(sealed: true)
         let from = small.offsets[1]
         let to = small.offsets[3]
@@ -21,13 +21,13 @@ import Testing
         #expect(error?.damages.first?.kind == .batchHeader)
     }
 
-    @Test func `a record at another place in its batch is rejected`() async throws {
+    @Test func `a record that is moved to another offset in its batch is rejected`() async throws {
         let log = try await TestLog()
         await log.write(.serverCreated(Sample.creation(1)))
         await log.write(Sample.hardState(1, term: 1), Sample.hardState(1, term: 2))
         await log.seal()
         log.disk.change(log.path(1)) { bytes in
-            // Swaps two records of 56 bytes each behind the batch's header.
+            // Swap the two 56-byte records that follow the batch's header.
             let start = 2 * 4_096 + 32
             let first = Array(bytes[start..<start + 56])
             bytes.replaceSubrange(start..<start + 56, with: Array(bytes[start + 56..<start + 112]))
@@ -37,7 +37,7 @@ import Testing
         #expect(error?.damages.first?.kind == .recordEnvelope)
     }
 
-    @Test func `batches of another file are rejected even under its name`() async throws {
+    @Test func `a batch that is copied from another log file is rejected`() async throws {
         let log = try await filledLog()
         let first = log.disk.contents(log.path(1))
         log.disk.change(log.path(2)) { bytes in
@@ -47,8 +47,9 @@ import Testing
         #expect(error?.damages.contains { $0.file == log.path(2) } == true)
     }
 
-    @Test func `batches of another file with the same number are rejected`() async throws {
-        // Two logs of the same node that differ only in the salt of the file.
+    @Test func `batches from a file with the same sequence number but another salt are rejected`() async throws {
+        // Change only the salt in the file header, so that the batches appear to come from another file of the same
+        // node.
         let small = try await SmallLog.make(sealed: true)
         let other = small.disk.contents(small.path)
         let salted = small.changed { bytes in
@@ -60,12 +61,12 @@ import Testing
             bytes.replaceSubrange(2_048..<2_112, with: header)
         }
         #expect(salted.contents(small.path) != other)
-        // No batch is valid with this salt, so the file counts as empty.
+        // No batch is valid with the new salt, so recovery finds no batches in the file.
         let found = try await recover(salted)
         #expect(found.values.servers.isEmpty && found.node.report.batches == 0)
     }
 
-    @Test func `a file with another file's name is damage`() async throws {
+    @Test func `a log file that was renamed to another sequence number is reported as corruption`() async throws {
         let log = try await filledLog()
         log.disk.move(log.path(3), to: nil)
         log.disk.move(log.path(2), to: log.path(3))
@@ -73,7 +74,7 @@ import Testing
         #expect(error?.damages.map(\.kind).contains(.fileHeader) == true)
     }
 
-    @Test func `a missing file is damage`() async throws {
+    @Test func `a missing log file is reported as corruption`() async throws {
         for missing in [1, 2] as [UInt64] {
             let log = try await filledLog()
             log.disk.move(log.path(missing), to: nil)
@@ -82,7 +83,7 @@ import Testing
         }
     }
 
-    /// A log of three files.
+    /// Returns a write-ahead log that has batches in three files.
     private func filledLog() async throws -> TestLog {
         let log = try await TestLog()
         await log.write(.serverCreated(Sample.creation(1)))

@@ -3,13 +3,14 @@ import FlotillaWire
 import NIOCore
 import Testing
 
-/// The last segment of a server is missing, and its entries are no longer in the write-ahead log. A server that took
-/// the rest for its whole log would vote as if it had never acknowledged the missing entries.
+/// Tests recovery when a member's last segment is missing and its entries are no longer in the write-ahead log. If the
+/// member mistook the remaining entries for its whole Raft log, it would vote as if it had never acknowledged the
+/// missing entries.
 @Suite struct MissingLogEndTests {
     private let uid = Sample.uid(1)
 
-    /// A server whose 20 entries are in two segments and no longer in the write-ahead log, and another one, which
-    /// filled the log's files.
+    /// Creates a disk with two members. The first member's 20 entries are in two segments and no longer in the
+    /// write-ahead log. The second member's entries fill the log's files.
     ///
     /// - Parameters:
     ///   - early: records to write before the first file is full.
@@ -68,14 +69,14 @@ import Testing
         #expect(node.lost.first?.damage?.kind == .endMissing && node.lost.first?.damage?.entries == entries)
     }
 
-    @Test func `a server whose last entries are missing is lost, and no other`() async throws {
+    @Test func `only the member whose last entries are missing is reported as lost`() async throws {
         let disk = try await make()
         #expect(try await recover(disk).lost.isEmpty)
         removeLast(of: disk)
         try await expectLost(disk, 11...20)
     }
 
-    @Test func `a snapshot does not replace entries behind it`() async throws {
+    @Test func `entries after the snapshot are reported as missing if their segment is missing`() async throws {
         let disk = try await make()
         var pieces = Sample.pieces(100)[...]
         _ = try await SnapshotWriter(
@@ -86,7 +87,7 @@ import Testing
         try await expectLost(disk, 16...20)
     }
 
-    @Test func `truncated entries don't count as missing`() async throws {
+    @Test func `truncated entries are not reported as missing`() async throws {
         for disk in [
             try await make(early: .truncated(uid, from: 11)), try await make(late: .truncated(uid, from: 11)),
             try await make(early: .truncated(uid, from: 6), Sample.entries(1, 6...10, term: 4, epoch: 1)),
@@ -96,13 +97,13 @@ import Testing
         }
     }
 
-    @Test func `entries written after a truncation count as missing`() async throws {
+    @Test func `entries written after a truncation are reported if their segment is missing`() async throws {
         let disk = try await make(early: .truncated(uid, from: 6), Sample.entries(1, 6...12, term: 4, epoch: 1))
         removeLast(of: disk)
         try await expectLost(disk, 11...12)
     }
 
-    @Test func `a server that had applied missing entries is lost`() async throws {
+    @Test func `a member that had applied entries that are now missing is reported as lost`() async throws {
         let disk = try await make(late: .lastApplied(uid, 21))
         try await expectLost(disk, 21...21)
     }

@@ -38,7 +38,7 @@ import Testing
         #expect(same.table.isEmpty && same.table.lastIndex == 10, "an old record shortens nothing")
     }
 
-    @Test func `entries of another term replace those in segments`() async throws {
+    @Test func `replayed entries with a different term replace the entries in segments`() async throws {
         let bases = base(through: 10, [(1, 1), (6, 2)])
         let server = try await read(bases, Sample.entries(1, 8...9, term: 3))
         #expect(server.table.firstIndex == 8 && server.table.lastIndex == 9)
@@ -55,7 +55,7 @@ import Testing
         #expect(again.table.firstIndex == 5 && runs(again) == [1, 1, 5, 3])
     }
 
-    @Test func `entries covered by a snapshot are skipped, even within a record`() async throws {
+    @Test func `entries that a snapshot covers are skipped, even in the middle of a record`() async throws {
         let bases = base(snapshot: SnapshotName(index: 20, term: 2), through: 20)
         let server = try await read(
             bases, Sample.entries(1, 4...9, term: 1), Sample.entries(1, 15...23, term: 2),
@@ -65,7 +65,7 @@ import Testing
         #expect(runs(server) == [21, 2] && server.lastApplied == 22)
     }
 
-    @Test func `a log that the snapshot has replaced is dropped completely`() async throws {
+    @Test func `a Raft log that conflicts with the snapshot is dropped completely`() async throws {
         let bases = base(snapshot: SnapshotName(index: 20, term: 5), through: 20)
         let superseded = try await read(
             bases, Sample.entries(1, 15...23, term: 2), Sample.entries(1, 24...25, term: 2))
@@ -76,9 +76,10 @@ import Testing
         #expect(installed.table.firstIndex == 21 && installed.table.lastIndex == 22 && runs(installed) == [21, 6])
     }
 
-    /// The segments installed with the snapshot hide the one with the log's entry at the snapshot's end.
-    /// Without another sign, a log that the snapshot has replaced would be continued behind it.
-    @Test func `a replaced log is recognised by the entry behind the snapshot`() async throws {
+    /// The segments that were received with the snapshot hide the old log's entry at the snapshot's last index. Only
+    /// the term of the next entry can then show that the snapshot replaced the log, and that the log must not be
+    /// continued.
+    @Test func `a replaced Raft log is recognised by the term of the entry after the snapshot`() async throws {
         let older = base(snapshot: SnapshotName(index: 20, term: 5), through: 22, [(21, 4)])
         let superseded = try await read(older, Sample.entries(1, 23...24, term: 4))
         #expect(superseded.table.isEmpty && superseded.table.lastIndex == 20 && runs(superseded).isEmpty)
@@ -87,9 +88,9 @@ import Testing
         #expect(kept.table.lastIndex == 24 && runs(kept) == [21, 5, 23, 6])
     }
 
-    /// The log was truncated, the snapshot covers all entries that replaced the truncated ones, and a segment still has
-    /// the old ones.
-    @Test func `entries of an earlier term than the snapshot don't belong to its log`() async throws {
+    /// The Raft log was truncated, the snapshot covers all entries that replaced the truncated entries, and a segment
+    /// still contains the truncated entries.
+    @Test func `entries after the snapshot with a lower term than the snapshot are dropped`() async throws {
         let bases = base(snapshot: SnapshotName(index: 97, term: 6), through: 100, [(98, 5)])
         let server = try await read(bases, .snapshotFloor(Sample.uid(1), 97, 6))
         #expect(server.table.isEmpty && server.table.lastIndex == 97 && runs(server).isEmpty)
@@ -110,7 +111,7 @@ import Testing
         #expect(later.table.firstIndex == 18 && later.table.lastIndex == 23)
     }
 
-    @Test func `entries that were written again fill the gap before later ones`() async throws {
+    @Test func `entries that were rewritten to a newer file fill the gap before later entries`() async throws {
         for snapshot in [0, 14] as [UInt64] {
             let name = SnapshotName(index: LogIndex(snapshot), term: snapshot == 0 ? 0 : 1)
             let server = try await read(
@@ -121,7 +122,7 @@ import Testing
         }
     }
 
-    @Test func `entries covered by the snapshot may be written again behind its record`() async throws {
+    @Test func `entries that a snapshot covers are kept if they follow its snapshotFloor record`() async throws {
         let server = try await read(
             base(snapshot: SnapshotName(index: 14, term: 1), through: 0), .snapshotFloor(Sample.uid(1), 14, 1),
             Sample.entries(1, 1...9, term: 1), Sample.entries(1, 10...15, term: 1))
@@ -129,9 +130,10 @@ import Testing
         #expect(runs(server) == [1, 1])
     }
 
-    /// When a log file is to be released, the few entries of a small server are written again. The next file may begin
-    /// in the middle of that, with the record of a snapshot that needs some of them.
-    @Test func `entries that were written again stay if the snapshot's record is between them`()
+    /// Before an old write-ahead log file is released, a member's few remaining entries are rewritten to the current
+    /// file. A new file may begin in the middle of the rewrite, and its checkpoint repeats the `snapshotFloor` record
+    /// of a snapshot that needs some of these entries.
+    @Test func `rewritten entries are kept if a snapshotFloor record is between them`()
         async throws
     {
         let server = try await read(
@@ -140,7 +142,8 @@ import Testing
         #expect(server.table.firstIndex == 1 && server.table.lastIndex == 15)
         #expect(runs(server) == [1, 1])
         #expect((1...15).allSatisfy { server.table.entry(at: LogIndex($0)) != nil })
-        // The first remaining file begins with that record too.
+        // Repeat the test with another `snapshotFloor` record before the entries, as in the checkpoint of the oldest
+        // remaining file.
         let later = try await read(
             base(snapshot: SnapshotName(index: 14, term: 1), through: 0), .snapshotFloor(Sample.uid(1), 14, 1),
             Sample.entries(1, 5...9, term: 1), .snapshotFloor(Sample.uid(1), 14, 1), Sample.entries(1, 10...15, term: 1)
@@ -149,7 +152,7 @@ import Testing
         #expect((5...15).allSatisfy { later.table.entry(at: LogIndex($0)) != nil })
     }
 
-    @Test func `records older than the segments are replaced by later ones`() async throws {
+    @Test func `replayed entries that are older than the segments are replaced by later records`() async throws {
         let server = try await read(
             base(through: 50, [(1, 1), (28, 3)]), Sample.entries(1, 32...33, term: 1),
             .truncated(Sample.uid(1), from: 28), Sample.entries(1, 28...40, term: 3),
@@ -158,7 +161,7 @@ import Testing
         #expect(runs(server) == [1, 1, 28, 3])
     }
 
-    @Test func `segments older than a record are replaced by entries that were written again`() async throws {
+    @Test func `outdated entries in segments are replaced by rewritten entries from the log`() async throws {
         let server = try await read(
             base(through: 50, [(1, 1), (26, 4), (31, 5)]), Sample.entries(1, 40...43, term: 4),
             Sample.entries(1, 31...39, term: 4), Sample.entries(1, 40...44, term: 4))
@@ -171,7 +174,7 @@ import Testing
         #expect(found.servers.isEmpty && found.lost.first?.damage?.entries == 31...39, "without that they are missing")
     }
 
-    @Test func `entries that were only partly written again keep those behind them`() async throws {
+    @Test func `an interrupted rewrite of entries does not truncate the later entries`() async throws {
         for end in [2, 5] as [UInt64] {
             let server = try await read(
                 base(through: 0), Sample.entries(1, 1...5, term: 1), Sample.entries(1, 6...12, term: 2),
@@ -183,27 +186,27 @@ import Testing
             base(through: 0), Sample.entries(1, 1...5, term: 1), Sample.entries(1, 6...12, term: 2),
             Sample.entries(1, 1...5, term: 1), Sample.entries(1, 6...9, term: 2), Sample.entries(1, 10...15, term: 2))
         #expect(more.table.lastIndex == 15 && runs(more) == [1, 1, 6, 2])
-        // Another term means another entry, so all entries behind it are truncated.
+        // Entries with a different term are not a rewrite, so they truncate all later entries.
         let other = try await read(
             base(through: 0), Sample.entries(1, 1...12, term: 1), Sample.entries(1, 4...6, term: 2))
         #expect(other.table.lastIndex == 6 && runs(other) == [1, 1, 4, 2])
     }
 
-    /// A crash prevented that the entries behind them were written again too. The file that had the first ones before is
-    /// gone, because a snapshot covers these.
-    @Test func `entries that were written again before a gap keep those behind it`() async throws {
+    /// A crash interrupted the rewrite before the later entries were copied. The file that originally held the first
+    /// entries was deleted, because a snapshot covers those entries.
+    @Test func `entries that are rewritten before a gap don't truncate the entries after the gap`() async throws {
         let bases = base(snapshot: SnapshotName(index: 5, term: 1), through: 0)
         for end in [1, 2, 4] as [UInt64] {
             let server = try await read(
                 bases, Sample.entries(1, 3...11, term: 1), Sample.entries(1, 1...end, term: 1),
                 Sample.entries(1, 12...13, term: 2))
-            // Only the first case leaves a gap, which the snapshot covers.
+            // Only `end == 1` leaves a gap, which the snapshot covers.
             let first: UInt64 = end == 1 ? 3 : 1
             #expect(server.table.firstIndex == LogIndex(first) && server.table.lastIndex == 13)
             #expect((3...13).allSatisfy { server.table.entry(at: LogIndex($0)) != nil })
             #expect(runs(server) == [first, 1, 12, 2])
         }
-        // Those of another leader replace everything behind them.
+        // In contrast, entries from another leader's term replace all later entries.
         for end in [2, 3] as [UInt64] {
             let other = try await read(
                 base(through: 0), Sample.entries(1, 3...11, term: 1), Sample.entries(1, 1...end, term: 2))
@@ -211,7 +214,7 @@ import Testing
         }
     }
 
-    @Test func `configurations stay with the entries behind a gap`() async throws {
+    @Test func `a configuration after a gap is kept when earlier entries fill the gap`() async throws {
         var body = ByteBuffer()
         Sample.configuration(2).encode(into: &body)
         let configuration = WALRecord.entries(
@@ -224,7 +227,7 @@ import Testing
         #expect(server.configurations.map(\.index) == [0, 7])
     }
 
-    @Test func `only a part of the entries covered by the snapshot may be written again`() async throws {
+    @Test func `a rewrite of only some of the entries that a snapshot covers is accepted`() async throws {
         let server = try await read(
             base(snapshot: SnapshotName(index: 14, term: 1), through: 3), .snapshotFloor(Sample.uid(1), 14, 1),
             Sample.entries(1, 9...15, term: 1))
@@ -232,7 +235,7 @@ import Testing
         #expect(runs(server) == [9, 1])
     }
 
-    @Test func `a truncation below a later snapshot is repeated from the snapshot's end`() async throws {
+    @Test func `a truncation before a later snapshot does not remove entries after the snapshot`() async throws {
         let log = try await TestLog()
         await log.write(.serverCreated(Sample.creation(1)), Sample.entries(1, 1...9, term: 1))
         await log.write(
@@ -243,7 +246,8 @@ import Testing
             await log.write(Sample.entries(1, index...index, term: 2, body: 4_000))
             index += 1
         }
-        // Only the last file with its checkpoint is left. The entries are in segments.
+        // Release the first file, so that recovery sees the truncation only in a checkpoint. The entries are treated as
+        // being in segments.
         log.log.append([.filesReleased(oldest: 2)])
         await log.settle()
         var all = RecoveredBase()

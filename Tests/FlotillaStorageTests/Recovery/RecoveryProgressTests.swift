@@ -3,9 +3,9 @@ import FlotillaWire
 import Synchronization
 import Testing
 
-/// The progress reports of a long recovery.
+/// Tests the progress reports that recovery makes.
 @Suite struct RecoveryProgressTests {
-    @Test func `recovery reports every server and every log file, in order`() async throws {
+    @Test func `recovery reports progress for every member and every log file, in order`() async throws {
         let told = Mutex<[RecoveryProgress]>([])
         let disk = MemoryDisk(copying: try await DoctorDisk.make().disk)
         _ = try await Recovery.run(

@@ -24,14 +24,14 @@ import Testing
         #expect(node.report.tornBytes == 0)
     }
 
-    @Test func `an empty directory results in an empty node`() async throws {
+    @Test func `recovering a log without records yields a node without members`() async throws {
         let log = try await TestLog()
         let (node, values, _) = try await recover(log.disk)
         #expect(values.servers.isEmpty)
         #expect(node.report.files == 0)
     }
 
-    @Test func `recovery is idempotent, and makes durable what it has read`() async throws {
+    @Test func `recovery is idempotent and syncs the data that it has read`() async throws {
         let log = try await TestLog()
         await log.write(.serverCreated(Sample.creation(1)), Sample.entries(1, 1...3, term: 1))
         let first = try await recover(log.disk)
@@ -40,7 +40,7 @@ import Testing
         #expect(first.disk.journal == ["sync \(TestLog.directory)", "sync \(log.path(1))"])
     }
 
-    @Test func `the log continues behind the recovered records`() async throws {
+    @Test func `after recovery, the write-ahead log resumes writing in the same file`() async throws {
         let log = try await TestLog()
         await log.write(.serverCreated(Sample.creation(1)), Sample.entries(1, 1...3, term: 1))
         let first = try await recover(log.disk)
@@ -65,7 +65,7 @@ import Testing
         #expect(values.servers[0].bytes == Array(expected.readableBytesView))
     }
 
-    @Test func `a configuration is found, and undone with its entry`() async throws {
+    @Test func `a configuration entry is recovered, and is dropped when the entry is overwritten`() async throws {
         let log = try await TestLog()
         var body = Sample.entryBytes(1...1, term: 1)
         body.clear()
@@ -79,7 +79,7 @@ import Testing
         #expect(try await recover(log.disk).values.servers[0].configurations == [0])
     }
 
-    @Test func `a log that a snapshot has overtaken begins behind it`() async throws {
+    @Test func `a Raft log that ends before a snapshot restarts after the snapshot`() async throws {
         let log = try await TestLog()
         await log.write(.serverCreated(Sample.creation(1)), Sample.entries(1, 1...3, term: 1))
         await log.write(.snapshotFloor(Sample.uid(1), 20, 2), Sample.entries(1, 21...22, term: 2))
@@ -88,9 +88,10 @@ import Testing
         #expect(server.floor == 20)
     }
 
-    /// The snapshot's file is not there, as after the server was deleted.
+    /// Only the write-ahead log records the snapshot. The snapshot's file does not exist, as after the member's files
+    /// were deleted.
     @Test(arguments: [5, 9] as [UInt64])
-    func `a log that a snapshot has replaced may be as long as the snapshot, or longer`(last: UInt64) async throws {
+    func `a snapshot replaces a conflicting log that is as long as it or longer`(last: UInt64) async throws {
         let log = try await TestLog()
         await log.write(.serverCreated(Sample.creation(1)), Sample.entries(1, 1...last, term: 1))
         await log.write(.snapshotFloor(Sample.uid(1), 5, 2), Sample.entries(1, 6...7, term: 2))
@@ -109,11 +110,11 @@ import Testing
         #expect(found.lost.first?.damage?.kind == .gap && found.lost.first?.damage?.entries == 4...4)
     }
 
-    @Test func `a lost server stays lost`() async throws {
+    @Test func `a member that is recorded as lost stays lost after its old log file is released`() async throws {
         let log = try await TestLog()
         await log.write(.serverCreated(Sample.creation(1)), .serverCreated(Sample.creation(2)))
         await log.write(Sample.entries(1, 1...3, term: 1), .serverLost(Sample.uid(1)))
-        // Records of the server that follow are dropped.
+        // The log must drop this later record of the `lost` member.
         await log.write(Sample.entries(1, 4...5, term: 1), Sample.entries(2, 1...2, term: 1))
         var index: UInt64 = 3
         while log.log.status.files < 4 {
@@ -134,7 +135,7 @@ import Testing
         #expect(later.lost.isEmpty && later.tombstones.map(\.uid) == [Sample.uid(1)])
     }
 
-    @Test func `files of another node are rejected`() async throws {
+    @Test func `write-ahead log files of another node are rejected`() async throws {
         let log = try await TestLog()
         await log.write(.peer(Sample.peer(1)))
         let disk = log.disk

@@ -3,12 +3,12 @@ import FlotillaWire
 import NIOCore
 import Testing
 
-/// A segment was repaired, and the node is started again. Its write-ahead log still has entries that another leader
-/// replaced before.
+/// Tests a restart after a segment was repaired, while the write-ahead log still contains entries that another leader
+/// had overwritten.
 @Suite struct RepairedSegmentRecoveryTests {
     private let uid = Sample.uid(1)
 
-    /// A log whose entries from 4 on were replaced.
+    /// Creates a write-ahead log in which the entries from index 4 on were truncated and replaced.
     private func start() async throws -> MemoryDisk {
         let new = MemoryDisk()
         try await new.files.durablyMakeDirectory(DoctorDisk.servers(1))
@@ -28,7 +28,7 @@ import Testing
             table.regions(from: 1, through: 10), from: 1, salt: 2)
     }
 
-    @Test func `a server with a repaired segment is not lost`() async throws {
+    @Test func `a member with a repaired segment is recovered intact`() async throws {
         let disk = try await start()
         let files = SegmentFiles(directory: DoctorDisk.servers(1), uid: uid, files: disk.files)
         try await flush(files)

@@ -2,11 +2,12 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
-/// A node was killed before it could delete a released log file, so its next start reads the other files twice.
+/// Tests a node that was killed before it could delete an obsolete write-ahead log file, so that recovery reads the
+/// remaining files twice.
 @Suite struct SecondLogReadTests {
-    /// A log that would end in the file before would use the numbers of its last batches again, and the votes in them
-    /// would be forgotten.
-    @Test func `a file that can't be read the second time does not shorten the log`() async throws {
+    /// If recovery skipped the unreadable file, the log would reuse that file's batch numbers, and the votes in those
+    /// batches would be lost.
+    @Test func `a read error in the second pass does not shorten the write-ahead log`() async throws {
         let log = try await TestLog()
         await log.write(.serverCreated(Sample.creation(1)))
         var index: UInt64 = 0
@@ -23,7 +24,7 @@ import Testing
         base.lastIndex = closed[0].shares[0].last
         base.termRuns = [(1, 1)]
         for name in ["0000000000000002.wal", "0000000000000003.wal"] {
-            // The first read is of the header.
+            // Fail each read of the file in turn. The first read fetches only the header.
             for reads in 0...3 {
                 let disk = MemoryDisk(copying: log.disk)
                 disk.disk.fail("read", on: name, errno: 5, after: reads)

@@ -8,7 +8,7 @@ import Testing
         let whole = small.disk.contents(small.path)
         let end = small.offsets[small.offsets.count - 1]
         for cut in stride(from: small.offsets[2], through: end, by: 1) {
-            // All truncations within the padding of a block are equal, so a few are enough.
+            // Test only a few cuts in a block's padding, because they all give the same result.
             if cut % 4_096 > 700, cut % 512 != 0 { continue }
             let torn = small.changed { bytes in for place in cut..<end { bytes[place] = 0 } }
             let contents = torn.contents(small.path)
@@ -30,7 +30,7 @@ import Testing
         #expect(found.node.report.tornBytes == 4_096)
     }
 
-    @Test func `with any zeroed sector in the last batch, all batches before it are recovered`() async throws {
+    @Test func `if a sector of the last batch is zeroed, all earlier batches are recovered`() async throws {
         let small = try await SmallLog.make(sealed: false)
         let end = small.offsets[small.offsets.count - 1]
         let whole = small.disk.contents(small.path)
@@ -42,7 +42,7 @@ import Testing
         }
     }
 
-    @Test func `behind a torn batch the log continues in a new file, and the batch is never read again`() async throws {
+    @Test func `after a torn batch, the log continues in a new file and never replays that batch`() async throws {
         let small = try await SmallLog.make(sealed: false)
         let last = small.offsets[small.offsets.count - 2]
         let torn = small.changed { $0[last + 100] ^= 0xff }
@@ -53,12 +53,13 @@ import Testing
         let again = try await recover(log.disk)
         #expect(again.values.servers[1].last == 2)
         #expect(again.values.servers[1].runs == [1, 1, 2, 5])
-        // The torn batch was abandoned, even if it became readable later: the next batch has its number.
+        // Repair the torn batch. Recovery must still ignore it, because the first batch of the next file has the same
+        // number.
         log.disk.change(log.path(1)) { $0[last + 100] ^= 0xff }
         #expect(try await recover(log.disk).values == again.values)
     }
 
-    @Test func `a seal distinguishes corruption of the last batch from a torn write`() async throws {
+    @Test func `a final empty batch distinguishes corruption of the last batch from a torn write`() async throws {
         let open = try await SmallLog.make(sealed: false)
         let last = open.offsets[open.offsets.count - 2]
         #expect(try await recover(open.changed { $0[last + 40] ^= 1 }).node.report.tornBytes > 0)

@@ -2,9 +2,10 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
-/// A node was killed before it could delete a released log file, and now the disk can't read just this file.
+/// Tests a node that was killed before it could delete an obsolete write-ahead log file, and whose disk then can't read
+/// that file.
 @Suite struct UnreadableReleasedFileTests {
-    @Test func `a released file that can't be read does not keep its node from starting`() async throws {
+    @Test func `an unreadable log file that is no longer needed does not prevent startup`() async throws {
         let log = try await TestLog()
         await log.write(.serverCreated(Sample.creation(1)))
         var index: UInt64 = 0

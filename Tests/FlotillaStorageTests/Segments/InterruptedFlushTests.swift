@@ -2,12 +2,13 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
-/// A flush of several segments is interrupted. If a later segment exists, recovery assumes that the entries before it
-/// were flushed. So no earlier one may be missing, although the write-ahead log still has all entries.
+/// Tests a flush of several segments that is interrupted. Recovery assumes that all entries before an existing segment
+/// were flushed. An interrupted flush must therefore never leave a later segment without the earlier segments, even
+/// though the write-ahead log still contains all entries.
 @Suite struct InterruptedFlushTests {
     private let uid = Sample.uid(1)
 
-    /// A log of ten entries, and a snapshot at the sixth that needs two of them.
+    /// Creates a Raft log of ten entries, and a snapshot at index 6 that needs entries 2 and 5.
     private func start() async throws -> MemoryDisk {
         let new = MemoryDisk()
         let directory = try await DataDirectory.open(
@@ -41,7 +42,7 @@ import Testing
             table.regions(from: 1, through: 10), from: 1, salt: 2)
     }
 
-    /// The entries that the snapshot needs and that recovery does not find.
+    /// Runs recovery, and returns the indexes that the snapshot needs but that are neither in memory nor in a segment.
     private func missing(_ disk: MemoryDisk) async throws -> [Int] {
         let node = try await Recovery.run(
             settings: TestLog.settings(), nodeID: Sample.nodeID, dataDirectory: DoctorDisk.path, files: disk.files)
@@ -52,8 +53,9 @@ import Testing
         }
     }
 
-    /// After a power failure, any combination of the names that were not synced may exist.
-    @Test func `the power fails while the segments are renamed`() async throws {
+    /// After a power failure, any subset of the unsynced renames may have taken effect, so at most one rename may be
+    /// unsynced at a time.
+    @Test func `no needed entry is lost if the power fails while segments are renamed`() async throws {
         let made = try await start()
         var named: Set<Int> = []
         for operations in 0..<120 {
@@ -62,7 +64,7 @@ import Testing
             try? await flush(disk)
             let written = disk.disk.names(in: files(disk).directory).filter { $0.hasSuffix(".seg") }
             named.insert(written.count)
-            // At most the last name is not durable, and without that segment no entry is missing.
+            // Only the last rename may be undone by the power failure, and losing that segment must not lose any entry.
             let durable = MemoryDisk(copying: disk.disk)
             durable.disk.losePower()
             let kept = durable.disk.names(in: files(disk).directory).filter { $0.hasSuffix(".seg") }
@@ -72,8 +74,9 @@ import Testing
         #expect(named == [0, 1, 2, 3, 4])
     }
 
-    /// The first two segments get the entries that the snapshot needs, the next two those behind it.
-    @Test func `a flush behind a snapshot has no space, and can't delete all its segments`() async throws {
+    /// The first two segments get the entries that the snapshot needs, and the next two segments get the entries after
+    /// the snapshot.
+    @Test func `no needed entry is lost if a flush fills the disk and can't delete its segments`() async throws {
         let disk = try await start()
         let table = MemoryTable()
         table.append(Sample.entryBytes(1...10, term: 1), first: 1, count: 10)
@@ -92,9 +95,9 @@ import Testing
         #expect(try await missing(MemoryDisk(copying: disk.disk)) == [])
     }
 
-    /// The snapshot came from another member. The log has its entries too, and the flush hides the segments that came
-    /// with the snapshot.
-    @Test func `a flush over an installed snapshot is interrupted after its first segment`() async throws {
+    /// The snapshot and its segments came from another member. The write-ahead log contains the same entries, and
+    /// flushing them hides the received segments.
+    @Test func `no needed entry is lost if a flush that hides received segments is interrupted`() async throws {
         let disk = try await start()
         var installed = SegmentWriter(files(disk)).begin(installing: 6, term: 1, from: 1, salt: 3)
         for index in [2, 5] as [UInt64] { try await installed.append(Sample.entryBytes(index...index, term: 1)) }
@@ -109,7 +112,7 @@ import Testing
         #expect(try await missing(disk) == [])
     }
 
-    @Test func `the process is killed while a failed flush deletes its segments`() async throws {
+    @Test func `no needed entry is lost if the process dies while a failed flush deletes its files`() async throws {
         let made = try await start()
         var found: Set<[Int]> = []
         for operations in 0..<120 {

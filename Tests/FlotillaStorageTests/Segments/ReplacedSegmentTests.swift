@@ -4,11 +4,11 @@ import Glibc
 import NIOCore
 import Testing
 
-/// Segments that newer ones have replaced, and whose files are still there at the next start.
+/// Tests segments that newer segments have replaced, but whose files still exist at the next startup.
 @Suite struct ReplacedSegmentTests {
-    /// The disk has no room to make the name of a compacted segment durable, and none to delete the file. The next
-    /// compaction rewrites fewer segments.
-    @Test func `a compaction that failed replaces no segments of a later one`() async throws {
+    /// On a full disk, a compaction can neither sync its new segment's name nor delete the file. The next compaction
+    /// rewrites fewer segments than the failed compaction did.
+    @Test func `a failed compaction's leftover file does not replace segments that are still needed`() async throws {
         let disk = try await SegmentDisk.make()
         try await disk.write(1...40, term: 1, number: 1, limits: SegmentLimits(maxEntries: 10))
         var set = try await disk.load().set
@@ -35,8 +35,9 @@ import Testing
         #expect(next.names.count == 3)
     }
 
-    /// As above, but the next compaction rewrites only a segment in the middle, because fewer entries are live by then.
-    @Test func `a compaction that failed replaces no segments around those of a later one`() async throws {
+    /// A failed compaction leaves a file that covers four segments. The next compaction rewrites only a segment in the
+    /// middle, because fewer entries are needed by then.
+    @Test func `a failed compaction's leftover file does not replace a later compaction's neighbours`() async throws {
         let disk = try await SegmentDisk.make()
         try await disk.write(1...40, term: 1, number: 1, limits: SegmentLimits(maxEntries: 10))
         var set = try await disk.load().set
@@ -63,7 +64,7 @@ import Testing
             try await SegmentCompactor(disk.segments).rewrite(last, live: live, into: 6, salt: 6))
         try await disk.segments.remove(set.add(segment))
 
-        // The second start finds what the first one has left.
+        // Load twice, because the first load may delete files that the second load would need.
         var start = SegmentDisk(on: disk.disk)
         for _ in 1...2 {
             let loaded = try await start.load()
@@ -76,13 +77,13 @@ import Testing
         }
     }
 
-    /// The node ends after a repair, before it has deleted the damaged segment.
+    /// The node stops after a repair, before it has deleted the corrupted segment.
     @Test(arguments: [false, true])
-    func `a damaged segment does no harm once it is replaced`(isRefused: Bool) async throws {
+    func `a corrupted segment is ignored once a repair has replaced it`(isRefused: Bool) async throws {
         let whole = try await SegmentDisk.make()
         try await whole.write(1...30, term: 1, number: 1, limits: SegmentLimits(maxEntries: 10))
         let slice = try #require(try await whole.load().set.slice(of: 2))
-        // Neither the index can be read, nor an entry's header, without which it can't be rebuilt.
+        // Corrupt both the index and an entry's header, so that the index can't be rebuilt.
         let disk = whole.changed(2) { bytes in
             bytes[SegmentFormat.entriesOffset + 8] ^= 1
             bytes[bytes.count - 200] ^= 1

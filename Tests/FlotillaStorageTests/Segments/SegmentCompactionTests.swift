@@ -8,7 +8,8 @@ import Testing
     private let limits = SegmentLimits(maxBytes: 4_000, maxEntries: 20)
     private let live = LiveIndexes([2, 3, 11, 25, 26, 27, 38].map { LogIndex($0) })
 
-    /// Forty entries in four segments, of which the last is overwritten from 36 on, and ten behind a snapshot.
+    /// Writes entries 1 to 40 to four segments, and entries 36 to 50 of a later term to a fifth segment. The tests use
+    /// a snapshot at index 40.
     private func filled() async throws -> (SegmentDisk, SegmentSet) {
         let disk = try await SegmentDisk.make()
         try await disk.write(1...40, term: 1, number: 1, limits: SegmentLimits(maxEntries: 10))
@@ -28,14 +29,14 @@ import Testing
         #expect(set.lastIndex(behind: 40) == 50, comment)
     }
 
-    @Test func `live entries are copied, and the rest is deleted`() async throws {
+    @Test func `a compaction copies the needed entries and drops the other entries`() async throws {
         var (disk, set) = try await filled()
         let group = try #require(set.compactionGroups(through: 40, live: live, limits: limits).first)
         #expect(group.segments.map(\.number) == [1, 2, 3, 4])
         let compactor = SegmentCompactor(disk.segments, limits: limits)
         let new = try #require(try await compactor.rewrite(group, live: live, into: set.nextNumber, salt: 5))
         #expect(new.kind == .compacted(replaces: 1...4) && new.order == 1 && new.number == 6)
-        // The group does not contain the segment that has overwritten entry 38 and shows it.
+        // Entry 38 is not copied, because its current version is in the fifth segment, which is not in the group.
         #expect(new.count == 6 && new.termRuns == [Segment.TermRun(first: 2, term: 1)])
         let old = set.add(new)
         #expect(old == [1, 2, 3, 4])
@@ -48,7 +49,7 @@ import Testing
         for index in [1, 4, 24, 28] as [LogIndex] { #expect(await disk.entry(index, loaded.set) == .missing) }
     }
 
-    @Test func `a group that does not fit is partly rewritten`() async throws {
+    @Test func `a group of segments whose entries don't fit into one segment is partly rewritten`() async throws {
         let (disk, set) = try await filled()
         let group = try #require(set.compactionGroups(through: 40, live: live, limits: limits).first)
         let small = SegmentLimits(maxBytes: 4_000, maxEntries: 4)
@@ -57,14 +58,14 @@ import Testing
         #expect(new?.kind == .compacted(replaces: 1...2) && new?.count == 3)
     }
 
-    @Test func `a group without live entries leaves no file`() async throws {
+    @Test func `compacting segments that have no needed entries creates no file`() async throws {
         let (disk, set) = try await filled()
         let group = try #require(set.compactionGroups(through: 40, live: live, limits: limits).first)
         let new = try await SegmentCompactor(disk.segments).rewrite(group, live: LiveIndexes(), into: 6, salt: 5)
         #expect(new == nil && disk.names.count == 5)
     }
 
-    @Test func `a damaged entry stops the compaction`() async throws {
+    @Test func `a corrupted entry that is still needed stops the compaction`() async throws {
         let (whole, _) = try await filled()
         let disk = whole.changed(3) { $0[4_096 + 5 * 60 + 50] ^= 1 }
         let set = try await disk.load().set
@@ -74,13 +75,13 @@ import Testing
         }
         #expect(error?.code == .corrupt && error?.damages.map(\.entries) == [26...26])
         #expect(disk.names.count == 5)
-        // Damage to an entry that is not live does not.
+        // Corruption of an entry that is no longer needed does not stop the compaction.
         let other = whole.changed(3) { $0[4_096 + 50] ^= 1 }
         #expect(try await SegmentCompactor(other.segments).rewrite(group, live: live, into: 6, salt: 5)?.count == 6)
     }
 
     @Test(arguments: ["read", "write", "sync", "rename", "open"])
-    func `an error leaves the group unchanged`(operation: String) async throws {
+    func `a file error during a compaction leaves the segments unchanged`(operation: String) async throws {
         let (disk, set) = try await filled()
         let group = try #require(set.compactionGroups(through: 40, live: live, limits: limits).first)
         let names = disk.names
@@ -93,7 +94,7 @@ import Testing
         await expectAll(disk, try await disk.load().set)
     }
 
-    /// A compacted segment is merged with later ones.
+    /// The second compaction merges the first compaction's result with a later segment.
     @Test func `compacted segments are compacted again`() async throws {
         var (disk, set) = try await filled()
         let compactor = SegmentCompactor(disk.segments, limits: limits)

@@ -3,13 +3,14 @@ import FlotillaWire
 import NIOCore
 import Testing
 
-/// The disk stops after each operation in turn, and only synced data survives. The start after that is stopped after
-/// each of its operations as well.
+/// Simulates a crash after each file operation of a job in turn, with and without the loss of unsynced data. The
+/// following startup is also interrupted after each of its operations.
 @Suite struct SegmentCrashTests {
     private let limits = SegmentLimits(maxBytes: 4_000, maxEntries: 10)
     private let live = LiveIndexes([2, 11, 25, 38].map { LogIndex($0) })
 
-    /// Runs a job on copies of a disk, each of which stops one operation later, and checks what the next start finds.
+    /// Runs a job repeatedly on copies of a disk, crashing one file operation later each time, and checks the segments
+    /// that the next startup loads.
     private func crash(
         _ start: SegmentDisk, _ work: (SegmentDisk) async throws -> Void,
         check: (SegmentDisk, SegmentSet, _ isDone: Bool) async throws -> Void
@@ -62,7 +63,8 @@ import Testing
             if last == 10 {
                 #expect(log == Sample.entryBytes(1...10, term: 1).array)
             } else {
-                // Any number of the names may exist, but no overwritten entries behind them.
+                // Only some of the new segments may exist, but the overwritten entries of term 1 must never follow
+                // them.
                 let overwritten = Sample.entryBytes(6...last.rawValue, term: 2).array
                 #expect(log == Sample.entryBytes(1...5, term: 1).array + overwritten)
             }
@@ -87,7 +89,7 @@ import Testing
                     #expect(await disk.entry(LogIndex(index), set) == (index % 3 == 1 ? .entry(entry) : .missing))
                 }
             }
-            // Without their snapshot, all installed segments are deleted, and the log is unchanged.
+            // Without their snapshot, all received segments are deleted, and the original Raft log is unchanged.
             try await disk.segments.remove(set.dropInstalled(exceptFor: 5, term: 1))
             #expect(set.segments.map(\.number) == [1])
             #expect(try await disk.log(set) == Sample.entryBytes(1...10, term: 1).array)
@@ -100,7 +102,7 @@ import Testing
         try await start.write(31...50, term: 2, number: 5)
         try await crash(start) { disk in
             let loaded = try await disk.load()
-            // A stopped disk can't be read, so there is nothing to compact.
+            // After the simulated crash, the segments are unreadable and appear corrupted, so stop the job.
             guard loaded.damages.isEmpty else { throw StorageError(.fileSystem, "the disk is dead") }
             var set = loaded.set
             let groups = set.compactionGroups(through: 50, live: live, limits: limits)

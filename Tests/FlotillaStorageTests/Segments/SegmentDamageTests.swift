@@ -3,7 +3,8 @@ import FlotillaWire
 import NIOCore
 import Testing
 
-/// Whatever happens to a segment file, an entry is returned undamaged or reported, and every change is detected.
+/// Checks that every change to a segment file is detected, and that each entry is either returned intact or reported as
+/// corrupted.
 @Suite struct SegmentDamageTests {
     private static let last: UInt64 = 6
 
@@ -20,7 +21,8 @@ import Testing
         return disk
     }
 
-    /// Reads all entries from a disk after a change.
+    /// Reads all entries from a corrupted disk. Checks that the corruption is detected, and that every returned entry
+    /// matches the intact disk `whole`.
     private func check(_ disk: SegmentDisk, against whole: SegmentDisk, _ comment: Comment) async throws {
         let right = try await whole.load().set
         let loaded = try await disk.load()
@@ -52,7 +54,7 @@ import Testing
         #expect(isNoticed, comment)
     }
 
-    @Test func `a flipped bit in any byte is detected`() async throws {
+    @Test func `a flipped bit in any byte of a segment is detected`() async throws {
         let whole = try await small()
         let bytes = whole.disk.contents(whole.segments.path(1))
         for place in bytes.indices where bytes[place] != 0 || place < 256 || place % 64 == 5 || place > 4_096 {
@@ -61,7 +63,7 @@ import Testing
         }
     }
 
-    @Test func `a file that is truncated anywhere or too long is detected`() async throws {
+    @Test func `a segment file that is truncated anywhere or has extra bytes is detected`() async throws {
         let whole = try await small()
         let count = whole.disk.contents(whole.segments.path(1)).count
         for length in Array(0..<200) + Array(4_000..<count) {
@@ -73,7 +75,7 @@ import Testing
         try await check(longer, against: whole, "longer")
     }
 
-    @Test func `zeroed sectors are detected`() async throws {
+    @Test func `zeroed sectors in a segment are detected`() async throws {
         let whole = try await small()
         let count = whole.disk.contents(whole.segments.path(1)).count
         for start in stride(from: 0, to: count, by: 32) where start < 512 || start >= 4_064 {
@@ -85,7 +87,7 @@ import Testing
         }
     }
 
-    @Test func `a damaged index is rebuilt from the entries`() async throws {
+    @Test func `a corrupted segment index is rebuilt from the entries`() async throws {
         let whole = try await small()
         let tail = 4_096 + Int(try #require(try await whole.load().set.segments.first).entryBytes)
         let disk = whole.changed(1) { $0[tail + 30] ^= 1 }
@@ -93,7 +95,7 @@ import Testing
         #expect(loaded.damages.map(\.kind) == [.mended] && loaded.damages.allSatisfy(\.isHarmless))
         #expect(loaded.set == (try await whole.load().set))
         #expect(try await disk.log(loaded.set) == whole.log(loaded.set))
-        // That is impossible if an entry's header is damaged as well, because nothing else says what it was.
+        // The index can't be rebuilt if an entry's header is corrupted too, because the header has no other copy.
         let both = whole.changed(1) { bytes in
             bytes[tail + 30] ^= 1
             bytes[4_096 + 60 + 9] ^= 1
@@ -103,7 +105,7 @@ import Testing
         #expect(lost.set.lastIndex(behind: .zero) == .zero && lost.set.segments.first?.isReadable == false)
     }
 
-    /// Two segments of two servers with entries of the same indexes, terms and lengths.
+    /// The two segments contain entries with the same indexes and lengths, but different terms and bodies.
     @Test(arguments: [16, 512, 4_096])
     func `blocks that were swapped between two segments are detected`(block: Int) async throws {
         let disk = try await SegmentDisk.make()
@@ -130,8 +132,9 @@ import Testing
         }
     }
 
-    /// Entries that differ only in the leader's time have the same index, term and body.
-    @Test func `an entry of another cluster at the same place is rejected`() async throws {
+    /// The replacement entry differs only in the leader's timestamp. It has the same index, term and body, and a valid
+    /// checksum.
+    @Test func `an intact entry from another cluster with the same index and term is rejected`() async throws {
         let disk = try await SegmentDisk.make()
         try await disk.write(1...3, term: 1, number: 1)
         let changed = disk.changed(1) { bytes in
@@ -148,7 +151,7 @@ import Testing
             return
         }
         #expect(damage.kind == .entryHeader && damage.entries == 2...2 && identity?.term == 1)
-        // The entries before it can still be read.
+        // The entry before the replaced entry can still be read.
         let regions = try await changed.reader.entries(set.slices(from: 1, through: 3), maxBytes: 1 << 20)
         #expect(regions.map(\.count) == [1])
         await #expect(throws: SegmentReadError.self) {
@@ -156,7 +159,7 @@ import Testing
         }
     }
 
-    @Test func `a file with another number or server is damage`() async throws {
+    @Test func `a segment with the wrong number or member in its header is reported as corrupted`() async throws {
         let disk = try await small()
         disk.disk.move(disk.segments.path(1), to: disk.segments.path(9))
         let loaded = try await disk.load()
@@ -167,7 +170,7 @@ import Testing
         #expect(other.damages.map(\.kind) == [.fileHeader] && other.set.segments.isEmpty)
     }
 
-    @Test func `an unknown major version is rejected`() async throws {
+    @Test func `a segment with an unknown major version is rejected`() async throws {
         let disk = try await small().changed(1) { bytes in
             var head = Array(bytes[0..<156])
             head[8] = 2
@@ -179,8 +182,8 @@ import Testing
         #expect(error?.code == .version)
     }
 
-    /// An unreadable segment still hides overwritten entries.
-    @Test func `a damaged segment still hides older entries`() async throws {
+    /// The entries that an unreadable segment has overwritten must not become visible again.
+    @Test func `a corrupted segment still hides the older entries that it overwrote`() async throws {
         let disk = try await SegmentDisk.make()
         try await disk.write(1...10, term: 1, number: 1)
         try await disk.write(6...12, term: 2, number: 2)

@@ -10,7 +10,7 @@ import Testing
         static let number: UInt64 = 7
         var golden: GoldenFile { GoldenFile("segment-\(rawValue)-1.0") }
 
-        /// The entries in it.
+        /// The log indexes of the entries in the segment.
         var indexes: [UInt64] {
             switch self {
             case .flushed: [1, 2, 3]
@@ -44,14 +44,14 @@ import Testing
     }
 
     @Test(arguments: Small.allCases)
-    func `a small segment is written as it always was`(small: Small) async throws {
+    func `a small segment is written exactly as in its golden file`(small: Small) async throws {
         let disk = try await SegmentDisk.make()
         _ = try await small.write(on: disk)
         #expect(try small.golden.holds(disk.disk.contents(disk.segments.path(Small.number))))
     }
 
     @Test(arguments: Small.allCases)
-    func `a small segment is read as it always was`(small: Small) async throws {
+    func `a small segment is read correctly from its golden file`(small: Small) async throws {
         let disk = try await SegmentDisk.make()
         disk.disk.add(disk.segments.path(Small.number), try small.golden.bytes())
         let loaded = try await disk.load()

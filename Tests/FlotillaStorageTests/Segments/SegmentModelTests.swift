@@ -3,8 +3,8 @@ import FlotillaWire
 import NIOCore
 import Testing
 
-/// Compares a server's segments with a plain log over flushes, truncations, snapshots, compactions, installations and
-/// restarts.
+/// Compares a member's segments with a simple model of the Raft log, across random flushes, truncations, snapshots,
+/// compactions, snapshot installations and restarts.
 @Suite struct SegmentModelTests {
     private struct Random: RandomNumberGenerator {
         var state: UInt64
@@ -21,13 +21,14 @@ import Testing
         var committed: UInt64 = 0
         var snapshot: UInt64 = 0
         var live: Set<UInt64> = []
-        /// The lowest truncation that no segment reflects yet, as the write-ahead log keeps it.
+        /// The lowest truncation index that no segment file reflects yet. In a real node, the write-ahead log stores
+        /// this index.
         var cut: UInt64?
         var term: UInt64 = 1
     }
 
     @Test(arguments: 1...12 as ClosedRange<UInt64>)
-    func `segments behave like a plain log`(seed: UInt64) async throws {
+    func `segments match a simple model of the Raft log under random operations`(seed: UInt64) async throws {
         var random = Random(state: seed &* 7_919)
         var disk = try await SegmentDisk.make()
         var set = try await disk.load().set
@@ -80,7 +81,8 @@ import Testing
         model.committed = max(model.committed, UInt64.random(in: 0...last, using: &random))
     }
 
-    /// A snapshot of entries that are only in memory. The flush then writes only those that it needs.
+    /// Takes a snapshot that covers unflushed entries, and then flushes only the entries that the snapshot needs, plus
+    /// the last entry.
     private func thin(
         _ disk: SegmentDisk, _ set: inout SegmentSet, _ model: inout Model, _ random: inout Random
     ) async throws {
@@ -132,7 +134,7 @@ import Testing
         _ disk: SegmentDisk, _ set: inout SegmentSet, _ model: Model, _ random: inout Random
     ) async throws {
         let numbers = set.disposable(through: LogIndex(model.snapshot), live: liveIndexes(model))
-        // Any of the files may survive a crash.
+        // First check a copy of the disk on which only a random subset of the files is deleted, as after a crash.
         let gone = numbers.filter { _ in Bool.random(using: &random) }
         let partly = SegmentDisk(on: disk.disk)
         try await partly.segments.remove(gone)
@@ -159,13 +161,15 @@ import Testing
         }
     }
 
-    /// The follower receives a snapshot and its live entries. It keeps its log only if that goes beyond the snapshot.
+    /// Simulates a follower that receives a snapshot and the entries that the snapshot needs. The follower either keeps
+    /// a Raft log that extends to the snapshot, or has its log replaced.
     private func install(
         _ disk: SegmentDisk, _ set: inout SegmentSet, _ model: inout Model, _ random: inout Random
     ) async throws {
         let keepsLog = Bool.random(using: &random) && model.terms.count > model.snapshot
         if !keepsLog {
-            // A completely different and longer log, which ends with the snapshot.
+            // Replace the entries after the previous snapshot with entries of a new term, which end at the new
+            // snapshot.
             model.term += 1
             let begin = Int(model.snapshot)
             model.terms.removeLast(model.terms.count - begin)

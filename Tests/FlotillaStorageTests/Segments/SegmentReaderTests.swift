@@ -11,7 +11,7 @@ import Testing
         return (disk, try await disk.load().set)
     }
 
-    @Test func `no more files are open than the cache may contain`() async throws {
+    @Test func `the reader never keeps more files open than its limit`() async throws {
         let (disk, set) = try await manySegments()
         let small = SegmentDisk(on: disk.disk, openFiles: 3)
         for round in 0..<3 as Range<UInt64> {
@@ -27,7 +27,8 @@ import Testing
         #expect(small.reader.openFiles == 0)
     }
 
-    /// Three segments whose indexes are too long to be kept whole, each read once.
+    /// Creates three segments whose indexes are too large for the reader's cache, and reads each segment once so that
+    /// only its `SegmentOutline` is cached.
     private func outlined(openFiles: Int = 64) async throws -> (SegmentDisk, SegmentSet) {
         let disk = try await SegmentDisk.make()
         try await disk.write(1...1_800, term: 1, number: 1, limits: SegmentLimits(maxEntries: 600))
@@ -38,7 +39,7 @@ import Testing
     }
 
     @Test(arguments: [1, 64])
-    func `entries are found by parts of an index that does not fit into memory`(openFiles: Int) async throws {
+    func `entries are found when a segment's index is too large to cache`(openFiles: Int) async throws {
         let (disk, set) = try await outlined(openFiles: openFiles)
         for step in 0..<1_800 as Range<UInt64> {
             let index = step * 601 % 1_800 + 1
@@ -50,9 +51,10 @@ import Testing
         #expect(disk.reader.indexBytes == 0)
     }
 
-    @Test func `a verified index is not read whole again`() async throws {
+    @Test func `a segment index that was verified once is not read in full again`() async throws {
         let (disk, set) = try await outlined(openFiles: 1)
-        // Whoever verifies the file now finds neither the end of its index nor the header of its first entry.
+        // Corrupt the end of the index and the first entry's header, so that a full verification of the file would
+        // fail.
         disk.disk.change(disk.segments.path(1)) { bytes in
             bytes.removeLast(1_000)
             bytes[SegmentFormat.entriesOffset + 8] ^= 1
@@ -60,17 +62,17 @@ import Testing
         #expect(await disk.entry(200, set) == .entry(Sample.entryBytes(200...200, term: 1)))
     }
 
-    @Test func `a record that is damaged after it was verified is not believed`() async throws {
+    @Test func `an index record that is corrupted after verification is detected and rebuilt`() async throws {
         let (disk, set) = try await outlined()
         let segment = try #require(set.lookUp(200))
-        // The offset in the record of entry 200.
+        // Corrupt the offset field in the index record of entry 200.
         disk.disk.change(disk.segments.path(1)) {
             $0[SegmentFormat.entriesOffset + segment.entryBytes + 24 + 199 * 20 + 8] ^= 4
         }
         #expect(await disk.entry(200, set) == .entry(Sample.entryBytes(200...200, term: 1)))
     }
 
-    @Test func `parts of a sparse index tell which entries are missing`() async throws {
+    @Test func `a partly loaded index tells which entries a segment with gaps contains`() async throws {
         let disk = try await SegmentDisk.make()
         let live = (1...500).map { LogIndex(UInt64($0) * 3) }
         let written = try await SegmentWriter(disk.segments).write(
@@ -82,11 +84,11 @@ import Testing
         }
     }
 
-    @Test func `a segment in use stays open`() async throws {
+    @Test func `a recently used segment file stays open while other files are evicted`() async throws {
         let (disk, set) = try await manySegments()
         let small = SegmentDisk(on: disk.disk, openFiles: 2)
         for index in [1, 6, 1, 11, 1, 16, 1] as [LogIndex] { _ = await small.entry(index, set) }
-        // The first segment was opened only once: its file is deleted, and it can still be read.
+        // Delete both files. The first segment can still be read, which shows that its file stayed open.
         small.disk.move(small.segments.path(1), to: nil)
         small.disk.move(small.segments.path(2), to: nil)
         #expect(await small.entry(2, set) == .entry(Sample.entryBytes(2...2, term: 1)))
@@ -94,7 +96,7 @@ import Testing
         #expect(await small.entry(6, set) == .unreadable(.removed(second)))
     }
 
-    @Test func `concurrent jobs read the same entries`() async throws {
+    @Test func `concurrent jobs read correct entries through one reader`() async throws {
         let (disk, set) = try await manySegments()
         let small = SegmentDisk(on: disk.disk, openFiles: 2)
         await withTaskGroup(of: Bool.self) { group in
@@ -114,7 +116,7 @@ import Testing
         #expect(small.reader.openFiles <= 2)
     }
 
-    @Test func `a failed read is reported with the entry's identity`() async throws {
+    @Test func `a failed read is reported with the entry's index and term`() async throws {
         let (disk, set) = try await manySegments()
         _ = await disk.entry(1, set)
         disk.disk.fail("read", on: ".seg", errno: EIO)
@@ -133,7 +135,7 @@ import Testing
         #expect(try await disk.load().damages.isEmpty, "it is tried again")
     }
 
-    @Test func `another file of the same number is rejected`() async throws {
+    @Test func `a different segment file with the same number is rejected`() async throws {
         let disk = try await SegmentDisk.make()
         let old = try #require(try await disk.write(1...5, term: 1, number: 1).first)
         try await disk.segments.remove([1])

@@ -4,11 +4,12 @@ import Testing
 
 @testable import FlotillaStorage
 
-/// Repairs segments with entries from other members.
+/// Tests the repair of corrupted segments with entries from other members.
 @Suite struct SegmentRepairTests {
     private let live = LiveIndexes([2, 11, 25].map { LogIndex($0) })
 
-    /// A log in three segments. The second shows the entries 11 to 30, with damaged bodies at 15 and 25.
+    /// Creates a Raft log in three segments. The second segment provides entries 11 to 30, and the bodies of entries 15
+    /// and 25 are corrupted.
     private func damaged() async throws -> SegmentDisk {
         let disk = try await SegmentDisk.make()
         try await disk.write(1...10, term: 1, number: 1)
@@ -38,7 +39,7 @@ import Testing
 
     private let whole = Sample.entryBytes(1...30, term: 1).array + Sample.entryBytes(31...50, term: 2).array
 
-    @Test func `missing entries are found and all entries are written again`() async throws {
+    @Test func `a repair finds the corrupted entries and writes a complete new segment`() async throws {
         let disk = try await damaged()
         var set = try await disk.load().set
         let repair = try await repair(disk)
@@ -53,7 +54,7 @@ import Testing
         #expect(try await disk.log(later.set) == whole)
     }
 
-    @Test func `only live entries are needed of those that a snapshot covers`() async throws {
+    @Test func `a repair skips the entries that a snapshot covers and does not need`() async throws {
         let disk = try await damaged()
         #expect(try await repair(disk, through: 20).missing() == [25])
         #expect(try await repair(disk, through: 30).missing() == [25])
@@ -63,7 +64,7 @@ import Testing
         #expect(dense.count == 11, "entry 11, and 21 to 30")
     }
 
-    @Test func `all entries are needed if the segment is missing or can't be opened`() async throws {
+    @Test func `a repair requests all entries if the segment is missing or can't be opened`() async throws {
         let disk = try await damaged()
         let gone = try await repair(disk)
         try await disk.segments.remove([2])
@@ -78,7 +79,7 @@ import Testing
         #expect(missing.count == 20)
     }
 
-    @Test func `nothing is written while an entry is still missing`() async throws {
+    @Test func `a repair writes no segment while an entry is still missing`() async throws {
         let disk = try await damaged()
         let names = disk.names
         for entries in [found([]), found([15]), found([25])] {
@@ -88,7 +89,7 @@ import Testing
         #expect(disk.names == names)
     }
 
-    @Test func `a crash after any operation leaves the damaged segment or the new one`() async throws {
+    @Test func `a crash during a repair leaves either the corrupted or the repaired segment`() async throws {
         let start = try await damaged()
         var operations = 0
         var isDone = false

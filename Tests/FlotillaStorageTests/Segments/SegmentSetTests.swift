@@ -10,7 +10,7 @@ import Testing
         slices.map { [$0.segment.number, $0.range.lowerBound.rawValue, $0.range.upperBound.rawValue] }
     }
 
-    /// 1 to 10 of term 1, overwritten from 6 on by term 2.
+    /// Creates a segment with entries 1 to 10 of term 1, and a newer segment with entries 6 to 12 of term 2.
     private func overwritten() async throws -> (SegmentDisk, SegmentSet) {
         let disk = try await SegmentDisk.make()
         try await disk.write(1...10, term: 1, number: 1)
@@ -18,7 +18,7 @@ import Testing
         return (disk, try await disk.load().set)
     }
 
-    @Test func `a newer segment hides older ones from its first entry on`() async throws {
+    @Test func `a newer segment hides the entries of older segments from its first index on`() async throws {
         let (disk, set) = try await overwritten()
         #expect(ranges(set.slices(from: 1, through: 100)) == [[1, 1, 5], [2, 6, 12]])
         #expect(ranges(set.slices(from: 4, through: 7)) == [[1, 4, 5], [2, 6, 7]])
@@ -30,7 +30,7 @@ import Testing
                 + Sample.entryBytes(6...12, term: 2).array)
     }
 
-    @Test func `a truncation applies to existing segments, not to later ones`() async throws {
+    @Test func `a truncation applies to existing segments but not to segments added later`() async throws {
         var (disk, set) = try await overwritten()
         set.truncate(from: 4)
         #expect(set.lastIndex(behind: .zero) == 3 && set.lookUp(4) == nil && set.terms(behind: 3).isEmpty)
@@ -39,16 +39,16 @@ import Testing
         _ = set.add(next[0])
         #expect(ranges(set.slices(from: 1, through: 100)) == [[1, 1, 3], [3, 4, 5]])
         #expect(set.lastTruncated == 0, "the new segment hides all that was cut")
-        // A truncation while the entries were on their way to the file.
+        // Simulate a truncation that happened while the segment was being written.
         let late = try await disk.write(6...9, term: 3, number: set.nextNumber)
         _ = set.add(late[0], truncatedFrom: 8)
         #expect(set.lastIndex(behind: .zero) == 7 && set.lastTruncated == 9)
-        // A set that is loaded from the files does not know the truncation, so that must be stored elsewhere.
+        // The segment files don't record the truncation, so a freshly loaded set still contains the truncated entries.
         let again = try await disk.load().set
         #expect(again.lastIndex(behind: .zero) == 9 && again.lookUp(10) == nil)
     }
 
-    @Test func `a gap ends the log and is reported`() async throws {
+    @Test func `a missing segment ends the consecutive entries and is reported as a gap`() async throws {
         let disk = try await SegmentDisk.make()
         try await disk.write(1...30, term: 1, number: 1, limits: SegmentLimits(maxEntries: 10))
         disk.disk.move(disk.segments.path(2), to: nil)
@@ -58,9 +58,9 @@ import Testing
         #expect(set.slices(from: 11, through: 30).isEmpty)
     }
 
-    @Test func `the last segments that fit into a number of bytes are found`() async throws {
+    @Test func `the newest segments that fit into a byte limit are found`() async throws {
         let disk = try await SegmentDisk.make()
-        // Of 60 bytes each.
+        // Each entry has 60 bytes, so each segment has 600 bytes of entries.
         try await disk.write(1...30, term: 1, number: 1, limits: SegmentLimits(maxEntries: 10))
         let set = try await disk.load().set
         #expect(set.start(ofBytes: 599, through: 30) == 31)
@@ -70,7 +70,7 @@ import Testing
         #expect(set.start(ofBytes: 5_000, through: 30) == 1)
     }
 
-    @Test func `segments without live entries below a snapshot can be deleted`() async throws {
+    @Test func `segments that a snapshot covers can be deleted if none of their entries is needed`() async throws {
         let disk = try await SegmentDisk.make()
         try await disk.write(1...30, term: 1, number: 1, limits: SegmentLimits(maxEntries: 10))
         var set = try await disk.load().set
@@ -85,23 +85,24 @@ import Testing
         #expect(set.lastIndex(behind: 20) == 30)
     }
 
-    @Test func `a segment stays while it hides entries of an older one`() async throws {
+    @Test func `a segment is kept while it hides overwritten entries of an older segment`() async throws {
         let disk = try await SegmentDisk.make()
         try await disk.write(1...10, term: 1, number: 1)
         try await disk.write(6...7, term: 2, number: 2)
         var set = try await disk.load().set
-        // Without the second segment, the first would show 8 to 10 again, which were never committed.
+        // Without the second segment, entries 8 to 10 of the first segment would become visible again, although they
+        // were never committed.
         #expect(set.disposable(through: 7, live: LiveIndexes([2])).isEmpty)
         #expect(set.disposable(through: 7, live: LiveIndexes()) == [1])
         set.remove(numbers: [1])
         #expect(set.disposable(through: 7, live: LiveIndexes()) == [2])
-        // When a third segment hides these entries, the second can be deleted.
+        // Once a third segment hides entries 8 to 10, the second segment can be deleted.
         var other = try await disk.load().set
         _ = other.add(try await disk.write(8...20, term: 2, number: 3)[0])
         #expect(other.disposable(through: 7, live: LiveIndexes([2])) == [2])
     }
 
-    @Test func `segments with few live entries and many small ones are rewritten`() async throws {
+    @Test func `adjacent segments with few needed entries are grouped for compaction`() async throws {
         let disk = try await SegmentDisk.make()
         for number in 1...4 as ClosedRange<UInt64> {
             try await disk.write(number * 1_000 - 999...number * 1_000, term: 1, number: number, limits: limits)
@@ -115,13 +116,13 @@ import Testing
         #expect(numbers(few, 2_500, limits) == [[1, 2]])
         #expect(numbers(few, 4_000, SegmentLimits(maxBytes: 60_000, maxEntries: 2)) == [[1, 2], [3, 4]])
         #expect(numbers(LiveIndexes(), 4_000, limits).isEmpty)
-        // A segment with many live entries in between stays.
+        // A segment whose entries are all needed is not rewritten, and splits the group in two.
         let full = LiveIndexes([5, 2_001, 3_999].map { LogIndex($0) } + (1_001...2_000).map { LogIndex($0) })
         #expect(numbers(full, 4_000, limits) == [[1], [3, 4]])
         #expect(numbers(LiveIndexes((1...4_000).map { LogIndex($0) }), 4_000, limits).isEmpty)
     }
 
-    @Test func `small segments are rewritten only if there are many`() async throws {
+    @Test func `small segments are merged only if there are at least eight of them`() async throws {
         let disk = try await SegmentDisk.make()
         let live = LiveIndexes((1...80).map { LogIndex($0) })
         var set = SegmentSet(uid: SegmentDisk.uid)
@@ -133,9 +134,9 @@ import Testing
         #expect(groups.map(\.segments.count) == [8])
     }
 
-    /// A snapshot has replaced the beginning of a log whose end was kept. So segments of adjacent age are not adjacent
-    /// in the log.
-    @Test func `segments with visible entries of others in between are not merged`() async throws {
+    /// A received snapshot has replaced the beginning of the Raft log, and the end of the log was kept. Segments that
+    /// are adjacent by age are therefore not adjacent by log index.
+    @Test func `segments are not merged if another segment's entries lie between them`() async throws {
         let disk = try await SegmentDisk.make()
         try await disk.write(1...100, term: 1, number: 1)
         var sequence = SegmentWriter(disk.segments).begin(installing: 80, term: 1, from: 2, salt: 1)

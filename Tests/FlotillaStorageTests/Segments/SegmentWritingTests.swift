@@ -24,12 +24,12 @@ import Testing
         #expect(await disk.reader.entry(at: 51, in: segment) == .missing)
     }
 
-    @Test func `many entries are split by number and by size`() async throws {
+    @Test func `entries are split into several segments by entry count and by size`() async throws {
         let disk = try await SegmentDisk.make()
         let byNumber = try await disk.write(1...25, term: 1, number: 1, limits: SegmentLimits(maxEntries: 10))
         #expect(byNumber.map(\.count) == [10, 10, 5])
         #expect(byNumber.map(\.number) == [1, 2, 3])
-        // Entries of 60 bytes. One that exceeds the limit gets its own segment.
+        // Most entries have 60 bytes. Entry 31 exceeds the size limit, so it gets its own segment.
         let regions = [
             SegmentDisk.region(26...30, term: 1), SegmentDisk.region(31...31, term: 2, body: 500),
             SegmentDisk.region(32...35, term: 2),
@@ -49,10 +49,11 @@ import Testing
         #expect(loaded.set.terms(behind: 32) == [Segment.TermRun(first: 33, term: 2)])
     }
 
-    @Test func `of the entries that a snapshot covers, only those that it needs and the last are written`() async throws
+    @Test func `a flush of entries that a snapshot covers writes only needed entries and the last`() async throws
     {
         let disk = try await SegmentDisk.make()
-        // Truncated entries are hidden, even if no entries are written in their place.
+        // Write older entries first. The flush must hide entries 11 to 20, although it writes no entries at those
+        // indexes.
         try await disk.write(1...20, term: 1, number: 1)
         let regions = [SegmentDisk.region(11...30, term: 2), SegmentDisk.region(31...40, term: 2)]
         let written = try await SegmentWriter(disk.segments, limits: SegmentLimits(maxEntries: 2)).write(
@@ -79,7 +80,7 @@ import Testing
         #expect(try await disk.log(loaded.set) == expected)
     }
 
-    @Test func `configurations are known without reading entries`() async throws {
+    @Test func `a segment's configurations are available without reading its entries`() async throws {
         let disk = try await SegmentDisk.make()
         var bytes = Sample.entryBytes(1...2, term: 1)
         var body = ByteBuffer()
@@ -93,7 +94,7 @@ import Testing
         #expect(try await disk.load().set.configurations(behind: 3).isEmpty)
     }
 
-    @Test func `the entries of a snapshot can be sparse`() async throws {
+    @Test func `the entries received with a snapshot can have gaps between their indexes`() async throws {
         let disk = try await SegmentDisk.make()
         let writer = SegmentWriter(disk.segments, limits: SegmentLimits(maxEntries: 3))
         var sequence = writer.begin(installing: 100, term: 7, from: 1, salt: 4)
@@ -146,7 +147,7 @@ import Testing
         #expect(try await empty.finish().isEmpty)
     }
 
-    @Test func `invalid limits are rejected`() {
+    @Test func `invalid segment limits are rejected`() {
         #expect(throws: Never.self) { try SegmentLimits().validate() }
         for limits in [
             SegmentLimits(maxEntries: 0), SegmentLimits(maxEntries: 1 << 25), SegmentLimits(maxBytes: 39),
@@ -156,7 +157,7 @@ import Testing
         }
     }
 
-    @Test func `a long segment is written to the disk step by step`() async throws {
+    @Test func `a long segment is written out to the disk incrementally before the final sync`() async throws {
         let disk = try await SegmentDisk.make()
         try await disk.write(1...50, term: 1, number: 1, body: 20_000)
         let journal = disk.disk.journal
@@ -166,15 +167,15 @@ import Testing
                 .compactMap { Int($0) }.reduce(0, +)
         }
         #expect(sum("write") > 1_000_000)
-        // At most the last chunk and the header are left for the sync.
+        // At most the last buffer of entries and the header may remain for the final sync to write.
         #expect(sum("out") > sum("write") - 140_000)
     }
 
     @Test(arguments: ["write", "write out", "sync", "rename", "sync directory", "open", "close"])
-    func `an error leaves no file`(operation: String) async throws {
+    func `a failed segment write leaves no file`(operation: String) async throws {
         let disk = try await SegmentDisk.make()
         let suffix = operation == "sync directory" ? SegmentDisk.directory : ".tmp"
-        // The most frequent error is a full disk, 28.
+        // Use error 28 (`ENOSPC`), because a full disk is the most common failure.
         disk.disk.fail(operation, on: suffix, errno: 28, once: true)
         let limits = SegmentLimits(maxEntries: 4)
         let error = await #expect(throws: StorageError.self) {
@@ -188,7 +189,7 @@ import Testing
     }
 
     /// Old segments must stay readable, so any change of the format must be intended.
-    @Test func `a small segment is written as it always was`() async throws {
+    @Test func `a small segment is written with exactly the expected bytes`() async throws {
         let disk = try await SegmentDisk.make()
         var sequence = SegmentWriter(disk.segments).begin(installing: 9, term: 2, from: 3, salt: 0x1234)
         for index in [4, 9] as [UInt64] { try await sequence.append(Sample.entryBytes(index...index, term: index / 4)) }
@@ -205,7 +206,7 @@ import Testing
         #expect(Self.hexadecimal(bytes[4_216..<bytes.count - 160]) == Self.golden.last)
     }
 
-    /// The header and the index.
+    /// The expected header and index of the segment, in hexadecimal.
     private static let golden: [String] = [
         "464c4f54534547000100000003000000cdab000000000000010000000000000003000000000000000300000000000000"
             + "341200000000000004000000000000000900000000000000020000007800000078100000000000006400000000000000"

@@ -4,7 +4,7 @@ import Testing
 
 @testable import FlotillaStorage
 
-/// The data that is kept of deleted servers.
+/// Tests the data that a node keeps of deleted members.
 @Suite struct DiscardedServerTests {
     /// 2026-12-23, 12:00.
     private static let noon: UInt64 = 1_798_027_200 * 1_000_000_000
@@ -38,7 +38,7 @@ import Testing
         try await DiscardedFiles(of: DoctorDisk.path, files: disk.files).all(report)
     }
 
-    @Test func `a deleted server is kept with all its data`() async throws {
+    @Test func `all data of a deleted member is kept and can be read`() async throws {
         for server in servers {
             try await delete(server)
             #expect(try await !disk.files.list("\(DoctorDisk.path)/servers").contains("\(server.creation.uid)"))
@@ -69,7 +69,7 @@ import Testing
         }
     }
 
-    @Test func `missing data of a deleted server is reported`() async throws {
+    @Test func `missing data of a deleted member is reported`() async throws {
         try await delete(servers[0])
         let path = try #require(try await kept().first).path
         try await disk.files.removeIfThere("\(path)/entries")
@@ -78,8 +78,9 @@ import Testing
         #expect(found.lastIndex == servers[0].table.firstIndex.previous)
     }
 
-    /// The disk had no room for the snapshot, and none to delete the entries that had come with it.
-    @Test func `entries of a snapshot that never came hide none of a deleted server`() async throws {
+    /// Simulates a full disk that could neither store a received snapshot nor delete the segments that were received
+    /// with the snapshot.
+    @Test func `segments of an incomplete snapshot transfer don't hide a deleted member's entries`() async throws {
         let (server, uid) = (servers[0], servers[0].creation.uid)
         let segments = SegmentFiles(directory: DoctorDisk.servers(1), uid: uid, files: disk.files)
         var sequence = SegmentWriter(segments).begin(installing: 10_000, term: 9, from: 50, salt: 1)
@@ -91,14 +92,14 @@ import Testing
         #expect(try await found.entries(from: server.snapshot.index.next).readableBytes > 0)
     }
 
-    @Test func `a server that is being restored is not deleted`() async throws {
+    @Test func `a deleted member's data is not removed while it is being restored`() async throws {
         for server in servers { try await delete(server) }
         let restored = try await DiscardedServer(in: try #require(try await kept().first).path, files: disk.files)
         try await tidy(now: Self.noon, days: 0)
         #expect(try await kept().map(\.path) == [restored.path])
     }
 
-    @Test func `servers are deleted after the given number of days`() async throws {
+    @Test func `the data of deleted members is removed after the retention period`() async throws {
         try await delete(servers[0])
         try await disk.files.durablyMakeDirectory("\(DoctorDisk.path)/discarded/mine")
         try await delete(servers[1], at: Self.noon + 2 * Self.day)
@@ -112,8 +113,8 @@ import Testing
         )
     }
 
-    /// Somebody may have packed one of them where it lies.
-    @Test func `a file beside kept servers does not keep them from being deleted`() async throws {
+    /// For example, an operator may have created an archive of a member's directory next to that directory.
+    @Test func `an unrelated file does not prevent the removal of deleted members' data`() async throws {
         for server in servers { try await delete(server) }
         let day = "\(DoctorDisk.path)/discarded/2026-12-23"
         disk.disk.add("\(day)/0.tgz", [1])
@@ -122,7 +123,7 @@ import Testing
         #expect(disk.disk.names(in: day) == ["0.tgz"])
     }
 
-    @Test func `a kept server that can't be read does not keep others from being deleted`() async throws {
+    @Test func `an unreadable directory does not prevent the removal of other members' data`() async throws {
         for server in servers { try await delete(server) }
         disk.disk.fail("list", on: "\(servers[0].creation.uid)", errno: 5)
         await #expect(throws: StorageError.self) { try await tidy(now: Self.noon + 8 * Self.day) }
@@ -130,9 +131,10 @@ import Testing
         #expect(try await kept().map(\.creation) == [servers[0].creation])
     }
 
-    @Test func `a file beside the days does not keep servers from being listed`() async throws {
+    @Test func `an unrelated file does not prevent deleted members from being listed`() async throws {
         try await delete(servers[0])
-        // It is no directory, which the disk in memory does not say.
+        // Inject error 20 (`ENOTDIR`), because the in-memory file system does not report it when a regular file is
+        // listed.
         disk.disk.add("\(DoctorDisk.path)/discarded/0.tgz", [1])
         disk.disk.fail("list", on: "0.tgz", errno: 20)
         var errors: [StorageError] = []
@@ -140,14 +142,14 @@ import Testing
         #expect(found.count == 1 && errors.count == 1)
     }
 
-    /// From 213,504 days on, their nanoseconds exceed 64 bits.
-    @Test func `servers are kept for any number of days`() async throws {
+    /// A period of 213,504 days or more overflows 64 bits when converted to nanoseconds.
+    @Test func `a very long retention period does not overflow`() async throws {
         try await delete(servers[0])
         for days in [213_504, .max] { try await tidy(now: Self.noon + Self.day, days: days) }
         #expect(try await kept().count == 1)
     }
 
-    @Test func `nothing is kept where less than a fifth of the disk is free`() async throws {
+    @Test func `no deleted member's data is kept if less than a fifth of the disk is free`() async throws {
         try await delete(servers[0])
         disk.disk.leave(percentFree: 19)
         try await delete(servers[1])
@@ -157,7 +159,7 @@ import Testing
         #expect(try await kept().isEmpty)
     }
 
-    @Test func `if the disk becomes full, nothing is kept and the server is still deleted`() async throws {
+    @Test func `if the disk becomes full, the member is deleted without keeping its data`() async throws {
         disk.disk.fail("write", on: "/entries", errno: 28)
         try await delete(servers[0])
         #expect(try await kept().isEmpty)
@@ -168,11 +170,11 @@ import Testing
         (0, "1970-01-01"), (951_782_400, "2000-02-29"), (1_709_251_199, "2024-02-29"), (1_709_251_200, "2024-03-01"),
         (4_107_542_399, "2100-02-28"), (4_107_542_400, "2100-03-01"), (1_798_761_599, "2026-12-31"),
     ])
-    func `a time has its date in the calendar`(seconds: UInt64, day: String) {
+    func `a timestamp is converted to the correct UTC date`(seconds: UInt64, day: String) {
         #expect(DiscardedFiles.day(of: seconds * 1_000_000_000) == day)
     }
 
-    @Test func `a damaged file and a newer format are reported`() async throws {
+    @Test func `a deleted member's metadata file is reported if it is corrupted or too new`() async throws {
         try await delete(servers[0])
         let path = try #require(try await kept().first).path
         for (offset, code) in [(20, StorageError.Code.corrupt), (8, .version)] {

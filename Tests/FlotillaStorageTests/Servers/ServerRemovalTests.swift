@@ -2,7 +2,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
-/// The files of a deleted server are deleted, even if the process ends in between.
+/// Checks that the files of a deleted member are eventually removed, even if the process crashes during the removal.
 @Suite struct ServerRemovalTests {
     private func recover(_ disk: MemoryDisk) async throws -> RecoveredNode {
         try await Recovery.run(
@@ -15,7 +15,7 @@ import Testing
         return (try? outcome.result.get()) != nil
     }
 
-    @Test func `after a crash at any operation the next start removes the rest`() async throws {
+    @Test func `after a crash while deleting a member, the next startup finds the remaining files`() async throws {
         let start = MemoryDisk(copying: try await DoctorDisk.make().disk)
         let log = try await TestLog(on: start.disk, start: try await recover(start).start)
         await log.write(.serverDeleted(Sample.uid(1), Sample.clusterID, index: 1, term: 1))

@@ -5,14 +5,14 @@ import Testing
 
 @testable import FlotillaStorage
 
-/// Background jobs on the files of a server.
+/// Tests the background jobs that `StorageWorker` runs on a member's files.
 @Suite struct StorageWorkerTests {
     private func run(_ work: StorageJob.Work, on disk: SegmentDisk) async throws -> StorageOutcome.Value {
         let worker = StorageWorker(dataDirectory: "", files: disk.files)
         return try await worker.run(StorageJob(number: 1, server: SegmentDisk.uid, work: work)).result.get()
     }
 
-    @Test func `all entries are written if the snapshot that should name the needed ones can't be read`() async throws {
+    @Test func `a flush writes all entries if the snapshot that lists needed entries is unreadable`() async throws {
         let disk = try await SegmentDisk.make()
         var order = FlushOrder([SegmentDisk.region(6...8, term: 1)], number: 1, salt: 1)
         order.thinned = [SegmentDisk.region(1...5, term: 1)]
@@ -28,7 +28,7 @@ import Testing
         #expect(try await disk.load().set.lastIndex(behind: .zero) == 8)
     }
 
-    @Test func `the checksum of a state does not depend on its pieces`() async throws {
+    @Test func `the checksum of a state does not depend on how the state is divided into blocks`() async throws {
         struct Broken: Error {}
         let disk = try await SegmentDisk.make()
         func checksum(_ pieces: [String?], sessions: [String] = []) async throws -> UInt32? {
@@ -52,7 +52,7 @@ import Testing
 
     @Test func `a look-up stops at the size limit, but not before the minimum number of entries`() async throws {
         let disk = try await SegmentDisk.make()
-        // Of 60 bytes each.
+        // Each entry has 60 bytes.
         let segment = try await disk.write(1...10, term: 1, number: 1)[0]
         let wanted = (1...10 as ClosedRange<UInt64>).map { (index: LogIndex($0), segment: Optional(segment)) }
         for (maxBytes, least, count) in [(100, 1, 2), (100, 5, 5), (10_000, 1, 10)] {
@@ -67,8 +67,8 @@ import Testing
         }
     }
 
-    /// Forty entries in four segments, of which a snapshot needs three each. The needed entries of two segments don't fit
-    /// into one.
+    /// Creates forty entries in four segments, and a snapshot that needs three entries of each segment. With the limit
+    /// of four entries that `compact` uses, the needed entries of two segments don't fit into one segment.
     private func compaction() async throws -> (disk: SegmentDisk, order: CompactionOrder) {
         let disk = try await SegmentDisk.make()
         try await disk.write(1...40, term: 1, number: 1, limits: SegmentLimits(maxEntries: 10))
@@ -91,7 +91,7 @@ import Testing
         return outcome
     }
 
-    @Test func `a compaction leaves segments to the next one when it has rewritten enough`() async throws {
+    @Test func `a compaction stops at its byte limit and reports that work remains`() async throws {
         var (disk, order) = try await compaction()
         for (maxBytes, replaced) in [(1, [1]), (1 << 20, [1, 2, 3, 4])] as [(Int, [UInt64])] {
             order.maxBytes = maxBytes
@@ -101,9 +101,10 @@ import Testing
         }
     }
 
-    /// Three of four entries are live, but the fourth has most of the bytes.
+    /// Three of the segment's four entries are still needed, so only the size of the fourth entry decides whether the
+    /// segment is rewritten.
     @Test(arguments: [(dead: 5_000, isRewritten: true), (dead: 20, isRewritten: false)])
-    func `a segment is rewritten by the bytes that are dead in it`(dead: Int, isRewritten: Bool) async throws {
+    func `a segment is rewritten based on its unneeded bytes`(dead: Int, isRewritten: Bool) async throws {
         var (disk, order) = try await compaction()
         let regions = [SegmentDisk.region(41...43, term: 1), SegmentDisk.region(44...44, term: 1, body: dead)]
         _ = try await SegmentWriter(disk.segments).write(regions, from: 5, salt: 5)
@@ -113,7 +114,7 @@ import Testing
         #expect(try await compact(order, on: disk).written.map(\.count) == (isRewritten ? [3] : []))
     }
 
-    @Test func `a compaction keeps the entries of a pinned snapshot, and drops the others`() async throws {
+    @Test func `a compaction keeps the entries needed by an older snapshot that is being read`() async throws {
         var (disk, order) = try await compaction()
         order.pinned = [order.snapshot]
         order.snapshot = try await SnapshotWriter(directory: order.snapshot.directory, files: disk.files)
@@ -121,7 +122,7 @@ import Testing
         #expect(try await compact(order, on: disk).written.map(\.count) == [3, 3, 3, 4])
     }
 
-    @Test func `the other segments of a group are rewritten without a damaged one`() async throws {
+    @Test func `a compaction skips a corrupted segment and merges the other segments`() async throws {
         let (whole, order) = try await compaction()
         let disk = whole.changed(2) { $0[4_096 + 50] ^= 1 }
         let worker = StorageWorker(dataDirectory: "", files: disk.files)
@@ -129,7 +130,7 @@ import Testing
         #expect(outcome.needless == [1, 3, 4] && outcome.failure?.code == .corrupt)
     }
 
-    @Test func `nothing is written for a suspect segment that is still damaged`() async throws {
+    @Test func `a compaction writes nothing if a previously unreadable segment is still corrupted`() async throws {
         var (whole, order) = try await compaction()
         let disk = whole.changed(1) { $0[4_096 + 50] ^= 1 }
         disk.disk.fail("open", on: ".tmp", errno: 28)
@@ -137,7 +138,7 @@ import Testing
         #expect(try await compact(order, on: disk).failure?.code == .corrupt)
     }
 
-    @Test func `a damaged segment does not keep those behind it from being compacted`() async throws {
+    @Test func `a corrupted segment does not prevent later segments from being compacted`() async throws {
         let (whole, order) = try await compaction()
         let disk = whole.changed(2) { $0[SegmentFormat.entriesOffset + 50] ^= 1 }
         let outcome = try await compact(order, on: disk)
@@ -145,15 +146,15 @@ import Testing
         #expect(outcome.failure?.damages.map(\.entries) == [11...11])
     }
 
-    @Test func `a compaction ends where the disk is full`() async throws {
+    @Test func `a compaction stops when the disk is full`() async throws {
         let (disk, order) = try await compaction()
         disk.disk.fail("write", on: ".tmp", errno: 28, once: true)
         let outcome = try await compact(order, on: disk)
         #expect(outcome.needless.isEmpty && outcome.failure?.cause?.isOutOfSpace == true)
     }
 
-    /// The node must know: it ends after a failed write (5 is EIO), and tries again when the disk is full (28 is ENOSPC).
-    @Test(arguments: [5, 28] as [Int32]) func `a failed write is reported though a segment before it is damaged`(
+    /// The node needs the write error, because it exits after error 5 (`EIO`) and retries after error 28 (`ENOSPC`).
+    @Test(arguments: [5, 28] as [Int32]) func `a write error is reported in preference to earlier corruption`(
         errno: Int32
     ) async throws {
         let (whole, order) = try await compaction()

@@ -3,9 +3,10 @@ import FlotillaWire
 import NIOCore
 import Testing
 
-/// The disk stops after each operation in turn, and again after each operation of the following start.
+/// Simulates a crash after each file operation of a snapshot job in turn, and again after each file operation of the
+/// following startup.
 @Suite struct SnapshotCrashTests {
-    /// Which data that was not synced is lost in the crash.
+    /// The kind of crash, which determines which unsynced data is lost.
     private enum Crash: CaseIterable {
         case processKilled
         case powerLost
@@ -36,7 +37,8 @@ import Testing
 
     /// Interrupts a job after each of its operations.
     ///
-    /// - Parameter allowed: the names that may exist afterwards. The last ones are those after a successful job.
+    /// - Parameter allowed: the lists of file names that may exist after a crash. The last list is the result of a
+    ///   successful job.
     private func crashEverywhere(
         _ start: SnapshotDisk, allowed: [[String]], _ job: (SnapshotDisk) async throws -> Void
     ) async throws {
@@ -53,11 +55,12 @@ import Testing
             if isDone { break }
             operations += 1
         }
-        // A job with fewer operations would not really have been interrupted.
+        // Check that the job has at least two operations. Otherwise the test would never have interrupted it midway.
         #expect(operations >= 2)
     }
 
-    /// Starts with a crash after each operation, then without any.
+    /// Loads the snapshots repeatedly, crashing after each file operation in turn, until loading completes. Checks the
+    /// files after each attempt.
     private func startAgain(
         _ crashed: SnapshotDisk, allowed: [[String]], _ comment: Comment
     ) async throws {
@@ -68,14 +71,16 @@ import Testing
             var isDone = true
             do { _ = try await disk.load() } catch { isDone = false }
             for crash in Crash.allCases {
-                // An interrupted start has not used the files that it found.
+                // An interrupted startup has not relied on the files that it found, so any allowed state may remain.
+                // After a completed startup, the files must not change.
                 try await check(crash.strike(disk), allowed: isDone ? [names] : allowed, comment)
             }
             if isDone { break }
         }
     }
 
-    /// All existing files are complete.
+    /// Checks that every snapshot file on the disk is complete and that the file names are allowed. Returns the file
+    /// names.
     @discardableResult
     private func check(_ disk: SnapshotDisk, allowed: [[String]], _ comment: Comment) async throws -> [String] {
         let (set, damages) = try await disk.load()
@@ -86,14 +91,14 @@ import Testing
         }
         #expect(disk.names == (set.snapshots + set.checkpoints).map(\.name).sorted(), comment)
         #expect(allowed.contains(disk.names), comment)
-        // A file that was found once must never disappear.
+        // A file that loading has found must survive a later power failure.
         disk.disk.losePower()
         #expect(try await disk.load().set == set, comment)
         return disk.names
     }
 
     @Test(arguments: [SnapshotKind.snapshot, .checkpoint])
-    func `after a crash a written file is complete or missing`(kind: SnapshotKind) async throws {
+    func `after a crash, a new snapshot file is complete or missing`(kind: SnapshotKind) async throws {
         let disk = try await start()
         let done = SnapshotDisk(copying: disk)
         _ = try await done.write(kind, at: 40, pieces: pieces, live: live)
@@ -102,14 +107,14 @@ import Testing
         }
     }
 
-    @Test func `after a crash a replaced file is the old or the new one`() async throws {
+    @Test func `after a crash, an overwritten snapshot is either the old or the new file`() async throws {
         let disk = try await start()
         try await crashEverywhere(disk, allowed: [disk.names]) { disk in
             _ = try await disk.write(at: 10, pieces: pieces, live: live, salt: 99)
         }
     }
 
-    @Test func `after a crash a promoted file is a checkpoint or a snapshot`() async throws {
+    @Test func `after a crash during a promotion, either the checkpoint or the snapshot exists`() async throws {
         let disk = try await start()
         let checkpoint = try #require(try await disk.load().set.newestCheckpoint(atOrBelow: 25))
         let done = SnapshotDisk(copying: disk)
@@ -120,7 +125,7 @@ import Testing
         }
     }
 
-    @Test func `files are deleted one by one, in order`() async throws {
+    @Test func `obsolete snapshot files are deleted one at a time, in order`() async throws {
         let disk = try await start()
         _ = try await disk.write(at: 50, pieces: pieces, live: live)
         let obsolete = try await disk.load().set.obsolete()
@@ -142,7 +147,7 @@ import Testing
         }
     }
 
-    @Test func `a snapshot that is received and abandoned leaves nothing`() async throws {
+    @Test func `a received snapshot that is abandoned leaves no file`() async throws {
         let disk = try await start()
         let sender = try await SnapshotDisk()
         let file = try await sender.write(at: 60, pieces: pieces, live: live)

@@ -4,7 +4,7 @@ import Glibc
 import NIOCore
 import Testing
 
-/// No change in a snapshot file is ever accepted.
+/// Checks that every change to a snapshot file is detected.
 @Suite struct SnapshotDamageTests {
     private let pieces = Sample.pieces(40, 0, 40, 300)
     private let live = Sample.live([3, 50, 100])
@@ -14,7 +14,8 @@ import Testing
         return (disk, try await disk.write(pieces: pieces, live: live))
     }
 
-    /// Loads and reads a changed file. At least one of the two must fail, and only with damage in this file.
+    /// Checks that reading a changed snapshot file fails with `code`, that any corruption report names this file, and
+    /// that loading the directory gives a consistent result.
     @discardableResult
     private func expectRefused(
         _ disk: SnapshotDisk, _ file: SnapshotFile, _ comment: Comment, code: StorageError.Code = .corrupt
@@ -35,7 +36,7 @@ import Testing
         return error
     }
 
-    @Test func `a flipped bit in any byte is detected`() async throws {
+    @Test func `a flipped bit in any byte of a snapshot is detected`() async throws {
         let (disk, file) = try await small()
         for place in 0..<Int(file.bytes) {
             for bit in [UInt8(place % 8), UInt8(place / 8 % 8)] {
@@ -46,7 +47,7 @@ import Testing
         }
     }
 
-    @Test func `a file that is truncated anywhere is detected`() async throws {
+    @Test func `a snapshot file that is truncated anywhere is detected`() async throws {
         let (disk, file) = try await small()
         for length in 0..<Int(file.bytes) {
             await expectRefused(
@@ -65,7 +66,7 @@ import Testing
         await expectRefused(disk.changed(file) { $0 += $0[($0.count - 64)...] }, file, "the end twice")
     }
 
-    @Test func `zeros at any place are detected`() async throws {
+    @Test func `zeroed bytes anywhere in a snapshot are detected`() async throws {
         let (disk, file) = try await small()
         let bytes = disk.disk.contents(file.path)
         for start in stride(from: 0, to: bytes.count, by: 16) {
@@ -76,10 +77,10 @@ import Testing
         }
     }
 
-    @Test func `swapped blocks are detected`() async throws {
+    @Test func `swapped snapshot blocks are detected`() async throws {
         let (disk, file) = try await small()
         let blocks = Blocks(disk.disk.contents(file.path))
-        // The first and the third piece of state have the same length. The live indexes come before them.
+        // Swap the first and the third block of state, which have the same length. Block 0 holds the live indexes.
         let first = blocks.ranges[1]
         let third = blocks.ranges[3]
         #expect(first.count == third.count)
@@ -98,9 +99,10 @@ import Testing
         }
     }
 
-    @Test func `blocks of another file are rejected, even at the same place`() async throws {
+    @Test func `blocks from another snapshot file are rejected, even at the same offset`() async throws {
         let (disk, file) = try await small()
-        // The same snapshot with another salt, and one that differs only in its term.
+        // Take the foreign blocks from two files: the same snapshot with another salt, and a snapshot that differs only
+        // in its term.
         let again = try await SnapshotDisk().write(pieces: pieces, live: live, salt: 0x5a18)
         #expect(again == file)
         let other = try await SnapshotDisk()
@@ -118,7 +120,7 @@ import Testing
         }
     }
 
-    @Test func `a snapshot with another name is rejected`() async throws {
+    @Test func `a snapshot whose file name does not match its metadata is rejected`() async throws {
         let (disk, file) = try await small()
         let names = [
             "snapshot-0000000000000065-0000000000000007.snap", "checkpoint-0000000000000064-0000000000000008.snap",
@@ -143,7 +145,7 @@ import Testing
         #expect(set.newestSnapshot == nil && damages.map(\.kind) == [.fileHeader])
     }
 
-    @Test func `another major version is rejected, and not taken for damage`() async throws {
+    @Test func `an unknown major version is reported as a version error, not as corruption`() async throws {
         let (disk, file) = try await small()
         let newer = disk.changed(file) { bytes in
             bytes[8] = 2
@@ -155,7 +157,7 @@ import Testing
         #expect(error?.code == .version)
     }
 
-    @Test func `files with other names are left alone`() async throws {
+    @Test func `loading ignores and keeps files that are not named like snapshots`() async throws {
         let disk = try await SnapshotDisk()
         let memory = AlignedMemory(capacity: 1)
         let names = [
@@ -170,7 +172,7 @@ import Testing
         #expect(disk.names == names.sorted())
     }
 
-    @Test func `a damaged snapshot does not hide the others`() async throws {
+    @Test func `a corrupted snapshot does not prevent other snapshots from being loaded`() async throws {
         let disk = try await SnapshotDisk()
         let old = try await disk.write(at: 10)
         let damaged = try await disk.write(at: 20)
@@ -183,7 +185,7 @@ import Testing
     }
 }
 
-/// The places of a file's blocks.
+/// The byte ranges of the blocks in a snapshot file.
 struct Blocks {
     private(set) var ranges: [Range<Int>] = []
 

@@ -4,7 +4,7 @@ import Testing
 
 @testable import FlotillaStorage
 
-/// A snapshot as a stream of bytes, without a file.
+/// Tests encoding and decoding a snapshot as a stream of bytes, without a file.
 @Suite struct SnapshotDecoderTests {
     private struct Decoded: Equatable {
         var metadata: SnapshotMetadata?
@@ -41,7 +41,7 @@ import Testing
         return decoded
     }
 
-    @Test(arguments: [1, 7, 1_000, 1 << 20]) func `a snapshot is decoded from parts of any length`(
+    @Test(arguments: [1, 7, 1_000, 1 << 20]) func `a snapshot is decoded from chunks of any length`(
         parts: Int
     ) async throws {
         let pieces = Sample.pieces(0, 5, 3_000, 70_000)
@@ -68,7 +68,7 @@ import Testing
         #expect(throws: StorageError.self) { try decode(whole + [0], parts: 64, length: whole.count) }
     }
 
-    @Test func `a snapshot is encoded again for another cluster`() async throws {
+    @Test func `a decoded snapshot can be re-encoded for another cluster`() async throws {
         let whole = try await bytes(pieces: Sample.pieces(5, 40, 70_000), live: Sample.live([4, 9]))
         let old = try decode(whole, parts: 1_000)
         var metadata = Sample.metadata(100, term: 7)
@@ -82,7 +82,7 @@ import Testing
         #expect(new.metadata == metadata && new.pieces == old.pieces && new.live == old.live)
     }
 
-    @Test func `sequences of indexes differ where an index does`() {
+    @Test func `two index sequences are equal only if they contain the same indexes`() {
         func sequence(_ indexes: [LogIndex]) -> IndexSequence {
             var sequence = IndexSequence()
             for index in indexes { sequence.append(index) }

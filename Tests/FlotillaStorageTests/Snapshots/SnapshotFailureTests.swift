@@ -5,7 +5,7 @@ import NIOCore
 import Synchronization
 import Testing
 
-/// Full disks, failing disks, failing sources, and cancelled writes.
+/// Tests snapshots with a full disk, a failing disk, a state machine that fails to serialize, and cancellation.
 @Suite struct SnapshotFailureTests {
     private let pieces = Sample.pieces(1_200_000, 800_000, 900_000)
     private let temporary = ".snap.tmp"
@@ -25,11 +25,11 @@ import Testing
         #expect(disk.names == ["snapshot-0000000000000005-0000000000000007.snap"], comment)
         let (set, damages) = try await disk.load()
         #expect(set.snapshots.map(\.index) == [5] && damages.isEmpty, comment)
-        // The next one must succeed.
+        // Writing the next snapshot must succeed.
         _ = try await disk.write(pieces: pieces)
     }
 
-    @Test func `a disk that is full at any write leaves everything unchanged`() async throws {
+    @Test func `a full disk at any write leaves the existing snapshots unchanged`() async throws {
         let whole = try await start()
         let before = whole.disk.journal.count
         _ = try await whole.write(pieces: pieces)
@@ -46,7 +46,7 @@ import Testing
     }
 
     @Test(arguments: ["open", "write", "write out", "sync", "close", "rename"])
-    func `a failed operation leaves everything unchanged`(operation: String) async throws {
+    func `a failed file operation leaves the existing snapshots unchanged`(operation: String) async throws {
         let disk = try await start()
         disk.disk.fail(operation, on: temporary, errno: EIO, once: true)
         let error = await #expect(throws: StorageError.self) { try await disk.write(pieces: pieces) }
@@ -61,7 +61,7 @@ import Testing
         #expect(try await disk.load().set.snapshots.map(\.index) == [5, 100])
     }
 
-    @Test func `a source that throws leaves everything unchanged`() async throws {
+    @Test func `an error while serializing the state leaves the existing snapshots unchanged`() async throws {
         for last in 0...3 {
             let disk = try await start()
             var given = 0
@@ -78,9 +78,10 @@ import Testing
         }
     }
 
-    @Test func `a write that is cancelled anywhere leaves everything unchanged`() async throws {
+    @Test func `cancelling a write at any point leaves the existing snapshots unchanged`() async throws {
         let live = Sample.live(Array(1...70_000))
-        // Called before each of two pieces of live indexes and three of state, and before the end.
+        // The writer calls `isCancelled` six times: before each of two blocks of live indexes, before each of three
+        // blocks of state, and before the end.
         for patience in 0..<6 {
             let disk = try await start()
             let asked = Mutex(0)
@@ -102,13 +103,13 @@ import Testing
         }
     }
 
-    @Test func `a failed read is reported, and can be repeated`() async throws {
+    @Test func `a failed snapshot read is reported and can be retried`() async throws {
         let disk = try await SnapshotDisk()
         let file = try await disk.write(pieces: pieces)
         try await SnapshotReader.with(file, files: disk.files) { (reader) async throws(StorageError) in
             for piece in pieces {
                 disk.disk.fail("read", on: ".snap", errno: EIO)
-                // Nothing is read if the bytes are in the buffer.
+                // The call succeeds despite the injected error if the reader has already buffered the block.
                 do throws(StorageError) {
                     let got = try await reader.nextPiece()
                     #expect(got == .state(piece))
@@ -124,7 +125,8 @@ import Testing
             disk.disk.fail("read", on: ".snap", errno: EIO)
             await #expect(throws: StorageError.self) { try await reader.verify() }
             disk.disk.heal()
-            // The second read fails, and then the bytes of the first are requested again.
+            // Fail the second read. The next verification then requests the bytes of the first read again, which must
+            // not come from the overwritten buffer.
             disk.disk.fail("read", on: ".snap", errno: EIO, after: 1)
             await #expect(throws: StorageError.self) { try await reader.verify() }
             disk.disk.heal()
@@ -145,7 +147,7 @@ import Testing
     }
 
     @Test(arguments: ["sync directory", "list", "close", "remove"])
-    func `loading reports a failed operation on the directory, and not damage`(operation: String) async throws {
+    func `loading throws a directory error instead of reporting corruption`(operation: String) async throws {
         let disk = try await start()
         let memory = AlignedMemory(capacity: 1)
         try await disk.files.durablyReplace(
@@ -165,7 +167,7 @@ import Testing
         #expect(set == SnapshotSet(directory: directory) && damages.isEmpty)
     }
 
-    @Test func `a file that becomes shorter while it is read is damage`() async throws {
+    @Test func `a snapshot that is truncated while it is being read is reported as corrupted`() async throws {
         let disk = try await SnapshotDisk()
         let file = try await disk.write(pieces: pieces)
         try await SnapshotReader.with(file, files: disk.files) { (reader) async throws(StorageError) in

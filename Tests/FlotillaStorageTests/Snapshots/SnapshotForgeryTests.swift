@@ -3,7 +3,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
-/// Files with valid checksums and invalid contents.
+/// Tests snapshot files that have valid checksums but invalid contents.
 @Suite struct SnapshotForgeryTests {
     private let state = ByteBuffer(string: "a piece of state")
 
@@ -33,7 +33,7 @@ import Testing
         #expect(disk.disk.contents(file.path) == forge.bytes())
     }
 
-    @Test func `sessions are returned between live indexes and state`() async throws {
+    @Test func `the reader returns the needed log indexes, then the sessions, then the state`() async throws {
         let disk = try await SnapshotDisk()
         let file = try await disk.write()
         let forge = SnapshotForge(
@@ -48,13 +48,13 @@ import Testing
         }
     }
 
-    @Test func `an unknown kind of block means another version`() async throws {
+    @Test func `an unknown block kind is reported as a version error`() async throws {
         let forge = SnapshotForge(Sample.metadata(100, term: 7), [(4, state)], counts: [0, 0, 0, 0])
         let error = await #expect(throws: StorageError.self) { try await read(forge) }
         #expect(error?.code == .version)
     }
 
-    @Test func `blocks in the wrong order are damage`() async throws {
+    @Test func `blocks in the wrong order are reported as corruption`() async throws {
         let metadata = Sample.metadata(100, term: 7)
         await expectDamage(
             SnapshotForge(metadata, [(3, state), (1, live(3))], counts: [1, 0, 1, 1]), .snapshotBlock)
@@ -64,7 +64,7 @@ import Testing
         await expectDamage(SnapshotForge(metadata, [(3, state), (255, state)], counts: [0, 0, 1, 0]), .snapshotBlock)
     }
 
-    @Test func `impossible lengths are damage, and allocate no memory`() async throws {
+    @Test func `impossible lengths are reported as corruption`() async throws {
         for length in [17, 15, 16 + 64, 16 + 65, 1 << 20, (16 << 20) + (64 << 10) + 1, UInt32.max] as [UInt32] {
             var forge = SnapshotForge(Sample.metadata(100, term: 7), [(3, state)], counts: [0, 0, 1, 0])
             forge.claimedLength = (0, length)
@@ -77,7 +77,7 @@ import Testing
         }
     }
 
-    @Test func `invalid live indexes are damage`() async throws {
+    @Test func `an invalid list of needed log indexes is reported as corruption`() async throws {
         let metadata = Sample.metadata(100, term: 7)
         for second in [live(5, 9), live(1), live(101), live(6, .max), live(0), ByteBuffer(), state] {
             await expectDamage(
@@ -85,7 +85,7 @@ import Testing
         }
     }
 
-    @Test func `an end block with wrong counts is damage`() async throws {
+    @Test func `an end block with wrong counts is reported as corruption`() async throws {
         let blocks = [(1, live(4, 5)), (2, state), (3, state), (3, state)] as [(UInt8, ByteBuffer)]
         let right = [1, 1, 2, 2] as [UInt64]
         for place in right.indices {
@@ -107,7 +107,7 @@ import Testing
         await expectDamage(forge, .snapshotEnd)
     }
 
-    @Test func `live indexes are compared with the end block without reading the state`() async throws {
+    @Test func `reading only the needed log indexes still checks them against the end block`() async throws {
         let disk = try await SnapshotDisk()
         let file = try await disk.write()
         for (pieces, indexes) in [(1, 3), (2, 2), (0, 2)] as [(UInt64, UInt64)] {
@@ -123,7 +123,7 @@ import Testing
         }
     }
 
-    @Test func `invalid metadata is damage`() async throws {
+    @Test func `invalid metadata is reported as corruption`() async throws {
         var ahead = Sample.metadata(100, term: 7)
         ahead.configurationIndex = 101
         var alone = Sample.metadata(100, term: 7)

@@ -5,13 +5,13 @@ import Testing
 @Suite struct SnapshotGoldenTests {
     private let golden = GoldenFile("snapshot-1.0")
 
-    @Test func `a small snapshot is written as it always was`() async throws {
+    @Test func `a small snapshot is written exactly as in its golden file`() async throws {
         let disk = try await SnapshotDisk()
         let file = try await disk.write(pieces: Sample.pieces(70, 3), live: Sample.live([2, 3, 99]))
         #expect(try golden.holds(disk.disk.contents(file.path)))
     }
 
-    @Test func `a small snapshot is read as it always was`() async throws {
+    @Test func `a small snapshot is read correctly from its golden file`() async throws {
         let disk = try await SnapshotDisk()
         let file = try await disk.write(pieces: [], live: Sample.live([1]))
         let bytes = try golden.bytes()

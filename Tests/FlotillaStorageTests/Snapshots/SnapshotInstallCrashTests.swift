@@ -3,8 +3,8 @@ import FlotillaWire
 import NIOCore
 import Testing
 
-/// A snapshot is received from another node, and the process ends at any operation. The next start must find the old
-/// state or the new one, completely.
+/// Crashes the process at each file operation while a snapshot is received from another node. The next startup must
+/// find either the complete old state or the complete new state.
 @Suite struct SnapshotInstallCrashTests {
     private let uid = Sample.uid(1)
     private let name = SnapshotName(index: 500, term: 3)
@@ -19,7 +19,8 @@ import Testing
         return try #require(node.servers.first { $0.creation.uid == uid })
     }
 
-    /// A follower whose log ends before the snapshot, and which knows the snapshot's term.
+    /// Creates the disk of a follower whose Raft log ends before the snapshot, and whose current term is the snapshot's
+    /// term.
     private func start() async throws -> MemoryDisk {
         let start = MemoryDisk(copying: try await DoctorDisk.make().disk)
         let node = try await Recovery.run(
@@ -38,7 +39,8 @@ import Testing
         return ByteBuffer(bytes: sender.disk.contents(file.path))
     }
 
-    /// Writes all parts and commits the snapshot. Returns `false` if the disk has stopped.
+    /// Writes all chunks of the snapshot and commits the snapshot. Returns `false` if the simulated crash has
+    /// interrupted the installation.
     private func install(_ bytes: ByteBuffer, on disk: MemoryDisk) async -> Bool {
         let worker = StorageWorker(
             dataDirectory: DoctorDisk.path, limits: SegmentLimits(maxEntries: 2), files: disk.files)
@@ -79,7 +81,7 @@ import Testing
         }
     }
 
-    @Test func `after a crash at any operation, recovery finds the old state or the new one`() async throws {
+    @Test func `after a crash while installing a snapshot, recovery finds the old or the new state`() async throws {
         let start = try await start()
         let bytes = try await sent()
         let old = try await recover(MemoryDisk(copying: start.disk))
@@ -104,7 +106,7 @@ import Testing
                     #expect(server.snapshot == old.snapshot && server.table.lastIndex == old.table.lastIndex, comment)
                     #expect(server.table.byteCount == old.table.byteCount, comment)
                     #expect(server.files?.segments.segments == old.files?.segments.segments, comment)
-                    // No leftover file must disturb a second attempt.
+                    // A second attempt must succeed despite any files that the first attempt has left.
                     #expect(await install(bytes, on: after), comment)
                     try await expectNew(try await recover(after), after, comment)
                 }

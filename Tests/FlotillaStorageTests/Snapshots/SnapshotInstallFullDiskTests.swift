@@ -3,7 +3,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
-/// A snapshot is received from another member, and the disk is full when its name is made durable. The node continues,
+/// Tests a full disk during the directory sync that makes a received snapshot's name durable. The node keeps running,
 /// and is restarted later.
 @Suite struct SnapshotInstallFullDiskTests {
     private let uid = Sample.uid(1)
@@ -35,7 +35,8 @@ import Testing
                 cluster: Sample.clusterID, snapshot: name, position: position, content: content, number: 90, salt: 7)
             _ = try await worker.run(StorageJob(number: 1, server: uid, work: .writeChunk(order))).result.get()
         }
-        // The first sync of the directory is for the entries, the second for the snapshot.
+        // Fail the second directory sync, which is for the snapshot. The first sync is for the segment with the
+        // received entries.
         disk.disk.fail("sync directory", on: "\(uid)", errno: 28, once: true, after: 1)
         let outcome = await worker.run(StorageJob(number: 2, server: uid, work: .commit(name)))
         #expect(throws: StorageError.self) { try outcome.result.get() }

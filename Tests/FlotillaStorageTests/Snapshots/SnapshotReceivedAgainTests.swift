@@ -4,10 +4,10 @@ import NIOCore
 import Synchronization
 import Testing
 
-/// A transfer of a snapshot is given up, and the same snapshot is received again before the disk has removed what had
-/// come of it. Both times the file has the same name.
+/// Tests a snapshot transfer that is abandoned and then restarted before the partial file has been deleted. Both
+/// transfers use the same file name.
 @Suite struct SnapshotReceivedAgainTests {
-    /// Runs jobs on the test's thread, so that the test knows when none can go on.
+    /// An executor that runs jobs on the test's thread, so that the test knows when all jobs are finished or blocked.
     private final class Queue: TaskExecutor {
         private let waiting = Mutex<[UnownedJob]>([])
 
@@ -23,11 +23,11 @@ import Testing
         }
     }
 
-    /// A disk that may take long to remove one file.
+    /// A file system that can delay one file deletion until the test releases it.
     private final class SlowDisk: FileSystem {
         private enum State {
             case fast
-            /// The next removal will take long.
+            /// The next file deletion will be delayed until `letGo` is called.
             case armed
             case holding(FileOperation, token: UInt64)
         }
@@ -47,9 +47,9 @@ import Testing
 
         func holdNextRemoval() { state.withLock { $0 = .armed } }
 
-        /// Removes the file now.
+        /// Performs the delayed file deletion.
         ///
-        /// - Returns: whether there was one to remove.
+        /// - Returns: whether a deletion was waiting.
         func letGo() -> Bool {
             let held = state.withLock { state in
                 defer { state = .fast }
@@ -89,7 +89,7 @@ import Testing
         return Task(executorPreference: queue) { [worker] in await worker.run(job) }
     }
 
-    /// Writes the beginning of the snapshot's file, or all of it.
+    /// Returns a job that writes the first `count` bytes of the snapshot file.
     private func write(_ count: Int) throws -> StorageJob.Work {
         let part = try #require(bytes.getSlice(at: bytes.readerIndex, length: count))
         return .writeChunk(
@@ -98,7 +98,7 @@ import Testing
                 content: .file(bytes: part, length: UInt64(bytes.readableBytes)), number: 90, salt: 7))
     }
 
-    @Test func `what removes the first file leaves the second alone`() async throws {
+    @Test func `the cleanup of an abandoned transfer does not delete the next transfer's file`() async throws {
         let first = start(try write(4_000))
         queue.drain()
         _ = try await first.value.result.get()

@@ -4,7 +4,7 @@ import Glibc
 import NIOCore
 import Testing
 
-/// Receives a snapshot from another node, which may send anything.
+/// Tests receiving a snapshot from another node, including invalid data from that node.
 @Suite struct SnapshotReceiverTests {
     private let incoming = "incoming-0000000000000064-0000000000000007.tmp"
 
@@ -31,7 +31,7 @@ import Testing
             directory: SnapshotDisk.directory, index: 100, term: 7, length: length, limit: limit, files: disk.files)
     }
 
-    @Test func `a snapshot in one part or in many is committed as it was sent`() async throws {
+    @Test func `a snapshot received in one chunk or in many chunks is stored unchanged`() async throws {
         let sent = try await Sent()
         for part in [sent.bytes.count, 65_537, 2_000_000] {
             let disk = try await SnapshotDisk()
@@ -52,7 +52,7 @@ import Testing
         }
     }
 
-    @Test func `gaps and overlaps are ignored, and the result says where to continue`() async throws {
+    @Test func `chunks at the wrong offset are ignored, and the result says where to continue`() async throws {
         let sent = try await Sent()
         let disk = try await SnapshotDisk()
         var receiver = try await begin(disk, length: sent.file.bytes)
@@ -70,7 +70,7 @@ import Testing
         #expect(try await receiver.commit() == sent.file)
     }
 
-    @Test func `a file whose data the disk has lost accepts no more bytes`() async throws {
+    @Test func `the receiver accepts no more bytes after a write to the disk has failed`() async throws {
         let sent = try await Sent()
         let disk = try await SnapshotDisk()
         disk.disk.fail("write out", on: incoming, errno: EIO, once: true)
@@ -86,7 +86,7 @@ import Testing
         #expect(disk.names.isEmpty)
     }
 
-    @Test func `a wrong length is detected`() async throws {
+    @Test func `a snapshot whose length differs from the declared length is rejected`() async throws {
         let sent = try await Sent()
         let disk = try await SnapshotDisk()
         let tooLong = await #expect(throws: StorageError.self) {
@@ -118,7 +118,7 @@ import Testing
         #expect(disk.names.isEmpty)
     }
 
-    @Test func `another snapshot than was announced is rejected`() async throws {
+    @Test func `a snapshot whose cluster, index or term differs from the declared value is rejected`() async throws {
         let others = [
             try await Sent(cluster: ClusterID(high: 1, low: 1)), try await Sent(index: 101), try await Sent(term: 8),
         ]
@@ -136,7 +136,7 @@ import Testing
         }
     }
 
-    @Test func `a changed byte is detected anywhere`() async throws {
+    @Test func `a changed byte anywhere in a received snapshot is detected`() async throws {
         let sender = try await SnapshotDisk()
         let file = try await sender.write(pieces: Sample.pieces(200), live: Sample.live([4, 7]))
         let bytes = sender.disk.contents(file.path)
@@ -152,7 +152,7 @@ import Testing
         }
     }
 
-    @Test func `after a full disk, receiving continues at the same place`() async throws {
+    @Test func `after a full disk, receiving resumes at the same offset`() async throws {
         let sent = try await Sent()
         let disk = try await SnapshotDisk()
         var receiver = try await begin(disk, length: sent.file.bytes)
@@ -168,7 +168,7 @@ import Testing
     }
 
     @Test(arguments: ["sync", "close", "open", "read"])
-    func `a file that failed its verification is never trusted`(operation: String) async throws {
+    func `retrying a failed verification returns the same error`(operation: String) async throws {
         let sent = try await Sent()
         let disk = try await SnapshotDisk()
         var receiver = try await begin(disk, length: sent.file.bytes)
@@ -182,7 +182,7 @@ import Testing
         #expect(disk.names.isEmpty)
     }
 
-    @Test func `an older attempt under the same name is forgotten`() async throws {
+    @Test func `a new transfer replaces the partial file of an earlier transfer`() async throws {
         let sent = try await Sent()
         let disk = try await SnapshotDisk()
         var first = try await begin(disk, length: sent.file.bytes)

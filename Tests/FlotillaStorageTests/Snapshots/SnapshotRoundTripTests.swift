@@ -15,7 +15,7 @@ import Testing
         #expect(contents == SnapshotContents(metadata: Sample.metadata(100, term: 7)))
     }
 
-    @Test func `pieces of all lengths are read back`() async throws {
+    @Test func `state blocks of many different lengths are read back`() async throws {
         let disk = try await SnapshotDisk()
         let lengths = [0, 1, 5, 256 << 10, (1 << 20) - 200, 1 << 20, (1 << 20) + 1, 3 << 20, 0, 70_000]
         let pieces = lengths.flatMap { Sample.pieces($0, 17) }
@@ -25,7 +25,7 @@ import Testing
         #expect(contents.live.isEmpty && file.liveCount == 0)
     }
 
-    @Test func `sessions come before the state`() async throws {
+    @Test func `sessions are stored with the state and read back`() async throws {
         let disk = try await SnapshotDisk()
         let (sessions, state) = (Sample.pieces(300, 70_000), Sample.pieces(10))
         var rest = state[...]
@@ -38,7 +38,7 @@ import Testing
         #expect(set.snapshots.count == 1 && damages.isEmpty)
     }
 
-    @Test func `a file is written in pieces of at most 1 MiB, each byte once`() async throws {
+    @Test func `a snapshot is written sequentially in writes of at most 1 MiB`() async throws {
         let disk = try await SnapshotDisk()
         let file = try await disk.write(pieces: Sample.pieces(300_000, 5 << 20, 100))
         var next = 0
@@ -51,7 +51,7 @@ import Testing
         #expect(next == Int(file.bytes))
     }
 
-    @Test func `the longest piece fits, and a longer one is rejected`() async throws {
+    @Test func `a block of the maximum size is accepted, and a longer block is rejected`() async throws {
         let disk = try await SnapshotDisk()
         let longest = ByteBuffer(repeating: 1, count: (16 << 20) + (64 << 10))
         let file = try await disk.write(pieces: [longest])
@@ -63,7 +63,7 @@ import Testing
         #expect(disk.names == [file.name])
     }
 
-    @Test func `live indexes are read without the state, and before it`() async throws {
+    @Test func `the needed log indexes come first and can be read without the state`() async throws {
         let disk = try await SnapshotDisk()
         let live = Sample.live((1...200_000).map { $0 * 3 })
         let file = try await disk.write(at: 1_000_000, pieces: Sample.pieces(9_000), live: live)
@@ -81,7 +81,7 @@ import Testing
         }
     }
 
-    @Test func `behind the last piece, every call returns the end`() async throws {
+    @Test func `after the last block, every call to nextPiece returns nil`() async throws {
         let disk = try await SnapshotDisk()
         let file = try await disk.write(pieces: Sample.pieces(10))
         try await SnapshotReader.with(file, files: disk.files) { (reader) async throws(StorageError) in
@@ -91,7 +91,7 @@ import Testing
         }
     }
 
-    @Test func `raw reads return the bytes of the file and nothing behind it`() async throws {
+    @Test func `raw reads return the file's bytes, and no bytes past the end of the file`() async throws {
         let disk = try await SnapshotDisk()
         let file = try await disk.write(pieces: Sample.pieces(2_500_000))
         let bytes = disk.disk.contents(file.path)
@@ -127,7 +127,7 @@ import Testing
         }
     }
 
-    @Test func `a snapshot that could not be read again is not written`() async throws {
+    @Test func `the writer rejects a snapshot that a reader would not accept`() async throws {
         let disk = try await SnapshotDisk()
         var ahead = Sample.metadata(5, term: 2)
         ahead.configurationIndex = 6

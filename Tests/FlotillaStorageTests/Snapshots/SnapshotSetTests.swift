@@ -46,7 +46,7 @@ import Testing
         #expect(set.obsolete().isEmpty)
     }
 
-    @Test func `a damaged file is obsolete when a newer snapshot exists`() async throws {
+    @Test func `a corrupted snapshot is obsolete once a newer snapshot exists`() async throws {
         let disk = try await SnapshotDisk()
         for index in [20, 40] as [UInt64] {
             let file = try await disk.write(at: index)
@@ -66,7 +66,7 @@ import Testing
         #expect(loaded == set && damages.isEmpty)
     }
 
-    @Test func `the older checkpoints are, the fewer are kept`() throws {
+    @Test func `the retained checkpoints are spaced more widely the older they are`() throws {
         var set = SnapshotSet(directory: SnapshotDisk.directory)
         for index in 1...5_000 as ClosedRange<UInt64> {
             set.insert(file(.checkpoint, index * 10))
@@ -74,7 +74,8 @@ import Testing
         }
         let kept = set.checkpoints.map(\.index.rawValue)
         #expect(kept.count == SnapshotSet.maxCheckpoints && kept.last == 50_000)
-        // They reach far back, and each is at most four times as far behind the newest as the next one.
+        // The oldest retained checkpoint is far back in the log, and each checkpoint's distance from the newest is at
+        // most four times that of the next checkpoint.
         let ages = kept.map { 50_000 - $0 }
         #expect((ages.first ?? 0) > 10_000)
         for (older, newer) in zip(ages, ages.dropFirst()).dropLast(2) {
@@ -82,7 +83,7 @@ import Testing
         }
     }
 
-    @Test func `checkpoints in use stay although there are too many`() {
+    @Test func `checkpoints that are in use are kept even if the limit is exceeded`() {
         var set = SnapshotSet(directory: SnapshotDisk.directory)
         for index in 1...15 as ClosedRange<UInt64> { set.insert(file(.checkpoint, index)) }
         let inUse = Array(set.checkpoints.dropLast())
@@ -91,7 +92,7 @@ import Testing
         #expect(set.obsolete(keeping: [inUse[0]]).allSatisfy { $0 != inUse[0] })
     }
 
-    @Test func `the highest and equal indexes cause no overflow`() {
+    @Test func `checkpoints with maximal or equal indexes cause no overflow`() {
         var set = SnapshotSet(directory: SnapshotDisk.directory)
         for term in 1...8 as ClosedRange<UInt64> {
             set.insert(file(.checkpoint, Limits.position, term: term))
@@ -117,7 +118,7 @@ import Testing
             #expect(set.newestCheckpoint(atOrBelow: cursor)?.index == below.map(\.index).max())
         }
 
-        /// The files that are obsolete whichever surplus checkpoints are chosen.
+        /// The files that the newest snapshot makes obsolete, regardless of which excess checkpoints are deleted.
         var superseded: Set<SnapshotFile> {
             let newest = files.filter { $0.kind == .snapshot }.map(\.index).max() ?? .zero
             return files.filter { $0.kind == .snapshot ? $0.index < newest : $0.index <= newest }
@@ -137,7 +138,7 @@ import Testing
     }
 
     @Test(arguments: 1...6 as ClosedRange<UInt64>)
-    func `a set on a disk behaves like plain lists`(seed: UInt64) async throws {
+    func `a snapshot set matches a simple model under random operations`(seed: UInt64) async throws {
         var random = Random(state: seed &* 7_919)
         let disk = try await SnapshotDisk()
         var set = SnapshotSet(directory: SnapshotDisk.directory)

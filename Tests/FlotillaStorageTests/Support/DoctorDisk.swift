@@ -3,24 +3,25 @@ import FlotillaWire
 import NIOCore
 import Synchronization
 
-/// The data directory of a node that has stopped: two servers with segments, snapshots and a checkpoint, and a
-/// write-ahead log whose first files were released.
+/// The data directory of a stopped node. The directory contains two members with segments, snapshots and a checkpoint,
+/// and a write-ahead log whose first files are no longer needed.
 struct DoctorDisk {
     static let path = "/data"
     static let walPath = TestLog.directory
 
     let disk: MemoryFileSystem
-    /// The last entry of each server that is no longer in the write-ahead log.
+    /// For each member, the last index whose entry is no longer in the write-ahead log.
     let released: [LogIndex]
 
-    /// Records the operations of the doctor, which may only read.
+    /// A file system wrapper that records every operation that could modify the disk, to check that the doctor only
+    /// reads.
     final class Watch: FileSystem {
         private let disk: MemoryFileSystem
         private let written = Mutex<[String]>([])
 
         init(_ disk: MemoryFileSystem) { self.disk = disk }
 
-        /// The operations that may have changed something.
+        /// The names of the recorded operations that could have modified the disk.
         var changes: [String] { written.withLock { $0 } }
 
         func submit(_ operation: FileOperation, token: UInt64) {
@@ -35,11 +36,11 @@ struct DoctorDisk {
         }
     }
 
-    /// The doctor's findings.
+    /// The result of running the doctor.
     struct Result {
         var findings: [Finding]
         var summary: DoctorSummary
-        /// The operations that may have changed something.
+        /// The names of the doctor's operations that could have modified the disk.
         var changes: [String]
 
         var problems: [Finding] { findings.filter { $0.severity == .problem } }
@@ -74,7 +75,7 @@ struct DoctorDisk {
         return DoctorDisk(disk: next.disk, released: released)
     }
 
-    /// The result of a recovery.
+    /// Runs recovery on a disk and returns the recovered node.
     static func recover(_ disk: MemoryDisk) async throws -> RecoveredNode {
         try await Recovery.run(
             settings: TestLog.settings(), nodeID: Sample.nodeID, dataDirectory: path, files: disk.files)
@@ -115,9 +116,9 @@ struct DoctorDisk {
         }
     }
 
-    // MARK: Use
+    // MARK: Changing and examining the disk
 
-    /// A copy of the disk after a change.
+    /// Returns a copy of the disk that `body` has modified.
     func changed(_ body: (MemoryFileSystem) throws -> Void) rethrows -> DoctorDisk {
         let copy = MemoryFileSystem(copying: disk, handler: { _ in })
         try body(copy)
@@ -152,7 +153,7 @@ struct DoctorDisk {
         func add(_ finding: Finding) { findings.withLock { $0.append(finding) } }
     }
 
-    /// The only file in a directory with this prefix and suffix.
+    /// Returns the path of the file in `directory` whose name has this prefix and suffix. Exactly one file must match.
     func path(in directory: String, _ prefix: String, _ suffix: String = "") -> String {
         let names = disk.names(in: directory).filter { $0.hasPrefix(prefix) && $0.hasSuffix(suffix) }
         precondition(names.count == 1, "\(names.count) files \(prefix)…\(suffix) in \(directory)")

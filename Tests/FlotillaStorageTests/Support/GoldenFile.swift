@@ -1,9 +1,9 @@
 import Foundation
 
-/// A file in the first version of a format, in `Tests/Vectors`. Such files must stay readable, so any change of the
-/// format must be intended.
+/// A reference file in `Tests/Vectors`, in the first version of an on-disk format. Such files must stay readable, so
+/// any change of the format must be deliberate.
 ///
-/// `FLOTILLA_WRITE_VECTORS=1 make test FILTER=StorageTests/Golden` writes them again.
+/// `FLOTILLA_WRITE_VECTORS=1 make test FILTER=StorageTests/Golden` regenerates the files.
 struct GoldenFile {
     private let url: URL
 
@@ -12,7 +12,7 @@ struct GoldenFile {
             .deletingLastPathComponent().appendingPathComponent("Vectors/\(name).hex")
     }
 
-    /// Whether the file has these bytes.
+    /// Returns whether the golden file matches `bytes`. If `FLOTILLA_WRITE_VECTORS` is set, first rewrites the file.
     func holds(_ bytes: [UInt8]) throws -> Bool {
         let written = listing(bytes)
         if ProcessInfo.processInfo.environment["FLOTILLA_WRITE_VECTORS"] != nil {
@@ -37,7 +37,8 @@ struct GoldenFile {
         return bytes
     }
 
-    /// Lines of 32 bytes in hexadecimal digits, each after its offset. Lines of zeros are left out.
+    /// Formats the bytes as a hex dump with 32 bytes per line, each line prefixed by its offset. Lines that are all
+    /// zeros are omitted.
     private func listing(_ bytes: [UInt8]) -> String {
         var lines = ""
         for start in stride(from: 0, to: bytes.count, by: 32) {

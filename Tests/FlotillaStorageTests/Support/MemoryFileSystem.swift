@@ -2,8 +2,9 @@ import FlotillaStorage
 import Glibc
 import Synchronization
 
-/// Files in memory that simulate a power failure: contents survive up to the last sync, names up to the last sync of
-/// their directory. It records the order of operations, and can be told to fail.
+/// An in-memory file system that can simulate a power failure. File contents survive up to the file's last sync, and
+/// names survive up to their directory's last sync. The file system also records the order of operations, and can
+/// inject errors.
 final class MemoryFileSystem: FileSystem {
     private struct File {
         var bytes: [UInt8] = []
@@ -40,7 +41,8 @@ final class MemoryFileSystem: FileSystem {
         state = Mutex(State())
     }
 
-    /// A copy of the current contents, for a reader or the next start.
+    /// Creates a copy of another file system's current contents, without its open files, locks, injected errors and
+    /// journal.
     init(copying other: MemoryFileSystem, handler: @escaping FileCompletionHandler) {
         self.handler = handler
         var copy = other.state.withLock { $0 }
@@ -55,16 +57,16 @@ final class MemoryFileSystem: FileSystem {
     /// The operations so far, such as `write /wal/x 4096 8192`.
     var journal: [String] { state.withLock { $0.journal } }
 
-    /// Makes operations with this name fail on paths with this suffix, once or always, after a number of successful
-    /// ones.
+    /// Makes the operations with this name fail on paths with this suffix. The first `spared` matching operations still
+    /// succeed. If `once` is true, only one operation fails.
     func fail(_ operation: String, on suffix: String, errno: Int32, once: Bool = false, after spared: Int = 0) {
         state.withLock { $0.failures.append((operation, suffix, errno, once, spared)) }
     }
 
-    /// Removes all failures.
+    /// Removes all errors that were injected with `fail`.
     func heal() { state.withLock { $0.failures = [] } }
 
-    /// Makes all operations fail after this many more.
+    /// Simulates a crash: the given number of further operations succeed, and all later operations fail.
     func die(after operations: Int) { state.withLock { $0.remaining = operations } }
 
     /// Sets the free space that the disk reports.
@@ -73,7 +75,7 @@ final class MemoryFileSystem: FileSystem {
     /// Rejects direct writes, as some file systems do.
     func refuseDirect() { state.withLock { $0.directUnsupported = true } }
 
-    /// Drops all data that was not synced. Names may survive without a sync.
+    /// Drops all data that was not synced. If `keepingNames` is true, unsynced changes to file names survive.
     func losePower(keepingNames: Bool = false) {
         state.withLock { state in
             if !keepingNames { state.names = state.durableNames }
@@ -86,14 +88,14 @@ final class MemoryFileSystem: FileSystem {
     /// The paths of all files.
     var paths: [String] { state.withLock { $0.names.keys.sorted() } }
 
-    /// Deletes a directory without a recorded operation. Its files stay.
+    /// Deletes a directory without recording an operation in the journal. The directory's files are kept.
     func forget(directory: String) { state.withLock { _ = $0.directories.remove(directory) } }
 
     func contents(_ path: String) -> [UInt8] {
         state.withLock { state in state.names[path].flatMap { state.files[$0]?.bytes } ?? [] }
     }
 
-    /// Changes a file durably, without a recorded operation.
+    /// Changes a file durably, without recording an operation in the journal.
     func change(_ path: String, _ body: (inout [UInt8]) -> Void) {
         state.withLock { state in
             guard let key = state.names[path], var file = state.files[key] else { return }
@@ -103,7 +105,7 @@ final class MemoryFileSystem: FileSystem {
         }
     }
 
-    /// Adds a file durably, without a recorded operation.
+    /// Adds a file durably, without recording an operation in the journal.
     func add(_ path: String, _ bytes: [UInt8]) {
         state.withLock { state in
             state.files[state.next] = File(bytes: bytes, durable: bytes)
@@ -118,7 +120,7 @@ final class MemoryFileSystem: FileSystem {
         state.withLock { state in if let key = state.names[path] { state.locked.insert(key) } }
     }
 
-    /// Deletes or renames a file without a recorded operation.
+    /// Renames a file, or deletes it if `other` is `nil`, without recording an operation in the journal.
     func move(_ path: String, to other: String?) {
         state.withLock { state in
             let key = state.names.removeValue(forKey: path)
@@ -131,7 +133,7 @@ final class MemoryFileSystem: FileSystem {
         let result = state.withLock { state -> Result<FileValue, FileSystemError> in
             let path = Self.path(operation, state)
             if let errno = Self.injected(operation, path, &state) {
-                // A failed read may have changed a part of the memory.
+                // Fill the buffer with garbage, because a real failed read may overwrite part of the buffer.
                 if case .read(_, _, let count, let memory) = operation {
                     memory.base.initializeMemory(as: UInt8.self, repeating: 0xee, count: count)
                 }

@@ -1,14 +1,15 @@
 import FlotillaStorage
 import FlotillaWire
 
-/// A log of one server. Its full files are released at once, as if their entries were in segments, and reused.
+/// A write-ahead log with one member, for testing file reuse. Each full file is released immediately, as if its entries
+/// were in segments, and is then reused.
 struct ReusingLog {
     let log: TestLog
-    /// The last appended entry. The term of each entry is its index.
+    /// The index of the last appended entry. Each entry's term equals its index.
     private(set) var last: UInt64 = 0
     private var released: UInt64 = 0
 
-    /// A log that continues from `start`; by default a new one.
+    /// Creates a log that continues from `start`, or a new log if `start` is `nil`.
     init(
         on disk: MemoryFileSystem? = nil, start: WALStart? = nil, behind last: UInt64 = 0,
         settings: WALSettings = TestLog.settings(), mode: WALWriteMode = .dataSync
@@ -17,8 +18,9 @@ struct ReusingLog {
         self.last = last
     }
 
-    /// A log with this many full files. If there are more than two, the current file is a reused one. It contains some
-    /// batches, a seal, and old data behind them. Each reused file was the third before it.
+    /// Creates a log that has filled `count` files. If `count` is greater than two, the current file is a reused file,
+    /// which contains some batches, a final empty batch (a seal), and then old data. A reused file with sequence number
+    /// n was previously file n - 3.
     static func make(full count: UInt64 = 6) async throws -> ReusingLog {
         var reusing = try await ReusingLog()
         await reusing.log.write(.serverCreated(Sample.creation(1)))
@@ -28,12 +30,12 @@ struct ReusingLog {
         return reusing
     }
 
-    /// The full files.
+    /// The summaries of the files that the log has reported as full.
     var full: [WALFileContents] {
         log.notices.flatMap { $0 }.compactMap { if case .fileClosed(let contents) = $0 { contents } else { nil } }
     }
 
-    /// The current file.
+    /// The sequence number of the file that the log is writing to.
     var current: UInt64 { (full.last?.sequence ?? 0) + 1 }
 
     /// Appends an entry, and releases files that have become full.
@@ -45,7 +47,7 @@ struct ReusingLog {
         await log.write(.filesReleased(oldest: oldest + 1))
     }
 
-    /// The entries in segments: those of released files, and of files that were about to be released.
+    /// The segment state to pass to recovery, as if the entries of all full files had been flushed to segments.
     var bases: [ServerUID: RecoveredBase] {
         guard let last = full.last?.shares.first?.last else { return [:] }
         var base = RecoveredBase()

@@ -2,7 +2,7 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Values for several tests.
+/// Sample identifiers, entries and records that several tests share.
 enum Sample {
     static let nodeID = NodeID(high: 0x1111, low: 0x2222)
     static let clusterID = ClusterID(high: 7, low: 8)
@@ -10,13 +10,13 @@ enum Sample {
     static func uid(_ number: UInt64) -> ServerUID { ServerUID(high: 0xabcd, low: number) }
 
     static func name(_ text: String) -> NodeName {
-        // The texts in tests are valid names.
+        // This can't throw, because the tests pass only valid node names.
         try! NodeName(text)
     }
 
     static func configuration(_ number: UInt64) -> ClusterConfiguration {
         let node = name("n1")
-        // The texts are valid names.
+        // This can't throw, because `kv` is a valid cluster name.
         let id = ServerID(cluster: try! ClusterName("kv"), node: node)
         return ClusterConfiguration(members: [
             Member(
@@ -25,7 +25,7 @@ enum Sample {
     }
 
     static func creation(_ number: UInt64) -> ServerCreation {
-        // The texts are valid names.
+        // This can't throw, because `kv` followed by a number is a valid cluster name.
         let cluster = try! ClusterName("kv\(number)")
         return ServerCreation(
             uid: uid(number), clusterID: clusterID, clusterName: cluster,

@@ -3,7 +3,7 @@ import NIOCore
 
 @testable import FlotillaStorage
 
-/// The directory of one server on a disk in memory.
+/// One member's directory on an in-memory disk, with helpers to write and read segments.
 struct SegmentDisk {
     static let servers = "/servers"
     static let uid = Sample.uid(1)
@@ -14,14 +14,14 @@ struct SegmentDisk {
     let segments: SegmentFiles
     let reader: SegmentReader
 
-    /// An empty directory.
+    /// Creates a disk with an empty member directory.
     static func make() async throws -> SegmentDisk {
         let disk = SegmentDisk(on: MemoryFileSystem())
         try await disk.files.durablyMakeDirectory(directory)
         return disk
     }
 
-    /// The next start, on a copy of a disk.
+    /// Creates a copy of a disk with a new `SegmentReader`, as after a restart.
     init(on other: MemoryFileSystem, openFiles: Int = 64, indexBytes: Int = 64 << 20) {
         let router = Router(log: CompletionQueue())
         let disk = MemoryFileSystem(copying: other) { router.route($0) }
@@ -36,7 +36,7 @@ struct SegmentDisk {
         )
     }
 
-    /// The disk after a power failure.
+    /// Returns a copy of the disk that has lost all unsynced data, as after a power failure.
     func afterPowerFailure() -> SegmentDisk {
         let copy = SegmentDisk(on: disk)
         copy.disk.losePower()
@@ -71,7 +71,7 @@ struct SegmentDisk {
         return withTable(&table, indexes, Sample.entryBytes(indexes, term: term, body: body))
     }
 
-    /// Only a table can create a region.
+    /// Builds a `MemoryTable.Region` by appending the encoded entries to `table`.
     private static func withTable(
         _ table: inout MemoryTable, _ indexes: ClosedRange<UInt64>, _ bytes: ByteBuffer
     ) -> MemoryTable.Region {
@@ -79,7 +79,7 @@ struct SegmentDisk {
         return table.regions(from: LogIndex(indexes.lowerBound), through: LogIndex(indexes.upperBound))[0]
     }
 
-    /// All entries that a set shows behind an index, as the reader returns them.
+    /// Reads all consecutive entries after `floor` through the `SegmentReader`, and returns their encoded bytes.
     func log(_ set: SegmentSet, behind floor: LogIndex = .zero, maxBytes: Int = 1 << 20) async throws -> [UInt8] {
         var bytes: [UInt8] = []
         var next = floor.next
@@ -107,7 +107,8 @@ extension ByteBuffer {
 }
 
 extension SegmentSet {
-    /// The groups for segments in which all entries have the same length.
+    /// Returns the groups of segments to compact without reading the files, by assuming that all entries of a segment
+    /// have the same length.
     func compactionGroups(
         through snapshot: LogIndex, live: LiveIndexes, limits: SegmentLimits = SegmentLimits()
     ) -> [SegmentGroup] {

@@ -7,10 +7,11 @@ struct SmallLog {
     let path: String
     /// The offset of each batch in the file, and of the first unused block.
     let offsets: [Int]
-    /// The result of recovery after this many batches.
+    /// The expected results of recovery. Element n is the result after the first n batches.
     let prefixes: [RecoveredValues]
 
-    /// Writes the log. With `sealed`, the last batch is a seal.
+    /// Writes the log. If `sealed` is true, the log ends with a seal, an empty batch which proves that the previous
+    /// batch was durable.
     static func make(sealed: Bool) async throws -> SmallLog {
         let log = try await TestLog()
         var prefixes = [try await recover(log.disk).values]
@@ -42,7 +43,7 @@ struct SmallLog {
         return SmallLog(disk: log.disk, path: path, offsets: offsets, prefixes: prefixes)
     }
 
-    /// A copy of the disk with the file changed.
+    /// Returns a copy of the disk in which `body` has modified the log's file.
     func changed(_ body: (inout [UInt8]) -> Void) -> MemoryFileSystem {
         let copy = MemoryFileSystem(copying: disk, handler: { _ in })
         copy.change(path, body)

@@ -2,14 +2,14 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// The directory of one server on a disk in memory, and snapshots for it.
+/// One member's directory on an in-memory disk, with helpers to write and read snapshots.
 struct SnapshotDisk {
     static let directory = SnapshotDirectory(path: "/servers/1", server: Sample.uid(1), cluster: Sample.clusterID)
 
     let disk: MemoryFileSystem
     let files: AsyncFiles
 
-    /// An empty directory.
+    /// Creates a disk with an empty snapshot directory.
     init() async throws {
         self.init(copying: MemoryFileSystem())
         try await files.durablyMakeDirectory(Self.directory.path)
@@ -43,7 +43,7 @@ struct SnapshotDisk {
         try await write(Sample.metadata(index, term: term), kind, pieces: pieces, live: live, salt: salt)
     }
 
-    /// Writes a snapshot or checkpoint with other metadata.
+    /// Writes a snapshot or checkpoint with the given metadata.
     func write(
         _ metadata: SnapshotMetadata, _ kind: SnapshotKind = .snapshot, pieces: [ByteBuffer] = [],
         live: LiveIndexes = LiveIndexes(), salt: UInt64 = 0x5a17
@@ -98,7 +98,8 @@ extension Sample {
             machine: "kv", configuration: configuration(1), configurationIndex: 1)
     }
 
-    /// Pieces of state with these lengths. Their contents repeat with a period that does not divide the size of a read.
+    /// Returns blocks of sample state with these lengths. The contents repeat with a period that does not divide the
+    /// read size, so that data read from the wrong offset is detected.
     static func pieces(_ lengths: Int...) -> [ByteBuffer] {
         lengths.enumerated().map { place, length in
             let pattern = (0..<1_021).map { UInt8(truncatingIfNeeded: $0 &* 7 &+ ($0 >> 8) &+ place &* 31) }

@@ -2,21 +2,22 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Creates snapshot files without the library's writer, so that any field can be wrong under valid checksums.
+/// Creates snapshot files without `SnapshotWriter`, so that a test can make any field invalid while the checksums stay
+/// valid.
 struct SnapshotForge {
     var metadata: ByteBuffer
     var metadataLength: UInt32?
     var blocks: [(kind: UInt8, payload: ByteBuffer)]
-    /// The length in the header of the block at this position.
+    /// A false payload length to write into the header of the block at position `place`.
     var claimedLength: (place: Int, length: UInt32)?
     var salt: UInt64 = 0x5a17
     var counts: [UInt64]
     var digest: UInt32?
 
-    /// A snapshot with these blocks.
+    /// Creates a snapshot with these blocks.
     ///
-    /// - Parameter counts: the number of pieces of live indexes, of sessions and of state, the number of live indexes,
-    ///   and the length of the file if it is to be wrong.
+    /// - Parameter counts: the values for the end block: the numbers of live index, session and state blocks, the
+    ///   number of live indexes, and optionally a false file length.
     init(
         _ metadata: SnapshotMetadata = Sample.metadata(100, term: 7), _ blocks: [(UInt8, ByteBuffer)] = [],
         counts: [UInt64]

@@ -2,7 +2,7 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// A write-ahead log on files in memory, whose owner is the test.
+/// A `WriteAheadLog` on an in-memory file system. The test drives the log and runs its background jobs.
 final class TestLog {
     static let directory = "/wal"
 
@@ -12,7 +12,7 @@ final class TestLog {
     private(set) var statuses: [WALStatus] = []
     private(set) var failures: [StorageError] = []
     private(set) var delays: [UInt64] = []
-    /// Whether requests to prepare or delete files are held back.
+    /// If true, `settle` leaves the log's requests to prepare or delete files pending.
     var holdsFiles = false
     private(set) var log: WriteAheadLog
     private let completions: CompletionQueue
@@ -38,7 +38,7 @@ final class TestLog {
         return settings
     }
 
-    /// A log that continues from `start` on a copy of a disk; by default a new log on an empty disk.
+    /// Creates a log that continues from `start` on a copy of a disk. By default, creates a new log on an empty disk.
     init(
         on other: MemoryFileSystem? = nil, start: WALStart? = nil, settings: WALSettings = TestLog.settings(),
         mode: WALWriteMode = .dataSync
@@ -46,7 +46,8 @@ final class TestLog {
         let completions = CompletionQueue()
         self.completions = completions
         let source = other ?? MemoryFileSystem()
-        // The disk has two users. Tokens with the top bit set belong to the background jobs.
+        // The log and the background jobs share the disk, so route completions by token. Tokens with the top bit set
+        // belong to the background jobs.
         let router = Router(log: completions)
         let disk = MemoryFileSystem(copying: source) { router.route($0) }
         self.disk = disk
@@ -80,12 +81,13 @@ final class TestLog {
         await settle()
     }
 
-    /// The files that the log wants deleted, until they are.
+    /// The log's pending requests to delete files, as lists of sequence numbers.
     var removals: [[UInt64]] { wishes.removals }
-    /// The files that the log wants prepared, until they are.
+    /// The log's pending requests to prepare files.
     var wanted: [WantedFile] { wishes.files }
 
-    /// Completes all running operations and requests. Repeats once what has failed for lack of space.
+    /// Completes all pending file operations and requests of the log. An operation that had failed for lack of space is
+    /// retried once per call.
     func settle() async {
         if wishes.isRetryDue {
             wishes.isRetryDue = false
@@ -144,7 +146,8 @@ final class TestLog {
 
 /// Passes completions to the log or to the background jobs, according to their tokens.
 final class Router: @unchecked Sendable {
-    // A test runs on one thread at a time, and `jobs` is set once before anything is submitted.
+    // The class can be `@unchecked Sendable`, because a test runs on one thread at a time, and `jobs` is set once
+    // before any operation is submitted.
     static let jobBit: UInt64 = 1 << 63
     private let log: CompletionQueue
     var jobs: FileCompletionHandler?
@@ -163,7 +166,8 @@ final class Router: @unchecked Sendable {
     }
 }
 
-/// The bit that marks tokens of background jobs.
+/// A file system wrapper that sets `Router.jobBit` in each token, so that the completions are routed to the background
+/// jobs.
 final class Tagged: FileSystem {
     private let disk: MemoryFileSystem
     init(disk: MemoryFileSystem) { self.disk = disk }
@@ -205,7 +209,7 @@ struct RecoveredValues: Equatable {
     }
 }
 
-/// Recovers from a copy of a disk. Returns also the copy as recovery has left it.
+/// Runs recovery on a copy of a disk. Also returns the copy, including the changes that recovery has made.
 func recover(
     _ disk: MemoryFileSystem, settings: WALSettings = TestLog.settings(), bases: [ServerUID: RecoveredBase] = [:]
 ) async throws -> (node: RecoveredNode, values: RecoveredValues, disk: MemoryFileSystem) {

@@ -2,12 +2,12 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
-/// A full disk that can't even overwrite existing data, as on copy-on-write file systems.
+/// Tests the write-ahead log on a full disk that can't even overwrite existing data, as on copy-on-write file systems.
 @Suite struct CopyOnWriteFullDiskTests {
     private static let noSpace: Int32 = 28
     private static let quota: Int32 = 122
 
-    /// A log with a server. The disk has no space for its next batches.
+    /// Creates a log with one member, on a disk that has no space for any further batch.
     private func fullLog(
         _ operation: String = "write", errno: Int32 = noSpace, mode: WALWriteMode = .dataSync
     ) async throws -> TestLog {
@@ -29,7 +29,7 @@ import Testing
     func `a log without space for a batch reports a full disk, and continues when there is space`(
         _ failure: (operation: String, errno: Int32), mode: WALWriteMode
     ) async throws {
-        // There is no sync if each write is durable.
+        // Skip the sync failure in direct mode, where writes are durable without a separate sync.
         guard mode == .dataSync || failure.operation == "write" else { return }
         let log = try await fullLog(failure.operation, errno: failure.errno, mode: mode)
         await log.write(Sample.entries(1, 1...2, term: 1))
@@ -48,7 +48,7 @@ import Testing
         #expect(try await recover(log.disk).values.servers.first?.last == 3)
     }
 
-    @Test func `after a sync without space, the whole batch is written again before the next sync`() async throws {
+    @Test func `after a sync fails for lack of space, the whole batch is written again`() async throws {
         let log = try await fullLog("sync data of")
         let before = log.disk.journal.count
         await log.write(Sample.entries(1, 1...1, term: 1, body: 9_000))
@@ -59,14 +59,14 @@ import Testing
         #expect(steps.last == "sync \(log.path(1))")
     }
 
-    @Test func `recovery finds everything reported as durable, whatever the attempts have left`() async throws {
+    @Test func `recovery finds all acknowledged records, whichever blocks a failed sync has written`() async throws {
         let log = try await fullLog("sync data of")
         await log.write(Sample.entries(1, 1...1, term: 1))
         log.disk.heal()
         await log.settle()
         log.disk.fail("sync data of", on: ".wal", errno: Self.noSpace)
         await log.write(Sample.entries(1, 2...2, term: 1, body: 9_000))
-        // The cache contains the whole batch, only its first block, or only its last.
+        // Simulate that the disk received the whole batch, only its first block, only its last block, or none of it.
         let whole = log.disk.contents(log.path(1))
         log.disk.losePower()
         let without = log.disk.contents(log.path(1))
@@ -89,7 +89,7 @@ import Testing
         let log = try await fullLog()
         await log.write(Sample.entries(1, 1...1, term: 1))
         #expect(log.disk.contents(log.path(2)).count == 4_096 && log.log.status.files == 1)
-        // Recovery finds the file, and no damage.
+        // Recovery must not report the truncated file as missing or corrupted.
         let next = try await recover(log.disk)
         #expect(next.disk.names(in: TestLog.directory).filter { $0.hasSuffix(".wal") }.count == 1)
         #expect(next.node.report.harmless.isEmpty)
@@ -101,7 +101,7 @@ import Testing
         #expect(try await recover(log.disk).values.servers.first?.last == 12)
     }
 
-    @Test func `a log that stops tries once more, and then gives up`() async throws {
+    @Test func `a log that is stopping on a full disk retries its batch once and then stops`() async throws {
         for isRoomMade in [true, false] {
             let log = try await fullLog()
             await log.write(Sample.entries(1, 1...1, term: 1))
@@ -114,7 +114,7 @@ import Testing
         }
     }
 
-    @Test func `without a retry handler, a full disk ends the log`() async throws {
+    @Test func `without a retry handler, a full disk makes the log fail permanently`() async throws {
         let completions = CompletionQueue()
         let disk = MemoryFileSystem { completions.add($0) }
         var failures: [StorageError] = []

@@ -2,7 +2,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
-/// The disk stops after each operation in turn. Only synced data survives.
+/// Simulates a power failure after each file operation of the write-ahead log in turn. Only synced data survives.
 @Suite struct CrashPointTests {
     @Test(arguments: [WALWriteMode.dataSync, .direct])
     func `confirmed records survive a crash after any operation`(mode: WALWriteMode) async throws {
@@ -30,7 +30,7 @@ import Testing
         }
     }
 
-    /// The same with reused files. Their old data must never count.
+    /// Recovery must never mistake the old data in a reused file for new batches.
     @Test(arguments: [WALWriteMode.dataSync, .direct])
     func `confirmed records survive a crash after any operation on reused files`(mode: WALWriteMode) async throws {
         var operations = 0
@@ -65,7 +65,7 @@ import Testing
         }
     }
 
-    /// Starts the log again and writes to it, then recovers once more.
+    /// Restarts the log and appends an entry, and checks that the entry survives another power failure.
     private func goOn(
         _ disk: MemoryFileSystem, _ start: WALStart, _ mode: WALWriteMode, behind values: RecoveredValues,
         _ bases: [ServerUID: RecoveredBase] = [:]

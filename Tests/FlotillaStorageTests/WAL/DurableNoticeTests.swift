@@ -9,7 +9,7 @@ import Testing
         return log
     }
 
-    @Test func `a batch reports the last entry of each server once`() async throws {
+    @Test func `a batch produces one notice for the last entry of each member`() async throws {
         let log = try await started()
         await log.write(
             Sample.hardState(1, term: 1), Sample.entries(1, 1...2, term: 1), Sample.entries(2, 1...1, term: 1),
@@ -22,7 +22,7 @@ import Testing
             ])
     }
 
-    @Test func `a notice names the epoch of its entries`() async throws {
+    @Test func `a durability notice includes the truncation epoch of its entries`() async throws {
         let log = try await started()
         await log.write(
             Sample.entries(1, 1...10, term: 1), .truncated(Sample.uid(1), from: 4),
@@ -32,7 +32,7 @@ import Testing
         #expect(log.notices.last == [.entries(Sample.uid(1), epoch: LogEpoch(1), through: 6, term: 2)])
     }
 
-    @Test func `creations, deletions and peers are reported`() async throws {
+    @Test func `member creations, member deletions and peers are reported as durable`() async throws {
         let log = try await started()
         #expect(log.notices == [[.serverCreated(Sample.uid(1)), .serverCreated(Sample.uid(2))]])
         await log.write(
@@ -41,7 +41,7 @@ import Testing
         #expect(log.notices.last == [.peer(Sample.peer(1).nodeID), .serverDeleted(Sample.uid(2))])
     }
 
-    @Test func `a seal is not reported`() async throws {
+    @Test func `an empty batch that seals the log produces no notice`() async throws {
         let log = try await started()
         let before = log.notices.count
         #expect(log.log.wantsSeal)
@@ -52,7 +52,7 @@ import Testing
         #expect(log.log.status.batches == 2)
     }
 
-    @Test func `records that wait for a batch in flight share the next one`() async throws {
+    @Test func `records appended while a batch is in flight are written together in the next batch`() async throws {
         let log = try await started()
         // No operation completes before `settle`, so the first batch is in flight while the other records arrive.
         for index in 1...5 as ClosedRange<UInt64> { log.log.append([Sample.entries(1, index...index, term: 1)]) }
@@ -65,7 +65,7 @@ import Testing
         #expect(log.log.status.queuedBytes == 0)
     }
 
-    @Test func `every appended record is settled, even one without a notice`() async throws {
+    @Test func `a durable record is counted as settled even if it produces no notice`() async throws {
         let log = try await started()
         #expect(log.log.status.settled == 2)
         let before = log.statuses.count
@@ -76,7 +76,7 @@ import Testing
         #expect(log.log.status.settled == 3)
     }
 
-    @Test func `nothing is settled before its batch is durable`() async throws {
+    @Test func `no record is counted as settled before its batch is durable`() async throws {
         let log = try await started()
         log.log.append([Sample.hardState(1, term: 1), Sample.hardState(1, term: 2)])
         log.log.append([Sample.hardState(1, term: 3)])
@@ -85,7 +85,7 @@ import Testing
         #expect(log.statuses.suffix(2).map(\.settled) == [4, 5])
     }
 
-    @Test func `records of a deleted server are settled without being written`() async throws {
+    @Test func `records of a deleted member are counted as settled without being written`() async throws {
         let log = try await started()
         await log.write(.serverDeleted(Sample.uid(2), Sample.clusterID, index: 1, term: 1))
         let batches = log.log.status.batches
@@ -94,9 +94,9 @@ import Testing
         #expect(log.statuses.last?.settled == 5)
     }
 
-    @Test func `a run of entries in several batches is settled with the last one`() async throws {
+    @Test func `a record that spans several batches is counted as settled after its last batch`() async throws {
         let log = try await started()
-        // The maximum size of a batch is a quarter of a file.
+        // These entries need several batches, because a batch is at most a quarter of a file.
         await log.write(Sample.entries(1, 1...40, term: 1, body: 900))
         #expect(log.log.status.batches > 2)
         #expect(log.statuses.filter { $0.settled == 3 }.count == 1)

@@ -2,9 +2,10 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
-/// The power fails while a new node writes its very first batch. Only the later blocks reach the disk, not the first.
+/// Tests a power failure while a new node writes its very first batch. The batch's later blocks reach the disk, but its
+/// first block does not.
 @Suite struct FirstBatchCrashTests {
-    @Test(arguments: [1, 2, 3]) func `a new node takes commands after a crash in its first batch`(
+    @Test(arguments: [1, 2, 3]) func `a new node accepts commands after a crash in its first batch`(
         preparedFiles: Int
     ) async throws {
         var settings = TestLog.settings()
@@ -18,7 +19,7 @@ import Testing
         #expect(one.values.servers.isEmpty)
         let log = try await TestLog(on: one.disk, start: one.node.start, settings: settings)
         await log.write(.serverCreated(Sample.creation(1)), Sample.entries(1, 1...1, term: 1, body: 100))
-        // The kernel releases files without entries.
+        // Release the file that has no entries, as the node's `Kernel` would.
         let empty = try #require(one.node.closedFiles.last)
         #expect(empty.shares.isEmpty)
         await log.write(.filesReleased(oldest: empty.sequence + 1))

@@ -2,7 +2,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
-/// A full disk rejects every change, even deletions. Later it has free space again.
+/// Tests a full disk that rejects every change, even deletions, and later has free space again.
 @Suite struct FullDiskTests {
     private let noSpace: Int32 = 28
 
@@ -10,7 +10,7 @@ import Testing
         log.notices.flatMap { $0 }.reduce(0) { if case .fileClosed(let file) = $1 { file.sequence } else { $0 } }
     }
 
-    /// Writes entries of the first server until this many files are full.
+    /// Appends entries of the first member until `files` log files are full, or the log can't continue.
     private func fill(_ log: TestLog, _ files: UInt64, from index: inout UInt64, body: Int) async {
         while closed(log) < files, !log.log.status.waitingForFile, log.failures.isEmpty {
             index += 1
@@ -18,7 +18,7 @@ import Testing
         }
     }
 
-    @Test func `a checkpoint that had no space to be promoted is promoted later`() async throws {
+    @Test func `a checkpoint promotion that failed on a full disk succeeds when it is retried`() async throws {
         let disk = MemoryDisk()
         let path = DoctorDisk.servers(1)
         try await disk.files.durablyMakeDirectory(path)
@@ -34,7 +34,7 @@ import Testing
         #expect(disk.disk.paths == [snapshot.path])
     }
 
-    @Test func `a log survives a disk without the space to delete a file`() async throws {
+    @Test func `the log retries a file deletion that failed on a full disk`() async throws {
         let log = try await TestLog()
         await log.write(.serverCreated(Sample.creation(1)))
         var index: UInt64 = 0
@@ -46,7 +46,7 @@ import Testing
         #expect(log.removals.isEmpty && log.log.status.files == log.disk.names(in: TestLog.directory).count - 1)
     }
 
-    @Test func `a log counts existing files with their own size`() async throws {
+    @Test func `the log's total size uses each file's actual length after the size setting changes`() async throws {
         let old = try await TestLog(settings: TestLog.settings(fileBytes: 512 << 10))
         await old.write(.serverCreated(Sample.creation(1)))
         var index: UInt64 = 0

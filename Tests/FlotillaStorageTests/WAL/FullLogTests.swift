@@ -2,8 +2,8 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
-/// The write-ahead log has reached `wal-max-total-bytes`, and its last file is full. Then its oldest files are
-/// released.
+/// Tests releasing the oldest files of a write-ahead log that has reached `wal-max-total-bytes` and has filled its last
+/// file.
 @Suite struct FullLogTests {
     private func settings() -> WALSettings {
         var settings = TestLog.settings()
@@ -11,7 +11,8 @@ import Testing
         return settings
     }
 
-    /// Writes entries from leaders on other nodes, which are always accepted, until no file is left.
+    /// Appends entries until the log has no file left to write to. This simulates entries from leaders on other nodes,
+    /// which a node accepts even at the size limit.
     private func fill(_ log: TestLog, body: Int) async -> UInt64 {
         await log.write(.serverCreated(Sample.creation(1)))
         var index: UInt64 = 0
@@ -22,14 +23,14 @@ import Testing
         return index
     }
 
-    @Test(arguments: [3_900, 9_000]) func `a full log continues when files are released`(body: Int) async throws {
+    @Test(arguments: [3_900, 9_000]) func `a full log resumes when files are released`(body: Int) async throws {
         let log = try await TestLog(settings: settings())
         _ = await fill(log, body: body)
-        // All entries in the first two files are in segments now.
+        // Release the first two files, as if all of their entries were now in segments.
         await log.write(.filesReleased(oldest: 3))
         #expect(!log.log.status.waitingForFile && log.log.status.queuedBytes == 0)
 
-        // The same after a restart, with the release as the first new record.
+        // Repeat the check after a restart, with the release as the first new record.
         let node = try await recover(log.disk, settings: settings()).node
         let again = try await TestLog(on: log.disk, start: node.start, settings: settings())
         await again.write(.filesReleased(oldest: 3))

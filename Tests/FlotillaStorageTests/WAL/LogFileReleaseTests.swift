@@ -3,7 +3,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
-/// How files of the write-ahead log are released.
+/// Tests how the write-ahead log reuses or deletes the files that it no longer needs.
 @Suite struct LogFileReleaseTests {
     private func filled(_ files: Int, settings: WALSettings = TestLog.settings()) async throws -> TestLog {
         let log = try await TestLog(settings: settings)
@@ -21,7 +21,7 @@ import Testing
         log.notices.flatMap { $0 }.compactMap { if case .fileClosed(let contents) = $0 { contents } else { nil } }
     }
 
-    /// Snapshots of all servers that cover the released files.
+    /// Returns a recovery base in which each member has a snapshot that covers its entries in the first two files.
     private func bases(_ log: TestLog) -> [ServerUID: RecoveredBase] {
         var bases: [ServerUID: RecoveredBase] = [:]
         for share in closed(log)[1].shares {
@@ -37,13 +37,14 @@ import Testing
         log.disk.names(in: TestLog.directory).filter { $0.hasSuffix(".wal") }
     }
 
-    @Test func `a full file is reported with the servers that have entries in it`() async throws {
+    @Test func `a full log file is reported with the members that have entries in it`() async throws {
         let log = try await filled(2)
         let files = closed(log)
         #expect(files.map(\.sequence) == [1, 2])
         #expect(files.allSatisfy { $0.shares.map(\.server) == [Sample.uid(1), Sample.uid(2)] })
         #expect(files[0].shares[0].last < files[1].shares[0].last)
-        // A restart finds the same, and continues to count in the current file.
+        // Recovery must report the same full files, and the restarted log must keep track of the members in the current
+        // file.
         let (node, _, disk) = try await recover(log.disk)
         #expect(node.closedFiles == files)
         let next = try await TestLog(on: disk, start: node.start)
@@ -56,7 +57,7 @@ import Testing
         #expect(closed(next)[0].shares.map(\.server) == [Sample.uid(1), Sample.uid(2)])
     }
 
-    @Test func `truncated entries do not count for their file, also after a restart`() async throws {
+    @Test func `a full file's summary excludes truncated entries, also after a restart`() async throws {
         let log = try await TestLog()
         await log.write(.serverCreated(Sample.creation(1)), .serverCreated(Sample.creation(2)))
         await log.write(Sample.entries(1, 1...50, term: 1))
@@ -71,7 +72,7 @@ import Testing
         #expect(node.closedFiles == closed(log))
     }
 
-    @Test func `released files are reused or deleted when that is durable, and the rest is still read`() async throws {
+    @Test func `released files are reused or deleted, and the remaining files can be recovered`() async throws {
         let log = try await filled(3)
         let before = log.log.status
         // Snapshots cover all entries in the released files.
@@ -79,7 +80,7 @@ import Testing
         log.log.append(floors + [.filesReleased(oldest: 3)])
         await log.settle()
         #expect(!walFiles(log).contains { $0 < "0000000000000003.wal" })
-        // One of the two files is reused.
+        // The file count drops by only one, because one of the two released files is reused.
         #expect(log.log.status.files == before.files - 1 && log.log.status.liveBytes < before.liveBytes)
         #expect(log.log.status.files == walFiles(log).count)
         let (node, _, _) = try await recover(log.disk, bases: bases(log))
@@ -88,7 +89,7 @@ import Testing
     }
 
     @Test(arguments: [(0, 6), (4, 2), (Int.max, 0)])
-    func `all files that may wait for a quiet server are reused`(filesBehind: Int, deleted: Int) async throws {
+    func `a higher filesBehind limit reuses more released files`(filesBehind: Int, deleted: Int) async throws {
         var settings = TestLog.settings()
         settings.filesBehind = filesBehind
         let log = try await filled(7, settings: settings)
@@ -98,7 +99,7 @@ import Testing
         #expect(walFiles(log).count == before - deleted)
     }
 
-    @Test func `a log can be read after a crash anywhere in a release`() async throws {
+    @Test func `the log can be recovered after a crash at any point while it releases files`() async throws {
         let log = try await filled(3)
         let floors = closed(log)[1].shares.map { WALRecord.snapshotFloor($0.server, $0.last, 1) }
         for operations in 0..<40 {
@@ -111,13 +112,14 @@ import Testing
             #expect(node.closedFiles.last?.sequence == 3)
             let isReleased = node.servers[0].snapshotFloor != nil
             #expect(isReleased || walFiles(life).contains("0000000000000001.wal"))
-            // The next start deletes the rest of the released files.
+            // The restarted log must dispose of the remaining released files.
             let next = try await TestLog(on: disk, start: node.start)
             #expect(!isReleased || !walFiles(next).contains { $0 < "0000000000000003.wal" })
         }
     }
 
-    /// Otherwise only a part of the entries in segments would be written again, and the rest lost with the file.
+    /// If recovery loaded these entries from the released file, the next flush would replace a segment with only some
+    /// of its entries, and the others would be lost when the file is deleted.
     @Test func `entries of a released file that still exists are read from segments`() async throws {
         let log = try await filled(3)
         log.holdsFiles = true
@@ -135,16 +137,16 @@ import Testing
         #expect(node.servers.map(\.table.firstIndex) == closed(log)[0].shares.map(\.last.next))
         #expect(node.servers.map(\.table.lastIndex).allSatisfy { $0 >= closed(log)[2].shares[0].last })
         #expect(node.lost.isEmpty && node.closedFiles.first?.sequence == 2)
-        // The next start deletes the file, which changes nothing.
+        // The restarted log disposes of the released file, which must not change the result of recovery.
         let next = try await TestLog(on: log.disk, start: node.start)
         #expect(walFiles(next).first == "0000000000000002.wal")
         let again = try await recover(next.disk, bases: bases).node
         #expect(again.servers.map(\.table.firstIndex) == node.servers.map(\.table.firstIndex))
     }
 
-    /// Reusing or deleting a file takes time, and a file that is released later must not be gone first: a crash in
-    /// between would leave a hole in the log, and the node would refuse to start.
-    @Test func `a second release waits for the first`() async throws {
+    /// Reusing or deleting a file takes time, and a newer file must not disappear first. Otherwise a crash would leave
+    /// a gap in the sequence of files, and the node would refuse to start.
+    @Test func `a released file is not reused or deleted until older released files are processed`() async throws {
         let log = try await filled(5)
         log.holdsFiles = true
         await log.write(.filesReleased(oldest: 2))
@@ -162,7 +164,7 @@ import Testing
         #expect(walFiles(log).first == "0000000000000005.wal" && log.log.status.files == walFiles(log).count)
     }
 
-    @Test func `a file that can't be deleted ends the log`() async throws {
+    @Test func `a disk error while deleting a file makes the log fail permanently`() async throws {
         let log = try await filled(2)
         log.disk.fail("remove", on: "2.wal", errno: 5)
         await log.write(.filesReleased(oldest: 3))

@@ -3,7 +3,7 @@ import FlotillaWire
 import Glibc
 import Testing
 
-/// Reused files of the write-ahead log. Their old data must never count.
+/// Tests the reuse of write-ahead log files. Recovery must never mistake a file's old data for new batches.
 @Suite struct LogFileReuseTests {
     /// A log that writes to a reused file, with the current and the old contents of the file.
     private struct Scene {
@@ -42,7 +42,7 @@ import Testing
         reusing.log.disk.journal.first { $0.hasPrefix("write") }
     }
 
-    @Test func `a released file becomes the next prepared one, without being filled with zeros`()
+    @Test func `a released file is reused as the next prepared file without being filled with zeros`()
         async throws
     {
         var reusing = try await ReusingLog.make()
@@ -59,7 +59,7 @@ import Testing
         #expect(found.values.servers.map(\.last) == [reusing.confirmed])
     }
 
-    @Test func `recovery continues behind the last batch, and ignores old data there`() async throws {
+    @Test func `in a reused file, the log resumes after the last batch and ignores the old data`() async throws {
         let scene = try await Scene()
         #expect(scene.contents[56] == 1 && scene.contents[(scene.offsets.last ?? 0)...].contains { $0 != 0 })
         let found = try await recover(scene.reusing.log.disk, bases: scene.reusing.bases)
@@ -73,8 +73,8 @@ import Testing
             try await recover(next.log.disk, bases: scene.reusing.bases).values.servers.map(\.last) == [next.confirmed])
     }
 
-    /// The batch before the seal is the last one with records.
-    @Test func `a torn batch without a header is overwritten`() async throws {
+    /// The test tears the last batch that has records, and removes the seal (the empty batch) that follows it.
+    @Test func `in a reused file, a torn batch without a valid header is overwritten`() async throws {
         let scene = try await Scene()
         let end = scene.offsets.count - 2
         let last = scene.offsets[end - 1]
@@ -95,7 +95,7 @@ import Testing
         }
     }
 
-    @Test func `a torn batch with a header stays, and the log continues in the next file`() async throws {
+    @Test func `a torn batch with a valid header is kept, and the log continues in the next file`() async throws {
         let scene = try await Scene()
         let end = scene.offsets.count - 2
         let torn = scene.changed { bytes in
@@ -113,7 +113,7 @@ import Testing
         #expect(again.values.servers[0].last == next.confirmed)
     }
 
-    @Test func `a lost write before later ones is damage, whatever old data is there`() async throws {
+    @Test func `a missing batch before later batches is corruption, even if old data fills the gap`() async throws {
         let scene = try await Scene()
         for batch in 0..<scene.offsets.count - 2 {
             let range = scene.offsets[batch]..<scene.offsets[batch + 1]
@@ -122,9 +122,9 @@ import Testing
         }
     }
 
-    @Test func `a file that never got its new header is not taken for an empty one`() async throws {
+    @Test func `a reused file that still has its old header is reported as corrupted`() async throws {
         let reusing = try await ReusingLog.make()
-        // The current file, and a prepared one.
+        // Test both the current file and the prepared file that follows it.
         for number in [reusing.current, reusing.current + 1] {
             let path = reusing.log.path(number)
             let before = try await ReusingLog.make(full: number - 4).log
@@ -136,7 +136,7 @@ import Testing
         }
     }
 
-    @Test func `a file of another length is not reused`() async throws {
+    @Test func `a released file is not reused if its length differs from the configured length`() async throws {
         let log = try await TestLog()
         await log.write(.serverCreated(Sample.creation(1)))
         for index in 1...10 as ClosedRange<UInt64> {
@@ -153,7 +153,7 @@ import Testing
             ])
     }
 
-    @Test func `on a full disk a released file is deleted, and the log continues by itself`() async throws {
+    @Test func `on a full disk a released file is deleted, and the log resumes automatically`() async throws {
         var reusing = try await ReusingLog.make()
         let disk = reusing.log.disk
         let files = walFiles(disk).count
@@ -172,7 +172,7 @@ import Testing
             ])
     }
 
-    @Test func `at the size limit, a released file makes commands possible again`() async throws {
+    @Test func `releasing a file lets a log at its size limit accept commands again`() async throws {
         var settings = TestLog.settings()
         settings.maxTotalBytes = 3 * settings.fileBytes
         let log = try await TestLog(settings: settings)

@@ -1,7 +1,8 @@
 import FlotillaStorage
 import Testing
 
-/// A program that drives a log itself and was written for the first release.
+/// Checks source compatibility for applications that drive a `WriteAheadLog` directly and were written for the first
+/// release.
 @Suite struct LogHandlerCompatibilityTests {
     @Test func `the initialisers of the first release still compile`() {
         _ = WriteAheadLog.Handlers(

@@ -2,9 +2,9 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
-/// No file is released, and their total size stays below `wal-max-total-bytes`.
+/// Checks that the write-ahead log stays within `wal-max-total-bytes` even if no file is ever released.
 @Suite struct LogSizeLimitTests {
-    @Test(arguments: [1, 2]) func `all files together stay below the limit`(preparedFiles: Int) async throws {
+    @Test(arguments: [1, 2]) func `the log's files never exceed the total limit`(preparedFiles: Int) async throws {
         var settings = TestLog.settings()
         settings.preparedFiles = preparedFiles
         settings.maxTotalBytes = UInt64(preparedFiles + 1) * settings.fileBytes

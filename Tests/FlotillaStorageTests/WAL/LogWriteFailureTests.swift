@@ -44,7 +44,7 @@ import Testing
         #expect(!log.disk.journal.contains("sync \(log.path(1))"))
     }
 
-    @Test func `a full disk during a preparation is reported, and the preparation repeated`() async throws {
+    @Test func `a full disk while preparing a file is reported, and the preparation is retried`() async throws {
         let log = try await TestLog()
         await log.write(.serverCreated(Sample.creation(1)))
         log.disk.fail("zero-fill", on: ".tmp", errno: ENOSPC)
@@ -54,7 +54,7 @@ import Testing
         #expect(log.failures.isEmpty)
         #expect(log.log.status.diskFull)
         #expect(log.delays.last == 1_000_000_000)
-        // Without the failure there would be a third file. Now the records wait.
+        // The third file could not be prepared, so these records must wait once the second file is full.
         for index in 9...16 as ClosedRange<UInt64> {
             await log.write(Sample.entries(1, index...index, term: 1, body: 9_000))
         }
@@ -67,14 +67,14 @@ import Testing
         #expect(try await recover(log.disk).values.servers.first?.last == 16)
     }
 
-    @Test func `any other error during a preparation ends the log`() async throws {
+    @Test func `an error other than a full disk while preparing a file makes the log fail`() async throws {
         let log = try await TestLog()
         log.disk.fail("rename", on: ".tmp", errno: EIO)
         await log.write(.serverCreated(Sample.creation(1)))
         #expect(log.failures.first?.cause?.errno == EIO)
     }
 
-    @Test func `the limit for all files is never exceeded`() async throws {
+    @Test func `the total size limit of the log's files is never exceeded`() async throws {
         var settings = TestLog.settings()
         settings.maxTotalBytes = 3 * settings.fileBytes
         let log = try await TestLog(settings: settings)
@@ -89,7 +89,7 @@ import Testing
         #expect(log.log.isStopped)
     }
 
-    @Test func `a stop does not wait for a full disk`() async throws {
+    @Test func `stopping the log does not wait for free disk space`() async throws {
         let log = try await TestLog()
         await log.write(.serverCreated(Sample.creation(1)))
         log.disk.fail("zero-fill", on: ".tmp", errno: ENOSPC)
@@ -102,7 +102,7 @@ import Testing
         #expect(log.log.isStopped && log.failures.isEmpty)
     }
 
-    @Test func `a stop seals the last batch and closes the file`() async throws {
+    @Test func `stopping the log writes a final empty batch and closes the file`() async throws {
         let log = try await TestLog()
         log.log.append([.serverCreated(Sample.creation(1)), Sample.entries(1, 1...1, term: 1)])
         log.log.stop()

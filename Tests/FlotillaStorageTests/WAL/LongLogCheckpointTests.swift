@@ -2,12 +2,13 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
-/// A checkpoint can be longer than the configured length of a file.
+/// Tests a checkpoint (the copy of the node's state at the start of each log file) that is longer than the configured
+/// file length.
 @Suite struct LongLogCheckpointTests {
-    /// More servers than a file of the minimum length can hold.
+    /// More members than fit into the checkpoint of a file with the configured length.
     private static let servers = 1...1_500 as ClosedRange<UInt64>
 
-    /// No file is released here.
+    /// Settings with a high total size limit, because these tests write many files without releasing them.
     private var settings: WALSettings {
         var settings = TestLog.settings()
         settings.maxTotalBytes = 1 << 30
@@ -15,7 +16,7 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `a log continues with any number of servers, deleted or not`(areDeleted: Bool) async throws {
+    func `the log works with more members or tombstones than one file holds`(areDeleted: Bool) async throws {
         let log = try await TestLog(settings: settings)
         for number in Self.servers {
             await log.write(.serverCreated(Sample.creation(number)), Sample.hardState(number, term: 3))
@@ -34,7 +35,7 @@ import Testing
         #expect(again.servers.count == (areDeleted ? 1 : Self.servers.count + 1))
     }
 
-    @Test func `forgotten deletions are not repeated, and files become short again`() async throws {
+    @Test func `after tombstones are dropped, new log files return to the configured length`() async throws {
         let log = try await TestLog(settings: settings)
         for number in Self.servers {
             await log.write(.serverCreated(Sample.creation(number)))
@@ -46,7 +47,8 @@ import Testing
         for index in 1...200 as ClosedRange<UInt64> {
             await log.write(Sample.entries(5_000, index...index, term: 1, body: 4_000))
         }
-        // The last file is prepared, and the one before is the current one.
+        // Release all files before the current file. The last file is only prepared, so the current file is the second
+        // to last.
         await log.write(.filesReleased(oldest: UInt64(log.log.status.files - 1)))
         #expect(log.log.status.liveBytes == UInt64(log.log.status.files) * log.settings.fileBytes)
     }

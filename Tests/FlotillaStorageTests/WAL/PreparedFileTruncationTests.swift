@@ -2,9 +2,9 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
-/// A batch waits for free space, and the disk is so full that it can't even truncate a prepared file.
+/// Tests a batch that waits for free space while the disk is too full even to truncate a preallocated log file.
 @Suite struct PreparedFileTruncationTests {
-    @Test func `files that can't be truncated at first are truncated later`() async throws {
+    @Test func `a failed truncation of a prepared file is retried`() async throws {
         var settings = TestLog.settings()
         settings.preparedFiles = 2
         let log = try await TestLog(settings: settings)

@@ -2,13 +2,14 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
-/// Files of the log are released while a batch waits for free space.
+/// Tests releasing write-ahead log files while the disk is full.
 @Suite struct ReleasedFileFullDiskTests {
-    @Test func `released files are deleted to make space for the batch, and not reused`() async throws {
+    @Test func `released files are deleted instead of reused while a batch waits for disk space`() async throws {
         let log = try await TestLog()
         await log.write(.serverCreated(Sample.creation(1)))
         var index: UInt64 = 0
-        // The third file is the current one, and the fourth is not prepared.
+        // Write until the third file is the current file. Suspend file preparation on the way, so that the fourth file
+        // is not prepared.
         while !log.notices.flatMap({ $0 }).contains(where: { $0.closes(2) }) {
             if log.notices.flatMap({ $0 }).contains(where: { $0.closes(1) }) { log.holdsFiles = true }
             index += 1
@@ -26,9 +27,10 @@ import Testing
         #expect(!log.log.status.diskFull && log.failures.isEmpty)
     }
 
-    /// If the node claimed to have room, a leader would count on it and hand over. But it could not store its vote.
+    /// If the node reported free space too early, a leader could transfer leadership to the node, which would then be
+    /// unable to store its vote.
     @Test(arguments: [3, 64] as [UInt64])
-    func `the disk counts as full after a deletion, until a file can be prepared`(filesMax: UInt64) async throws {
+    func `the disk is reported as full until a file can be prepared`(filesMax: UInt64) async throws {
         var settings = TestLog.settings()
         settings.maxTotalBytes = filesMax * settings.fileBytes
         let log = try await TestLog(settings: settings)
@@ -51,7 +53,7 @@ import Testing
 }
 
 extension DurableNotice {
-    /// Whether the notice says that this file is full.
+    /// Returns whether the notice reports that the file with this sequence number is full.
     fileprivate func closes(_ sequence: UInt64) -> Bool {
         if case .fileClosed(let contents) = self { contents.sequence == sequence } else { false }
     }

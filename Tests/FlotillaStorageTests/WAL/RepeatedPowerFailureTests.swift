@@ -2,7 +2,8 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
-/// The power fails twice: in the last batch of a file, then in the first batch of the next.
+/// Tests two power failures: the first during the last batch of a log file, and the second during the first batch of
+/// the next file.
 @Suite struct RepeatedPowerFailureTests {
     @Test(arguments: [1, 2, 3]) func `a log accepts commands after two crashes`(preparedFiles: Int) async throws {
         var settings = TestLog.settings()
@@ -14,7 +15,7 @@ import Testing
         await first.write(Sample.entries(1, 1...1, term: 1, body: 15_000))
         let before = first.disk.contents(first.path(1))
         await first.write(Sample.entries(1, 2...2, term: 1, body: 15_000))
-        // Only the second block of the last batch has reached the disk.
+        // Tear the last batch, so that only its first two blocks have reached the disk.
         let after = first.disk.contents(first.path(1))
         let place = try #require((0..<before.count).first { before[$0] != after[$0] }) / 4_096 * 4_096
         first.disk.change(first.path(1)) { bytes in for place in place + 8_192..<bytes.count { bytes[place] = 0 } }
@@ -23,14 +24,14 @@ import Testing
         #expect(one.values.servers[0].last == 1)
         let second = try await TestLog(on: one.disk, start: one.node.start, settings: settings)
         await second.write(Sample.entries(1, 2...2, term: 2, body: 15_000))
-        // The first block of the first batch in the second file is lost.
+        // Tear the first batch of the second file by zeroing its first block.
         second.disk.change(second.path(2)) { bytes in for place in 4_096..<8_192 { bytes[place] = 0 } }
 
         let two = try await recover(second.disk, settings: settings)
         #expect(two.values.servers[0].last == 1)
         let third = try await TestLog(on: two.disk, start: two.node.start, settings: settings)
-        // Acts as the kernel: releases each full file at once, as if its entries were in segments, also those that were
-        // full before the start.
+        // Simulate the node's `Kernel`: release each full file immediately, as if its entries were in segments. This
+        // includes the files that were full before the restart.
         var released: UInt64 = 0
         func release() async {
             let closed = third.notices.flatMap { $0 }.reduce(two.node.closedFiles.last?.sequence ?? 0) {

@@ -4,7 +4,7 @@ import NIOCore
 import Testing
 
 @Suite struct RollOverTests {
-    @Test func `each file repeats the state that only the log holds`() async throws {
+    @Test func `each new log file repeats the members, votes, tombstones and peers`() async throws {
         let log = try await TestLog()
         await log.write(.serverCreated(Sample.creation(1)), .serverCreated(Sample.creation(2)), .peer(Sample.peer(3)))
         await log.write(Sample.hardState(1, term: 7, vote: 2), .lastApplied(Sample.uid(1), 0))
@@ -18,14 +18,15 @@ import Testing
         #expect(values.servers[0].last == 40)
         #expect(values.tombstones.count == 1)
         #expect(values.peers == [Sample.peer(3)])
-        // The last file alone contains everything except entries. But its checkpoint names the other files as needed.
+        // Delete the first file. The later files still identify all members, but their checkpoints list the first file
+        // as needed, so recovery must report it as missing.
         log.disk.move(log.path(1), to: nil)
         let error = await #expect(throws: StorageError.self) { try await recover(log.disk) }
         #expect(error?.damages.contains { $0.kind == .fileMissing } == true)
         #expect(error?.damages.contains { $0.kind == .unknownServer } == false)
     }
 
-    @Test func `a new file begins only when a batch does not fit`() async throws {
+    @Test func `a new log file is started only when a batch does not fit into the current file`() async throws {
         let log = try await TestLog()
         await log.write(.serverCreated(Sample.creation(1)))
         await log.write(Sample.entries(1, 1...1, term: 1))
@@ -43,7 +44,7 @@ import Testing
         }
         let before = try await recover(log.disk)
         #expect(before.node.report.files == 2)
-        // The first batch of the second file is torn. No record in it was ever confirmed.
+        // Tear the first batch of the second file, as if the batch had never been reported as durable.
         log.disk.change(log.path(2)) { bytes in for place in 4_096 + 100..<bytes.count { bytes[place] = 0 } }
         let found = try await recover(log.disk)
         let next = try await TestLog(on: found.disk, start: found.node.start)
@@ -53,7 +54,7 @@ import Testing
         #expect(again.values.servers[0].last.rawValue == last + 1)
     }
 
-    @Test func `a run that is longer than a batch is split, and recovered completely`() async throws {
+    @Test func `a record of entries that is longer than a batch is split and recovered completely`() async throws {
         let log = try await TestLog()
         await log.write(.serverCreated(Sample.creation(1)), Sample.entries(1, 1...60, term: 2, body: 1_000))
         let values = try await recover(log.disk).values
@@ -62,7 +63,7 @@ import Testing
         #expect(confirmed == .entries(Sample.uid(1), epoch: .zero, through: 60, term: 2))
     }
 
-    @Test func `records of a deleted server are dropped`() async throws {
+    @Test func `records of a deleted member are dropped`() async throws {
         let log = try await TestLog()
         await log.write(.serverCreated(Sample.creation(1)))
         await log.write(
@@ -79,7 +80,7 @@ import Testing
         #expect(try await recover(log.disk).values.servers.map(\.last) == [2])
     }
 
-    @Test func `a new server of a cluster survives the deletion of its predecessor over several files`() async throws {
+    @Test func `a member that replaces a deleted member is still recovered several log files later`() async throws {
         let log = try await TestLog()
         await log.write(.serverCreated(Sample.creation(1)), Sample.entries(1, 1...3, term: 1))
         await log.write(

@@ -4,7 +4,8 @@ import Testing
 @testable import FlotillaStorage
 
 @Suite struct ServerMapTests {
-    /// Few keys collide often and wrap around the end; many make the map grow.
+    /// With few keys, the keys collide often and probing wraps around the end of the table. With many keys, the table
+    /// has to grow.
     @Test(arguments: [3, 12, 700] as [UInt64]) func `a map behaves like a dictionary`(keys: UInt64) {
         var map = ServerMap<Int>()
         var model: [ServerUID: Int] = [:]

@@ -2,7 +2,8 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
-/// The checkpoint suddenly becomes too long for a prepared file, while the disk has no space for another one.
+/// Tests a sudden growth of the checkpoint (the node state at the start of each log file) beyond the length of a
+/// preallocated file, while the disk has no space for another file.
 @Suite struct ShortPreparedFileFullDiskTests {
     @Test func `a prepared file that is too short is replaced while another is being prepared`() async throws {
         var settings = TestLog.settings()
@@ -15,7 +16,8 @@ import Testing
             index += 1
             await log.write(Sample.entries(1, index...index, term: 1, body: 15_000))
         }
-        // The second file is the current one, the third is prepared, and the fourth is tried every second.
+        // The second file is the current file, the third is prepared, and the preparation of the fourth is retried
+        // every second.
         #expect(log.disk.contents(log.path(3)).count == 64 << 10 && log.wanted.map(\.sequence) == [4])
         log.log.append((2...600 as ClosedRange<UInt64>).map { WALRecord.serverCreated(Sample.creation($0)) })
         for _ in 0..<4 { await log.settle() }

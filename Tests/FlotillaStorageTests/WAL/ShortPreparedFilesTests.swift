@@ -2,9 +2,10 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
-/// The checkpoint suddenly becomes too long for all prepared files.
+/// Tests a sudden growth of the checkpoint (the node state at the start of each log file) beyond the length of all
+/// preallocated files.
 @Suite struct ShortPreparedFilesTests {
-    @Test func `all prepared files that are too short make space for the one that is needed`() async throws {
+    @Test func `all prepared files that are too short are deleted to free space for a longer file`() async throws {
         var settings = TestLog.settings()
         settings.preparedFiles = 2
         let log = try await TestLog(settings: settings)
@@ -17,7 +18,7 @@ import Testing
         #expect(names.count == log.log.status.files, "\(names) hold the room that is missing")
     }
 
-    @Test func `they are truncated first, even before highest is written`() async throws {
+    @Test func `short prepared files are truncated even if the file named highest can't be written`() async throws {
         var settings = TestLog.settings()
         settings.preparedFiles = 2
         let log = try await TestLog(settings: settings)
@@ -27,7 +28,7 @@ import Testing
         await log.settle()
         #expect(log.log.status.waitingForFile && log.log.status.diskFull)
         #expect(log.disk.contents(log.path(2)).count == 4_096 && log.disk.contents(log.path(3)).count == 4_096)
-        // Recovery finds no file missing now.
+        // Recovery must not report the truncated files as missing.
         let next = try await recover(log.disk, settings: settings)
         #expect(next.disk.names(in: TestLog.directory).filter { $0.hasSuffix(".wal") }.count == 1)
         log.disk.heal()

@@ -2,9 +2,9 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
-/// The log reaches `wal-max-total-bytes` with files that can't be released.
+/// Tests a write-ahead log that reaches `wal-max-total-bytes` while some of its files can't be released.
 @Suite struct UnreleasedFileTests {
-    /// Acts as the kernel: releases each full file at once, as if its entries were in segments.
+    /// Simulates the node's `Kernel`: releases each full file immediately, as if its entries were in segments.
     private func releaseAll(_ log: TestLog, _ released: inout UInt64) async {
         let closed = log.notices.flatMap { $0 }.reduce(UInt64(0)) {
             if case .fileClosed(let file) = $1 { max($0, file.sequence) } else { $0 }
@@ -14,7 +14,8 @@ import Testing
         await log.write(.filesReleased(oldest: closed + 1))
     }
 
-    /// The power fails while the first batch of a file is written. Only the later blocks reach the disk, not the first.
+    /// Creates a log in which a power failure has torn the first batch of the second file. The batch's later blocks
+    /// reached the disk, but its first block did not.
     private func torn(preparedFiles: Int) async throws -> (settings: WALSettings, disk: MemoryFileSystem, last: UInt64)
     {
         var settings = TestLog.settings()
@@ -49,14 +50,14 @@ import Testing
         }
         #expect(!log.log.status.waitingForFile, "no vote can be written any more")
         #expect(!log.log.status.limitReached, "commands are refused, though no server needs any file but the current")
-        // Another start does not help.
+        // The log must also keep working after another restart.
         let again = try await recover(log.disk, settings: settings)
         let third = try await TestLog(on: again.disk, start: again.node.start, settings: settings)
         await third.write(Sample.entries(1, index + 1...index + 1, term: 2, body: 15_000))
         #expect(!third.log.status.waitingForFile, "still not after another start")
     }
 
-    @Test func `a log continues after its files were made smaller`() async throws {
+    @Test func `a log continues after the file size setting is reduced`() async throws {
         let old = try await TestLog(settings: TestLog.settings(fileBytes: 512 << 10))
         await old.write(.serverCreated(Sample.creation(1)), Sample.entries(1, 1...3, term: 1))
         await old.seal()
@@ -68,7 +69,8 @@ import Testing
         #expect(
             !log.log.status.limitReached, "commands are refused from the start on, and no file can ever be released")
         var released: UInt64 = 0
-        // Entries from leaders on other nodes are always accepted.
+        // Keep appending regardless of `limitReached`, because a node always accepts entries from leaders on other
+        // nodes.
         for index in 4...60 as ClosedRange<UInt64> where !log.log.status.waitingForFile {
             await log.write(Sample.entries(1, index...index, term: 1, body: 15_000))
             await releaseAll(log, &released)
@@ -77,7 +79,7 @@ import Testing
     }
 
     /// The disk has no space, so a released file can neither be reused nor deleted.
-    @Test func `a full disk is reported again and again`() async throws {
+    @Test func `a full disk is reported again at every retry`() async throws {
         var settings = TestLog.settings()
         settings.maxTotalBytes = 3 * settings.fileBytes
         let log = try await TestLog(settings: settings)
@@ -92,7 +94,7 @@ import Testing
         await log.write(.filesReleased(oldest: 2))
         #expect(log.log.status.diskFull && log.failures.isEmpty)
         let told = log.statuses.count
-        // Each round stands for a second, after which all failed operations are repeated.
+        // Each `settle` call simulates one second, after which the log retries its failed operations.
         for _ in 0..<30 { await log.settle() }
         #expect(log.statuses.count > told, "the kernel takes 11 s of silence for a disk that hangs, and ends the node")
     }

@@ -18,7 +18,7 @@ import Testing
 
     @Test func `the default settings are valid`() { #expect(refusal { _ in } == "") }
 
-    @Test func `an invalid setting is reported by the name that users know`() {
+    @Test func `the error for an invalid setting includes the setting's user-facing name`() {
         #expect(refusal { $0.fileBytes = 0 }.contains("wal-max-size-bytes"))
         #expect(refusal { $0.fileBytes = 16 << 20 }.contains("wal-max-size-bytes"))
         #expect(refusal { $0.fileBytes += 1 }.contains("wal-max-size-bytes"))
