@@ -2,9 +2,9 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
-/// Two leaders of different terms change the members, and neither knows of the other's change. These are the three ways
-/// in which single-server changes lose entries, unless a leader first commits an entry of its term (Ongaro on raft-dev,
-/// July 2015).
+/// Two leaders of different terms change the membership, and neither knows of the other's change. These are the three
+/// cases in which single-server changes lose entries, unless a leader first commits an entry of its own term (Ongaro on
+/// raft-dev, July 2015).
 @Suite struct ChangeRaceTests {
     static let races: [(MembershipChange, MembershipChange)] = [
         (.add(Fleet.member(5)), .add(Fleet.member(6))),
@@ -12,8 +12,9 @@ import Testing
         (.remove(Fleet.uid(2)), .remove(Fleet.uid(1))),
     ]
 
-    /// Server 1 led and made a change that has reached only the server that it adds. Server 2 leads the next term with
-    /// the votes of 3 and 4, and its noop has reached server 3 only.
+    /// Returns a cluster in which member 1, as leader of term 1, has appended the change `first`, which has not reached
+    /// members 2 to 4. Member 2 is leader of term 2 with the votes of 3 and 4, and its no-op entry has reached only
+    /// member 3.
     private func race(_ first: MembershipChange) -> Fleet {
         let fleet = Fleet(4, spare: 2)
         fleet.elect(1)
@@ -29,12 +30,12 @@ import Testing
     }
 
     @Test(arguments: races)
-    func `the second leader must not change the members yet, and the first may win`(
+    func `a new leader rejects a change until its no-op is committed, because the old leader can still win`(
         first: MembershipChange, second: MembershipChange
     ) {
         let fleet = race(first)
         #expect(fleet.change(second, at: 2) == .notPermitted)
-        // Here the second change would be lost: the first leader returns with its own configuration.
+        // The first leader is re-elected under its own configuration, which would have overwritten the second change.
         fleet.loses = { _ in false }
         for number in [2, 3] { fleet.crash(number) }
         fleet.heal()
@@ -44,7 +45,7 @@ import Testing
     }
 
     @Test(arguments: races)
-    func `once the second leader's entry is committed, the first can't win by its own configuration`(
+    func `once the new leader's no-op is committed, the old leader cannot win under its own configuration`(
         first: MembershipChange, second: MembershipChange
     ) {
         let fleet = race(first)

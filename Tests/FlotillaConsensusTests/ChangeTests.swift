@@ -12,7 +12,7 @@ import Testing
 
     private func ids(_ fleet: Fleet, _ number: Int) -> [UInt64] { fleet[number].configuration.members.map(\.uid.low) }
 
-    @Test func `a member is added, replicated to and counted, and one is removed`() {
+    @Test func `an added member receives the log and counts towards the majority, and a member can be removed`() {
         let fleet = elected()
         #expect(fleet.change(.add(Fleet.member(4)), at: 1) == nil)
         fleet.settle()
@@ -31,13 +31,13 @@ import Testing
         #expect(fleet[1].commitIndex == 4)
     }
 
-    @Test func `only a leader changes the members, and names the one it knows`() {
+    @Test func `a follower rejects a membership change and reports the leader that it knows`() {
         let fleet = elected()
         #expect(fleet.change(.add(Fleet.member(4)), at: 2) == .notLeader(leader: Fleet.uid(1)))
         #expect(fleet.change(.add(Fleet.member(4)), at: 5) == .notLeader(leader: nil))
     }
 
-    @Test func `there is one change at a time`() {
+    @Test func `a membership change is rejected until the previous change is committed`() {
         let fleet = elected()
         fleet.change(.add(Fleet.member(4)), at: 1)
         #expect(fleet.change(.add(Fleet.member(5)), at: 1) == .notPermitted)
@@ -46,7 +46,7 @@ import Testing
         #expect(fleet.change(.add(Fleet.member(5)), at: 1) == nil)
     }
 
-    @Test func `there is no change before the leader's own entry is committed, nor during a transfer`() {
+    @Test func `membership changes are rejected before the no-op is committed and during a leadership transfer`() {
         let fleet = Fleet(3, spare: 1)
         fleet.loses = { $0.message.isAppendEntries }
         fleet.step(1, .triggerElection)
@@ -65,7 +65,7 @@ import Testing
         #expect(fleet.change(.add(Fleet.member(4)), at: 1) == .notPermitted)
     }
 
-    @Test func `an impossible change is refused with the reason`() {
+    @Test func `an invalid membership change is rejected with the reason`() {
         let fleet = elected(1)
         #expect(fleet.change(.remove(Fleet.uid(1)), at: 1) == .lastVoter)
         #expect(fleet.change(.add(Fleet.member(1, .nonVoter)), at: 1) == .lastVoter)
@@ -80,7 +80,7 @@ import Testing
         #expect(fleet[1].lastIndex == 2, "nothing is appended for a refusal")
     }
 
-    @Test func `a cluster grows to its limit and shrinks to one`() {
+    @Test func `a cluster can grow to the maximum number of members and back to a single member`() {
         let fleet = elected(1, spare: 15)
         for number in 2...15 {
             #expect(fleet.change(.add(Fleet.member(number)), at: 1) == nil)
@@ -98,7 +98,7 @@ import Testing
         #expect(fleet[1].commitIndex == 30, "it is a majority by itself")
     }
 
-    @Test func `a member's role changes in its place, and its vote with it`() {
+    @Test func `demoting and promoting a member keeps its position and changes whether its vote counts`() {
         let fleet = elected()
         #expect(fleet.change(.add(Fleet.member(2, .nonVoter)), at: 1) == nil)
         fleet.settle()
@@ -120,7 +120,7 @@ import Testing
         #expect(fleet.change(.add(again), at: 1) == .alreadyMember, "asking twice costs no vote")
     }
 
-    @Test func `a query whose round needs fewer answers after a removal is answered`() {
+    @Test func `a waiting query is answered when a removal reduces the majority to the replies received`() {
         let fleet = elected(4)
         fleet.isolate(3)
         fleet.isolate(4)

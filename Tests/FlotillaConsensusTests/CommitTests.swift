@@ -3,7 +3,7 @@ import FlotillaWire
 import Testing
 
 @Suite struct CommitTests {
-    @Test func `a leader counts itself only with what is durable`() {
+    @Test func `a leader counts itself towards a commit only for entries that are durable on its own disk`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         fleet.crash(3)
@@ -15,7 +15,7 @@ import Testing
         #expect(fleet[1].commitIndex == 2)
     }
 
-    @Test func `an entry on a majority of the others is committed before the leader's disk has it`() {
+    @Test func `an entry that is durable on a majority of followers commits before it is durable on the leader`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         fleet.heldDisks = [1]
@@ -25,7 +25,7 @@ import Testing
         #expect(fleet[1].durableIndex == 1)
     }
 
-    @Test func `nothing is committed when the disks of a majority stand still`() {
+    @Test func `nothing is committed while the disks of a majority are stalled`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         fleet.heldDisks = [1, 2]
@@ -34,7 +34,7 @@ import Testing
         #expect(fleet[1].commitIndex == 1)
     }
 
-    @Test func `followers learn of the last commit before a pause, and do not answer`() {
+    @Test func `followers learn of the last commit from a commit notice, to which they do not reply`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         let before = fleet.sent.count
@@ -48,7 +48,7 @@ import Testing
         #expect(messages.count == 6)
     }
 
-    @Test func `entries in the same turn also tell a follower the commit index`() {
+    @Test func `no commit notice is sent when an AppendEntries in the same flush carries the commit index`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         fleet.propose(at: 1)
@@ -62,7 +62,7 @@ import Testing
         #expect(messages.allSatisfy { $0.isAppendEntries })
     }
 
-    @Test func `a notice commits no further than the log is known to be the leader's`() {
+    @Test func `a commit notice commits only the entries that are known to match the leader's log`() {
         let fleet = Fleet(3, logs: [1: "1 1 1", 2: "1 1 1", 3: "1 1 1"])
         fleet.step(1, .message(.commitNotice(CommitNotice(term: 2, commitIndex: 3)), from: Fleet.uid(2)))
         #expect(fleet[1].commitIndex == .zero)

@@ -2,7 +2,7 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
-/// The entry that ends a cluster.
+/// Tests the log entry that deletes a cluster.
 @Suite struct DeletionTests {
     private func elected(_ count: Int = 3) -> Fleet {
         let fleet = Fleet(count, spare: 1)
@@ -10,7 +10,7 @@ import Testing
         return fleet
     }
 
-    @Test func `the end is replicated and committed like any other entry`() {
+    @Test func `the entry that deletes a cluster is replicated and committed like any other entry`() {
         let fleet = elected()
         #expect(fleet.end(at: 1) == 2)
         #expect(fleet[1].endIndex == 2 && fleet[1].committedEnd == nil)
@@ -18,7 +18,7 @@ import Testing
         #expect((1...3).allSatisfy { fleet[$0].committedEnd == 2 })
     }
 
-    @Test func `after the end there are no proposals and no membership changes`() {
+    @Test func `a leader rejects proposals and membership changes after appending the deletion entry`() {
         let fleet = elected()
         fleet.end(at: 1)
         #expect(fleet.propose(at: 1) == nil && fleet.refusal(at: 1) == .ending)
@@ -28,7 +28,7 @@ import Testing
         #expect(fleet.refusal(at: 1) == .ending && fleet[1].lastIndex == 2)
     }
 
-    @Test func `only a leader ends its cluster, and not while it transfers leadership`() {
+    @Test func `only a leader can delete its cluster, and not during a leadership transfer`() {
         let fleet = elected()
         #expect(fleet.end(at: 2) == nil)
         fleet.loses = { $0.message.isAppendEntries }
@@ -37,7 +37,7 @@ import Testing
         #expect(fleet.end(at: 1) == nil)
     }
 
-    @Test func `a minority can't end the cluster, and a leader that loses the entry accepts commands again`() {
+    @Test func `a minority cannot delete the cluster, which accepts commands once the deletion is overwritten`() {
         let fleet = elected()
         fleet.isolate(1)
         fleet.end(at: 1)
@@ -54,7 +54,7 @@ import Testing
         #expect(fleet.propose(at: 1) != nil)
     }
 
-    @Test func `a server with an uncommitted end may be elected and commits it`() {
+    @Test func `a member with an uncommitted deletion entry can be elected, and then commits that entry`() {
         let fleet = elected()
         fleet.isolate(3)
         fleet.end(at: 1)
@@ -69,7 +69,7 @@ import Testing
         #expect(fleet[2].lastIndex == 3, "the first entry of its term stands behind the end")
     }
 
-    @Test func `an end outlives a restart`() {
+    @Test func `an uncommitted deletion entry survives a restart`() {
         let fleet = elected()
         fleet.isolate(1)
         fleet.end(at: 1)
@@ -78,8 +78,8 @@ import Testing
         #expect(fleet[1].endIndex == 2 && fleet[1].committedEnd == nil)
     }
 
-    /// A leader counts for itself what is committed, whatever other nodes say.
-    @Test func `a server that is told of the end commits it if its log has it, and nothing else`() {
+    /// A leader ignores such a report, because it computes the commit index itself.
+    @Test func `a report of the cluster's deletion commits the entry only on a follower whose log contains it`() {
         let fleet = elected()
         fleet.loses = { $0.message.isAppendReply || $0.to == 3 }
         fleet.end(at: 1)
@@ -94,7 +94,7 @@ import Testing
         fleet[2].checkInvariants()
     }
 
-    @Test func `a snapshot that replaces the log removes an uncommitted end`() {
+    @Test func `a snapshot that replaces the log discards an uncommitted deletion entry`() {
         let fleet = elected()
         fleet.isolate(1)
         fleet.end(at: 1)

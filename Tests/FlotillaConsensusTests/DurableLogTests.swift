@@ -3,18 +3,21 @@ import Testing
 
 @testable import FlotillaConsensus
 
-/// A simple model that lists every entry: an entry is durable when a notice has named its own write.
+/// A reference model for `DurableLog` that tracks every entry individually. An entry becomes durable when a notice
+/// covers the write that appended it.
 private struct DumbDurability {
     var epoch = 0
-    /// For each entry of the log, in which epoch it was appended and whether it is on disk.
+    /// For each entry of the log, the epoch (number of truncations) in which it was appended, and whether it is on
+    /// disk.
     var entries: [(epoch: Int, isDurable: Bool)] = []
-    /// Notices that were not delivered: an epoch, and the last index appended in it.
+    /// The durability notices of all writes so far, each with the write's epoch and last index. The test delivers them
+    /// in random order.
     var notices: [(epoch: Int, through: Int)] = []
 
     var durableIndex: Int { entries.prefix { $0.isDurable }.count }
 
     mutating func confirm(epoch: Int, through: Int) {
-        // Writes of one server are never reordered, so everything before a durable write is durable too.
+        // A member's writes are never reordered, so every write before a durable write is durable too.
         for position in entries.indices.prefix(through) where entries[position].epoch <= epoch {
             entries[position].isDurable = true
         }
@@ -22,7 +25,7 @@ private struct DumbDurability {
 }
 
 @Suite struct DurableLogTests {
-    @Test func `a notice of the same epoch confirms through its index`() {
+    @Test func `a durability notice from the current epoch advances the durable index`() {
         var log = DurableLog(index: 3)
         let confirmed1 = log.confirm(epoch: .zero, through: 5)
         #expect(confirmed1)
@@ -32,14 +35,14 @@ private struct DumbDurability {
         #expect(log.index == 5)
     }
 
-    @Test func `a truncation takes durability back`() {
+    @Test func `a truncation lowers the durable index and starts a new epoch`() {
         var log = DurableLog(index: 5)
         log.truncate(from: 4)
         #expect(log.index == 3)
         #expect(log.epoch == LogEpoch(1))
     }
 
-    @Test func `a notice of an older epoch confirms what no truncation since has touched`() {
+    @Test func `a durability notice from an older epoch confirms only entries that were not truncated since`() {
         var log = DurableLog(index: 0)
         log.truncate(from: 8)
         log.truncate(from: 4)
@@ -52,7 +55,7 @@ private struct DumbDurability {
         #expect(log.index == 5)
     }
 
-    @Test func `late, repeated and missing notices never confirm removed entries`() {
+    @Test func `late, repeated and missing durability notices never confirm truncated entries`() {
         for seed in 1...200 as ClosedRange<UInt64> {
             var random = SplitMix64(seed: seed)
             var log = DurableLog(index: 0)
@@ -83,7 +86,7 @@ private struct DumbDurability {
         }
     }
 
-    @Test func `a notice older than all remembered truncations confirms nothing`() {
+    @Test func `a durability notice that is older than all tracked truncations confirms nothing`() {
         var log = DurableLog(index: 0)
         for index in 1...100 as ClosedRange<UInt64> { log.truncate(from: LogIndex(index)) }
         let confirmed5 = log.confirm(epoch: .zero, through: 200)

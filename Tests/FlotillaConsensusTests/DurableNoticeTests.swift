@@ -2,8 +2,8 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
-/// What a follower acknowledges while its disk is behind its log. A durable notice may arrive after the entries that it
-/// means were overwritten, and must not confirm the new ones. Both etcd's raft and Ra had this fault.
+/// Tests what a follower acknowledges while its disk lags behind its log. A durability notice may arrive after its
+/// entries were overwritten, and must not confirm the new entries. Both etcd's raft and Ra had this bug.
 @Suite struct DurableNoticeTests {
     private func append(
         _ fleet: Fleet, term: Term, after previous: LogIndex, of previousTerm: Term, _ text: String, from leader: Int
@@ -26,7 +26,7 @@ import Testing
         }
     }
 
-    @Test func `a late notice for overwritten entries acknowledges only what was not overwritten`() {
+    @Test func `a late durability notice confirms only the entries that were not overwritten`() {
         let fleet = Fleet(3)
         fleet.heldDisks = [1]
         append(fleet, term: 1, after: 0, of: 0, "1 1 1 1", from: 2)
@@ -40,13 +40,13 @@ import Testing
         #expect(fleet.sent.allSatisfy { $0.to == 3 }, "only the leader of this term is told")
     }
 
-    @Test func `an overwritten entry of the same index is not confirmed by the notice for the old one (ABA)`() {
+    @Test func `the durability notice of an overwritten entry does not confirm its replacement (ABA)`() {
         let fleet = Fleet(3)
         fleet.heldDisks = [1]
         append(fleet, term: 1, after: 0, of: 0, "1", from: 2)
         append(fleet, term: 2, after: 0, of: 0, "2", from: 3)
         append(fleet, term: 3, after: 0, of: 0, "3", from: 2)
-        // The notices of the first two writes arrive now, whatever happened to the third.
+        // Deliver the durability notices of the first two writes while the third write is still pending.
         fleet.step(1, .hardStateDurable(HardState(term: 3, vote: nil)))
         fleet.step(1, .entriesDurable(epoch: LogEpoch(0), through: 1))
         fleet.step(1, .entriesDurable(epoch: LogEpoch(1), through: 1))
@@ -56,7 +56,7 @@ import Testing
         #expect(matched(fleet) == [1])
     }
 
-    @Test func `a notice stays valid if only the term has changed`() {
+    @Test func `a durability notice stays valid if the term has changed but the log was not truncated`() {
         let fleet = Fleet(3)
         fleet.heldDisks = [1]
         append(fleet, term: 1, after: 0, of: 0, "1 1", from: 2)
@@ -67,14 +67,14 @@ import Testing
         #expect(matched(fleet).last == 3)
     }
 
-    @Test func `durable entries that the leader of this term has not confirmed are not acknowledged`() {
+    @Test func `a follower does not acknowledge durable entries that are not known to match the leader's log`() {
         let fleet = Fleet(3, logs: [1: "1 1 1 1 1"])
         append(fleet, term: 2, after: 2, of: 1, "1", from: 2)
         #expect(matched(fleet) == [3])
         #expect(fleet[1].durableIndex == 5)
     }
 
-    @Test func `each notice is answered once, with all that is durable`() {
+    @Test func `a follower sends one acknowledgement for each durability notice`() {
         let fleet = Fleet(3)
         fleet.heldDisks = [1]
         append(fleet, term: 1, after: 0, of: 0, "1 1", from: 2)

@@ -2,7 +2,7 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
-/// Messages with impossible numbers. They must be ignored, and must not trap.
+/// Tests messages with impossible terms or indexes. A member must ignore them without trapping.
 @Suite struct EdgeNumberTests {
     private func messages(in term: Term) -> [ConsensusMessage] {
         [
@@ -18,7 +18,7 @@ import Testing
         ]
     }
 
-    @Test func `a term that lies too far ahead is ignored, whatever names it`() {
+    @Test func `every kind of message is ignored if its term is implausibly far ahead`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         fleet.settle()
@@ -36,8 +36,8 @@ import Testing
         #expect(fleet[2].term == Term((1 << 32) + 1), "no election is so far behind that it can't be caught up with")
     }
 
-    /// A member may have such a term on disk if an earlier release has accepted it from a message.
-    @Test func `a server at the highest possible term requests no votes`() {
+    /// A member can have the maximum term on disk if an earlier release accepted that term from a message.
+    @Test func `a member at the maximum term requests no votes`() {
         let last = Term(Limits.position)
         let fleet = Fleet(3, terms: [1: last])
         fleet.step(1, .triggerElection)
@@ -48,7 +48,7 @@ import Testing
         #expect(fleet.leaders == [2])
     }
 
-    @Test func `a snapshot that leaves no room for later indexes is ignored`() {
+    @Test func `a snapshot offer is ignored if its index leaves too few indexes for later entries`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         fleet.settle()
@@ -63,7 +63,7 @@ import Testing
         #expect(!isWanted(Limits.position / 2 + 1) && !isWanted(Limits.position))
     }
 
-    /// A server whose log begins after entry 3, which is of term 5.
+    /// Returns a member whose log is compacted through index 3 of term 5, followed by `last` more entries of term 5.
     private func server(behind last: Int = 0) throws -> RaftServer {
         var terms = LogTerms(baseIndex: 3, baseTerm: 5)
         if last > 0 { terms.append(count: last, term: 5) }
@@ -74,7 +74,7 @@ import Testing
     }
 
     @Test(arguments: [0, 2])
-    func `entries after a snapshot with lower terms contradict it`(behind: Int) throws {
+    func `entries that follow a snapshot but have a lower term are reported as a contradiction`(behind: Int) throws {
         var server = try server(behind: behind)
         let append = AppendEntries(term: 7, previousIndex: 2, previousTerm: 1, commitIndex: 9, count: 3)
         var actions = Actions()
@@ -87,7 +87,7 @@ import Testing
         #expect(server.violatedInvariant == nil)
     }
 
-    @Test func `a snapshot that contradicts the leader's own log leaves nothing after its end verified`() throws {
+    @Test func `after a conflicting snapshot replaces the log, the commit index stays within the new log`() throws {
         var server = try server(behind: 6)
         var actions = Actions()
         let append = AppendEntries(term: 5, previousIndex: 9, previousTerm: 5, commitIndex: 4, count: 0)

@@ -3,7 +3,7 @@ import FlotillaWire
 import Testing
 
 @Suite struct ElectionTests {
-    @Test func `a server that is told to campaign leads its first term`() {
+    @Test func `a member whose election is triggered becomes the leader of term 1`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         #expect(fleet.leaders == [1])
@@ -18,7 +18,7 @@ import Testing
         #expect(fleet.notes[2]?.last == .leaderChanged(Fleet.uid(1), term: 1))
     }
 
-    @Test func `a brand-new server does not campaign by itself for a long time`() {
+    @Test func `a new member waits at least ten election timeouts before it campaigns`() {
         let fleet = Fleet(3)
         fleet.advance(by: .milliseconds(4_999))
         #expect(fleet.sent.isEmpty)
@@ -26,7 +26,7 @@ import Testing
         #expect(!fleet.sent.isEmpty)
     }
 
-    @Test func `a recovered server campaigns within two election timeouts`() {
+    @Test func `a recovered member campaigns within two election timeouts`() {
         let fleet = Fleet(3, logs: [1: "1 1", 2: "1 1", 3: "1 1"])
         fleet.advance(by: .milliseconds(499))
         #expect(fleet.sent.isEmpty)
@@ -34,7 +34,7 @@ import Testing
         #expect(!fleet.sent.isEmpty)
     }
 
-    @Test func `a single voter elects itself and commits when its own disk has it`() {
+    @Test func `a sole voter elects itself, and commits an entry once the entry is durable`() {
         let fleet = Fleet(1)
         fleet.heldDisks = [1]
         fleet.step(1, .triggerElection)
@@ -51,7 +51,7 @@ import Testing
         #expect(fleet[1].deadline == nil)
     }
 
-    @Test func `a single voter waits for nobody after a restart`() {
+    @Test func `a sole voter becomes leader immediately after a restart`() {
         let fleet = Fleet(1, logs: [1: "1 1"])
         fleet.advance(by: .zero)
         #expect(fleet[1].role == .leader)
@@ -60,7 +60,7 @@ import Testing
         #expect((1...3).allSatisfy { several[$0].role == .follower })
     }
 
-    @Test func `a log that ends in an earlier term, or is shorter, gets no vote`() {
+    @Test func `a candidate whose log ends in an earlier term or is shorter receives no vote`() {
         let fleet = Fleet(3, logs: [1: "1 1 1 1", 2: "1 2", 3: "1 2 2"], terms: [1: 2])
         fleet.campaign(3)
         for shorter in [1, 2] {
@@ -78,7 +78,7 @@ import Testing
         }
     }
 
-    @Test func `the trigger has no effect on a leader or a non-voter`() {
+    @Test func `triggering an election has no effect on a leader or a non-voter`() {
         let fleet = Fleet(3, nonVoters: [3])
         fleet.elect(1)
         let before = fleet.sent.count
@@ -93,7 +93,7 @@ import Testing
         #expect(fleet[3].deadline == nil, "a non-voter never campaigns")
     }
 
-    @Test func `a lost leader is replaced within a short random delay`() {
+    @Test func `a crashed leader is replaced after a short random delay`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         fleet.crash(1)
@@ -107,7 +107,7 @@ import Testing
         #expect(fleet.now - lost <= .milliseconds(60))
     }
 
-    @Test(arguments: [[2, 3], [3, 2]]) func `two that campaign at once agree on one of them`(order: [Int]) {
+    @Test(arguments: [[2, 3], [3, 2]]) func `simultaneous campaigns do not split the vote`(order: [Int]) {
         let fleet = Fleet(3)
         fleet.elect(1)
         fleet.crash(1)
@@ -117,7 +117,7 @@ import Testing
         #expect(fleet[3].term == 2)
     }
 
-    @Test func `a server that campaigned too early is elected as soon as another one campaigns`() {
+    @Test func `a member whose pre-vote was rejected too early is elected as soon as another member campaigns`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         fleet.loses = { $0.from == 1 || $0.to == 1 }
@@ -129,11 +129,11 @@ import Testing
         #expect(fleet[3].role == .leader)
     }
 
-    @Test func `a server that campaigns in vain gives way to rivals with the same log after a while`() {
+    @Test func `a pre-candidate that cannot win eventually grants its pre-vote to a rival with the same log`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         fleet.crash(1)
-        // Only the replies of server 3 to vote requests arrive.
+        // Drop all messages from member 3 except its replies to vote requests.
         fleet.loses = { $0.from == 3 && !$0.message.isVoteReply }
         fleet.step(3, .triggerElection)
         fleet.step(2, .triggerElection)
@@ -146,7 +146,7 @@ import Testing
         #expect(fleet.leaders == [2])
     }
 
-    @Test(arguments: [true, false]) func `a candidate tries again soon where nobody can win its term`(isThirdUp: Bool) {
+    @Test(arguments: [true, false]) func `a candidate retries early if no member can win its term`(isThirdUp: Bool) {
         let fleet = Fleet(3, logs: [1: "1 1"])
         if !isThirdUp { fleet.crash(3) }
         fleet.step(1, .triggerElection)
@@ -160,7 +160,7 @@ import Testing
         #expect(fleet[1].term == 2)
     }
 
-    @Test func `a candidate whose term has passed gives way`() {
+    @Test func `a campaigning member becomes a follower when another member is elected`() {
         let fleet = Fleet(3)
         fleet.loses = { $0.message.isVoteReply }
         fleet.step(2, .triggerElection)
@@ -171,7 +171,7 @@ import Testing
         #expect(fleet[2].leader == Fleet.uid(1))
     }
 
-    @Test func `a voter that comes up during a campaign is asked then`() {
+    @Test func `a voter that becomes reachable during a campaign is asked for its vote immediately`() {
         let fleet = Fleet(3)
         fleet.isolate(1)
         fleet.step(1, .triggerElection)
@@ -181,7 +181,7 @@ import Testing
         #expect(fleet.leaders == [1])
     }
 
-    @Test func `a candidate whose requests get lost asks again in the same campaign`() {
+    @Test func `a candidate whose requests are lost resends them in the same campaign`() {
         let fleet = Fleet(3)
         fleet.loses = { $0.message.isVoteRequest }
         fleet.step(1, .triggerElection)
@@ -193,7 +193,7 @@ import Testing
         #expect(fleet[1].term == 1)
     }
 
-    @Test func `a candidate asks only those again who have not granted its vote`() {
+    @Test func `a candidate resends its request only to the voters that have not granted it`() {
         let fleet = Fleet(5)
         fleet.loses = { $0.message.isVoteRequest && $0.to > 2 }
         fleet.step(1, .triggerElection)

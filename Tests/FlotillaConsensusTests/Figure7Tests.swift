@@ -2,11 +2,11 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
-/// Figures 6 and 7 of "In Search of an Understandable Consensus Algorithm": whatever the followers' logs contain when a
-/// leader is elected, they end up like the leader's.
+/// Tests figures 6 and 7 of "In Search of an Understandable Consensus Algorithm": whatever the followers' logs contain
+/// when a leader is elected, they end up identical to the leader's log.
 @Suite struct Figure7Tests {
     static let leaderLog = "1 1 1 4 4 5 5 6 6 6"
-    /// The followers (a) to (f), as servers 2 to 7.
+    /// The logs of the followers (a) to (f) in figure 7, as members 2 to 7.
     static let followerLogs = [
         2: "1 1 1 4 4 5 5 6 6",
         3: "1 1 1 4",
@@ -32,7 +32,7 @@ import Testing
         }
     }
 
-    @Test func `servers whose logs are ahead do not vote for the leader of figure 7`() {
+    @Test func `members with more up-to-date logs do not vote for the leader of figure 7`() {
         let fleet = fleet()
         fleet.elect(1)
         let voters = fleet.sent.compactMap { envelope -> Int? in
@@ -42,7 +42,7 @@ import Testing
         #expect(voters.sorted() == [2, 3, 6, 7])
     }
 
-    @Test func `a follower is asked at most once a term where its log parts from the leader's`() {
+    @Test func `each follower of figure 7 sends at most one conflict reply`() {
         let fleet = fleet()
         fleet.elect(1)
         for (number, log) in Self.followerLogs.sorted(by: { $0.key < $1.key }) {
@@ -56,7 +56,7 @@ import Testing
         }
     }
 
-    @Test func `a long log that parts early costs a round trip a term, not one an entry`() {
+    @Test func `finding where a long log diverges takes one round trip per term, not one per entry`() {
         let shared = Array(repeating: "1", count: 50)
         let leader = (shared + (2...400).map { $0 % 100 == 0 ? "9" : "9" }).joined(separator: " ")
         let follower = (shared + Array(repeating: "3", count: 200) + Array(repeating: "5", count: 200))
@@ -68,7 +68,7 @@ import Testing
         #expect(fleet.log(of: 3) == fleet.log(of: 1))
     }
 
-    @Test func `logs that interleave many terms meet after no more questions than there are terms`() {
+    @Test func `logs with many interleaved terms converge after at most one conflict reply per term`() {
         for seed in 1...40 as ClosedRange<UInt64> {
             var random = SplitMix64(seed: seed)
             let shared = "1 1 1"

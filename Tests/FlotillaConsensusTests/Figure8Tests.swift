@@ -5,22 +5,24 @@ import Testing
 /// Figure 8 of "In Search of an Understandable Consensus Algorithm": an entry of an earlier term is not committed just
 /// because a majority has it.
 @Suite struct Figure8Tests {
-    /// Brings a fleet to (c): S1 leads again, in term 4, and its entry of term 2 is on S1, S2 and S3.
+    /// Returns a cluster in state (c) of figure 8: S1 is leader again in term 4, and its entry of term 2 is on S1, S2
+    /// and S3.
     private func fleetAtC() -> Fleet {
-        // One entry a message, so that the entry of term 2 can travel without the one of term 4.
+        // Limit each message to one entry, so that the entry of term 2 can be replicated without the entry of term 4.
         let fleet = Fleet(5, logs: [1: "1", 2: "1", 3: "1", 4: "1", 5: "1"], settings: RaftSettings(appendBytes: 100))
-        // (a) S1 leads term 2 and reaches S2 only.
+        // (a) S1 is leader of term 2, and replicates its entry only to S2.
         fleet.loses = { $0.message.isAppendEntries && $0.to != 2 }
         fleet.elect(1)
         #expect(fleet[1].term == 2)
         #expect((1...5).map { fleet.log(of: $0) } == ["1 2", "1 2", "1", "1", "1"])
-        // (b) S1 is gone; S5 is elected by S3 and S4 and appends another entry at index 2.
+        // (b) S1 crashes. S5 is elected by S3 and S4, and appends a different entry at index 2.
         fleet.crash(1)
         fleet.loses = { $0.message.isAppendEntries }
         fleet.campaign(5)
         #expect(fleet[5].term == 3)
         #expect(fleet.log(of: 5) == "1 3")
-        // (c) S5 is gone; S1 comes back, leads term 4, and gets its entry of term 2 to S3, but not that of term 4.
+        // (c) S5 crashes. S1 restarts, becomes leader of term 4, and replicates its entry of term 2 to S3, but not its
+        // entry of term 4.
         fleet.crash(5)
         fleet.lose()
         fleet.restart(1)
@@ -29,7 +31,7 @@ import Testing
             return envelope.to == 4 || (message.lastIndex >= 3 && fleet.log(of: envelope.to) == "1 2")
         }
         fleet.campaign(1)
-        // S2 has had it since (a), and says so.
+        // S2 has had the entry of term 2 since (a), and now acknowledges it.
         fleet.step(1, .message(.appendReply(AppendReply(term: 4, outcome: .matched(2))), from: Fleet.uid(2)))
         return fleet
     }
@@ -45,7 +47,7 @@ import Testing
         #expect(fleet[1].commitIndex < 2)
     }
 
-    @Test func `(d) S5 may still overwrite it with its entry of term 3`() {
+    @Test func `(d) S5 can still overwrite the entry of term 2 with its entry of term 3`() {
         let fleet = fleetAtC()
         fleet.crash(1)
         fleet.restart(5)

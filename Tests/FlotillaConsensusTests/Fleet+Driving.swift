@@ -2,16 +2,16 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
-// What tests do with a fleet.
+// Operations with which tests control the simulated cluster's network, crashes and clock.
 extension Fleet {
     // MARK: Network
 
-    /// Whether two servers can reach each other.
+    /// Whether two members are running and can reach each other.
     func isConnected(_ one: Int, _ other: Int) -> Bool {
         servers[one] != nil && servers[other] != nil && !cuts.contains([min(one, other), max(one, other)])
     }
 
-    /// Delivers a message, if the receiver can be reached, and ends the receiver's turn.
+    /// Delivers a message and flushes the receiver, unless the receiver is unreachable or `loses` drops the message.
     func deliver(_ envelope: Envelope) {
         guard isConnected(envelope.from, envelope.to), !loses(envelope) else { return }
         if case .appendEntries(let message) = envelope.message {
@@ -26,7 +26,7 @@ extension Fleet {
         flush(envelope.to)
     }
 
-    /// Delivers all messages in flight, but none that are sent meanwhile.
+    /// Delivers the messages that are currently in flight, but not the messages that are sent in response.
     func deliverRound() {
         let round = network
         network = []
@@ -36,7 +36,7 @@ extension Fleet {
 
     /// Delivers messages until none are in flight.
     ///
-    /// - Returns: how many rounds it took.
+    /// - Returns: The number of delivery rounds.
     @discardableResult
     func settle() -> Int {
         var rounds = 0
@@ -50,7 +50,7 @@ extension Fleet {
         return rounds
     }
 
-    /// Loses the messages in flight that `isLost` picks; all of them by default.
+    /// Drops the messages in flight for which `isLost` returns `true`. By default, drops all messages.
     func lose(_ isLost: (Envelope) -> Bool = { _ in true }) { network.removeAll(where: isLost) }
 
     /// Removes and returns the matching messages in flight, so that a test can delay or drop those messages.
@@ -60,7 +60,7 @@ extension Fleet {
         return taken
     }
 
-    /// Reports a server as up to all that can reach it, and them to it.
+    /// Reports `peerUp` in both directions between a member and every member that it can reach.
     func connect(_ number: Int) {
         for other in members where other != number && isConnected(number, other) {
             step(number, .peerUp(Fleet.uid(other)))
@@ -68,7 +68,7 @@ extension Fleet {
         }
     }
 
-    /// Cuts the links between a server and some others. Both ends notice it.
+    /// Partitions a member from `others`, and reports `peerDown` on both sides.
     func cut(_ number: Int, from others: [Int]) {
         for other in others where other != number {
             cuts.insert([min(number, other), max(number, other)])
@@ -79,7 +79,7 @@ extension Fleet {
 
     func isolate(_ number: Int) { cut(number, from: members) }
 
-    /// Restores all links.
+    /// Removes all network partitions, and reports `peerUp` on both sides.
     func heal() {
         let healed = cuts.sorted { $0.lexicographicallyPrecedes($1) }
         cuts = []
@@ -91,7 +91,7 @@ extension Fleet {
 
     // MARK: Crashes
 
-    /// Stops a server at once. What was not durable is lost.
+    /// Crashes a member, discarding its writes that are not durable.
     func crash(_ number: Int) {
         servers[number] = nil
         checker.forget(number)
@@ -106,7 +106,7 @@ extension Fleet {
 
     // MARK: Time
 
-    /// Lets time pass, and ticks each server when its deadline comes.
+    /// Advances the clock by `duration`, and ticks each member when its deadline is reached.
     func advance(by duration: Duration) {
         let end = now + duration
         while let next = nextDeadline, next.deadline <= end {
@@ -117,7 +117,7 @@ extension Fleet {
         now = end
     }
 
-    /// The first deadline of any server, and which server has it.
+    /// The earliest deadline of any member, and that member's number.
     var nextDeadline: (number: Int, deadline: Instant)? {
         var first: (number: Int, deadline: Instant)?
         for number in members {
@@ -127,7 +127,7 @@ extension Fleet {
         return first
     }
 
-    /// Moves the clock to a server's deadline and ticks only that server.
+    /// Advances the clock to a member's deadline, and ticks only that member.
     func fire(_ number: Int) {
         guard let deadline = servers[number]?.deadline else {
             Issue.record("server \(number) waits for nothing")
@@ -140,14 +140,15 @@ extension Fleet {
 
     // MARK: Shortcuts
 
-    /// Makes a server campaign, and delivers messages until none are left.
+    /// Triggers an election on a member, delivers all resulting messages, and expects the member to become leader.
     func elect(_ number: Int) {
         step(number, .triggerElection)
         settle()
         #expect(servers[number]?.role == .leader, "server \(number) was not elected")
     }
 
-    /// Makes a server campaign until it leads. Its term may be behind at first.
+    /// Triggers up to five elections on a member until it becomes leader. Several attempts may be needed if its term is
+    /// out of date.
     func campaign(_ number: Int) {
         for _ in 0..<5 where servers[number]?.role != .leader {
             step(number, .triggerElection)
@@ -156,7 +157,7 @@ extension Fleet {
         #expect(servers[number]?.role == .leader, "server \(number) was not elected")
     }
 
-    /// What a server has sent since a position in `sent`.
+    /// Returns the messages that a member has sent, starting at `position` in `sent`.
     func sentSince(_ position: Int, from number: Int) -> [ConsensusMessage] {
         sent[position...].filter { $0.from == number }.map(\.message)
     }

@@ -11,25 +11,25 @@ struct Envelope {
     var entries: [SimulatedEntry] = []
 }
 
-/// A whole cluster in one thread. The test controls network, disks and clock.
+/// A simulated cluster that runs on one thread. The test controls the network, the disks and the clock.
 ///
-/// Servers are numbered from 1, as in the figures of the Raft paper. Nothing happens by itself: messages wait in
-/// `network` until they are delivered, and writes to a held disk wait until it is synced. After every step, all
-/// invariants of the server and of the cluster are checked.
+/// Members are numbered from 1, as in the figures of the Raft paper. Nothing happens automatically: messages wait in
+/// `network` until they are delivered, and writes to a disk in `heldDisks` wait until `sync` is called. All invariants
+/// of the member and of the cluster are checked after every step.
 final class Fleet {
     var servers: [Int: RaftServer] = [:]
     var logs: [Int: SimulatedLog] = [:]
     /// Messages that were sent and not delivered, oldest first.
     var network: [Envelope] = []
-    /// Everything that was ever sent.
+    /// Every message that was ever sent, in order.
     var sent: [Envelope] = []
-    /// All actions that are neither messages nor writes, by server, in order.
+    /// For each member, the notification actions that it has produced, such as `roleChanged` and `readReady`, in order.
     var notes: [Int: [Action]] = [:]
-    /// Disks that make nothing durable until they are synced.
+    /// The members whose writes become durable only when the test calls `sync`.
     var heldDisks: Set<Int> = []
-    /// Pairs of servers whose link is cut, the lower number first.
+    /// The pairs of members that are partitioned from each other, with the lower number first.
     var cuts: Set<[Int]> = []
-    /// Whether a message is lost instead of being delivered.
+    /// Returns whether a message is dropped instead of being delivered.
     var loses: (Envelope) -> Bool = { _ in false }
     var now = Instant(nanoseconds: 1_000_000_000)
     var checker = SafetyChecker()
@@ -38,11 +38,13 @@ final class Fleet {
     private var entryID = 0
     private var seed: UInt64
 
+    /// Creates a cluster of `count` members, all running and connected.
+    ///
     /// - Parameters:
-    ///   - logs: the terms of each server's log; empty for servers that are not listed.
-    ///   - terms: the term of each server, if it is later than that of its last entry.
-    ///   - nonVoters: the learners.
-    ///   - spare: how many servers there are beside the members. They can join later.
+    ///   - logs: The terms of the entries in each member's log. Members that are not listed have empty logs.
+    ///   - terms: The current term of each member, if it is later than the term of the member's last entry.
+    ///   - nonVoters: The members that are learners.
+    ///   - spare: The number of additional replicas that are not in the initial configuration and can be added later.
     init(
         _ count: Int, logs: [Int: String] = [:], terms: [Int: Term] = [:], nonVoters: Set<Int> = [], spare: Int = 0,
         settings: RaftSettings = RaftSettings(), seed: UInt64 = 1
@@ -53,7 +55,7 @@ final class Fleet {
         let configuration = Fleet.configuration(Array(1...count), nonVoters: nonVoters)
         for number in members {
             var log = SimulatedLog(initialConfiguration: configuration)
-            // Entries with the same term and index are the same on all servers.
+            // Derive each entry's ID from its term and index, so that matching entries are identical on all members.
             log.entries = Fleet.terms(logs[number] ?? "").enumerated().map { offset, term in
                 SimulatedEntry(term: term, id: -Int(term.rawValue) * 1_000 - offset)
             }
@@ -89,10 +91,10 @@ final class Fleet {
 
     func log(of number: Int) -> String { logs[number]?.entries.text ?? "" }
 
-    /// The servers that lead, in any term.
+    /// The members that consider themselves leader, in any term.
     var leaders: [Int] { members.filter { servers[$0]?.role == .leader } }
 
-    // MARK: Servers
+    // MARK: Members
 
     func start(_ number: Int) {
         guard let log = logs[number] else { return }
@@ -102,7 +104,8 @@ final class Fleet {
             seed: seed &* 0x9E37_79B9 &+ UInt64(number), now: now)
     }
 
-    /// Steps an event at a server and carries out the actions, including disk writes and `flush`.
+    /// Passes an event to a member and performs the resulting actions. The member's writes become durable unless it is
+    /// in `heldDisks`.
     func step(_ number: Int, _ event: Event, entries: [SimulatedEntry] = []) {
         guard servers[number] != nil else { return }
         var actions = Actions()
@@ -111,7 +114,7 @@ final class Fleet {
         if !heldDisks.contains(number) { sync(number) }
     }
 
-    /// Ends the turn of one server.
+    /// Calls `flush` on a member, and performs the resulting actions.
     func flush(_ number: Int) {
         guard let log = logs[number], servers[number] != nil else { return }
         var actions = Actions()
@@ -119,7 +122,7 @@ final class Fleet {
         carryOut(actions, at: number, entries: [])
     }
 
-    /// Appends commands at a leader. Returns the first index, or `nil` if it refuses.
+    /// Appends commands on a leader. Returns the first index, or `nil` if the member rejects the proposal.
     @discardableResult
     func propose(_ count: Int = 1, at number: Int) -> LogIndex? {
         guard case .success(let first)? = servers[number]?.propose(count: count) else { return nil }
@@ -129,7 +132,8 @@ final class Fleet {
         return first
     }
 
-    /// Appends the end of the cluster at a leader. Returns its index, or `nil` if it refuses.
+    /// Appends the entry that deletes the cluster on a leader. Returns its index, or `nil` if the member rejects the
+    /// proposal.
     @discardableResult
     func end(at number: Int) -> LogIndex? {
         guard case .success(let index)? = servers[number]?.proposeEnd() else { return nil }
@@ -151,7 +155,7 @@ final class Fleet {
         flush(number)
     }
 
-    /// Makes a membership change at a leader. Returns why it was refused; `nil` if it was not.
+    /// Requests a membership change on a member. Returns the reason if the change was rejected, and otherwise `nil`.
     @discardableResult
     func change(_ change: MembershipChange, at number: Int) -> MembershipRefusal? {
         var actions = Actions()
@@ -163,7 +167,8 @@ final class Fleet {
         return nil
     }
 
-    /// Makes a server the only member, as an operator does when the others are lost.
+    /// Makes a member the only member of the cluster, as an operator does after the other members have failed
+    /// permanently.
     func shrink(to number: Int) -> MembershipRefusal? {
         var actions = Actions()
         let result = servers[number]?.shrink(to: Fleet.member(number), now: now, actions: &actions)
@@ -173,7 +178,7 @@ final class Fleet {
         return nil
     }
 
-    /// Lets a server that waits at the gate ask for votes.
+    /// Approves the election of a member that has won its pre-vote and is waiting for `passGate`.
     func passGate(at number: Int, electorate: [ServerUID]?) {
         var actions = Actions()
         servers[number]?.passGate(electorate: electorate, now: now, actions: &actions)
@@ -237,8 +242,8 @@ final class Fleet {
         send(.installSnapshot(offer), from: number, to: target)
     }
 
-    /// Installs the snapshot that a server asks for, complete and durable at once. The steps in between do not concern
-    /// the consensus.
+    /// Installs the snapshot that a member has requested, complete and durable in a single step. The transfer is not
+    /// simulated, because it does not involve `RaftServer`.
     private func install(through index: LogIndex, term: Term, at number: Int) {
         let prefix = Array(checker.committed.prefix(Int(index.rawValue)))
         guard let log = logs[number], prefix.count == Int(index.rawValue), prefix.last?.term == term else {
@@ -250,7 +255,8 @@ final class Fleet {
             number, .snapshotInstalled(index: index, term: term, configuration: log.configuration(of: prefix)))
     }
 
-    /// Takes a snapshot of a committed part of a server's log.
+    /// Takes a snapshot of a member's log through a committed `index`, by default the commit index, and compacts the
+    /// log.
     func compact(_ number: Int, through index: LogIndex? = nil) {
         guard let server = servers[number], index ?? server.commitIndex <= server.commitIndex else { return }
         logs[number]?.compact(through: index ?? server.commitIndex)
@@ -276,7 +282,7 @@ final class Fleet {
 
     // MARK: Disks
 
-    /// Makes a server's oldest writes durable; all of them by default.
+    /// Makes a member's oldest `writes` pending writes durable. By default, makes all of them durable.
     func sync(_ number: Int, writes: Int = .max) {
         var left = writes
         while left > 0, logs[number]?.pending.isEmpty == false {

@@ -3,7 +3,7 @@ import FlotillaWire
 import Testing
 
 @Suite struct FollowingTests {
-    /// Sends server 1 entries with the terms in `text`, as the leader of a term.
+    /// Sends member 1 an `AppendEntries` from the leader of `term`, with entries whose terms are listed in `text`.
     private func append(
         _ fleet: Fleet, term: Term, after previous: LogIndex, of previousTerm: Term, _ text: String,
         commit: LogIndex = 0, from leader: Int = 2
@@ -24,7 +24,7 @@ import Testing
         if case .appendReply(let reply)? = fleet.sent.last?.message { reply.outcome } else { nil }
     }
 
-    @Test func `a repeated, late or short message removes nothing`() {
+    @Test func `a duplicated, delayed or short AppendEntries does not truncate the follower's log`() {
         let fleet = Fleet(3)
         append(fleet, term: 1, after: 0, of: 0, "1 1 1 1")
         append(fleet, term: 1, after: 0, of: 0, "1 1 1 1")
@@ -36,7 +36,7 @@ import Testing
         #expect(lastOutcome(fleet) == .matched(4))
     }
 
-    @Test func `only an entry of another term removes the tail`() {
+    @Test func `a follower truncates its log only from the first entry with a different term`() {
         let fleet = Fleet(3, logs: [1: "1 1 2 2 2"])
         append(fleet, term: 4, after: 1, of: 1, "1 2 4")
         #expect(fleet.log(of: 1) == "1 1 2 4")
@@ -44,9 +44,9 @@ import Testing
         #expect(lastOutcome(fleet) == .matched(4))
     }
 
-    /// A leader with a shorter log probes without entries. The tail may consist of entries that this very leader has
-    /// sent and that are still in flight, so it is kept. But no more is acknowledged than both logs have.
-    @Test func `an empty message of a leader with a shorter log is acknowledged no further than it reaches`() {
+    /// The follower keeps its entries after the probed index, because an empty probe does not show that they conflict,
+    /// and the same leader may have sent them. However, it acknowledges only the entries that are known to match.
+    @Test func `an empty AppendEntries is acknowledged and committed only through its previous index`() {
         let fleet = Fleet(3, logs: [1: "1 1 1 1", 2: "1 1 2", 3: "1 1 2"])
         append(fleet, term: 2, after: 2, of: 1, "", commit: 4)
         #expect(lastOutcome(fleet) == .matched(2))
@@ -56,7 +56,7 @@ import Testing
         #expect(fleet[1].commitIndex == 3)
     }
 
-    @Test func `a message of an earlier term is refused with the own term and changes nothing`() {
+    @Test func `an AppendEntries from an earlier term is rejected with the current term and changes nothing`() {
         let fleet = Fleet(3, logs: [1: "1 1"], terms: [1: 5])
         append(fleet, term: 4, after: 2, of: 1, "4", commit: 3)
         #expect(fleet.sent.map(\.message) == [.appendReply(AppendReply(term: 5, outcome: .stale))])
@@ -64,7 +64,7 @@ import Testing
         #expect(fleet[1].leader == nil)
     }
 
-    @Test func `a conflict names the last index that may be shared`() {
+    @Test func `a conflict reply reports the last index at which the logs may match`() {
         let fleet = Fleet(3, logs: [1: "1 1 2 2 5 5"])
         append(fleet, term: 6, after: 6, of: 3, "6")
         #expect(lastOutcome(fleet) == .conflict(probe: 4, probeTerm: 2, lastIndex: 6))
@@ -72,7 +72,7 @@ import Testing
         #expect(lastOutcome(fleet) == .conflict(probe: 6, probeTerm: 5, lastIndex: 6))
     }
 
-    /// As happens when members return that were given up for lost.
+    /// Such a message can arrive when members return after the cluster was recovered without them.
     @Test func `a message that contradicts committed entries is ignored`() throws {
         let fleet = Fleet(3, logs: [1: "1 1 1"])
         var server = RaftServer(
@@ -102,14 +102,14 @@ import Testing
         #expect(fleet[1].leader == Fleet.uid(2))
     }
 
-    @Test func `entries are taken from a sender that is no member`() {
+    @Test func `a follower accepts entries from a leader that is not in its configuration`() {
         let fleet = Fleet(3)
         append(fleet, term: 3, after: 0, of: 0, "3", from: 9)
         #expect(fleet.log(of: 1) == "3")
         #expect(fleet[1].leader == Fleet.uid(9))
     }
 
-    @Test func `an inconsistent message is dropped`() {
+    @Test func `a malformed AppendEntries is dropped without a reply`() {
         let fleet = Fleet(3, logs: [1: "1 1"])
         let bad: [(AppendEntries, [TermRun])] = [
             (AppendEntries(term: 2, previousIndex: 2, previousTerm: 1, commitIndex: 0, count: 2), []),

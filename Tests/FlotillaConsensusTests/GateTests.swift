@@ -3,9 +3,10 @@ import Testing
 
 @testable import FlotillaConsensus
 
-/// A caller can hold a server between its pre-vote and its vote.
+/// Tests the *gate*, with which the caller can pause a member between winning its pre-vote and requesting votes.
 @Suite struct GateTests {
-    /// Server 1 waits at the gate with the pre-vote of server 2. Server 3 has not heard of it.
+    /// Returns a cluster in which member 1 has won its pre-vote with the help of member 2, and is waiting for
+    /// `passGate`. Member 3 has not received the pre-vote request.
     private func atGate() -> Fleet {
         let fleet = Fleet(3)
         for number in 1...3 { fleet.servers[number]?.isGated = true }
@@ -16,7 +17,7 @@ import Testing
         return fleet
     }
 
-    @Test func `a server waits at the gate without a new term, for as long as it takes`() {
+    @Test func `a member that has won its pre-vote waits indefinitely for passGate without increasing its term`() {
         let fleet = atGate()
         #expect(fleet[1].isAtGate && fleet[1].preVoters == [Fleet.uid(2)])
         let end = fleet.now + .seconds(10)
@@ -27,7 +28,7 @@ import Testing
         #expect(fleet.leaders == [1] && fleet[1].term == 1)
     }
 
-    @Test func `an only voter waits at the gate too`() {
+    @Test func `a sole voter also waits for passGate before it becomes leader`() {
         let fleet = Fleet(1)
         fleet.servers[1]?.isGated = true
         fleet.step(1, .triggerElection)
@@ -38,7 +39,7 @@ import Testing
     }
 
     @Test(arguments: [2, 3])
-    func `only the votes of the electorate count`(voter: Int) {
+    func `only the votes of the members passed to passGate count`(voter: Int) {
         let fleet = atGate()
         fleet.loses = { $0.to != 1 && $0.to != voter }
         fleet.passGate(at: 1, electorate: fleet[1].preVoters)
@@ -47,7 +48,7 @@ import Testing
         #expect(fleet.leaders == (voter == 2 ? [1] : []))
     }
 
-    @Test func `the electorate holds for one campaign`() {
+    @Test func `the restriction of voters given to passGate applies to only one election`() {
         let fleet = atGate()
         fleet.crash(2)
         fleet.passGate(at: 1, electorate: fleet[1].preVoters)
@@ -61,7 +62,7 @@ import Testing
         #expect(fleet.leaders == [1] && fleet[1].term == 2)
     }
 
-    @Test func `a server that has not won its pre-vote passes no gate`() {
+    @Test func `passGate has no effect on a member that has not won its pre-vote`() {
         let fleet = Fleet(3)
         fleet.servers[1]?.isGated = true
         fleet.step(1, .triggerElection)
@@ -69,7 +70,7 @@ import Testing
         #expect(fleet[1].role == .preCandidate && fleet[1].term == .zero)
     }
 
-    @Test func `a server at the gate does not keep another from being elected`() {
+    @Test func `a member that is waiting for passGate does not prevent the election of another member`() {
         let fleet = atGate()
         fleet.crash(2)
         fleet.servers[3]?.isGated = false

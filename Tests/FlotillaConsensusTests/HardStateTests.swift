@@ -2,7 +2,7 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
-/// No message that depends on a term or a vote is sent before that is durable.
+/// Tests that no message that depends on a term or a vote is sent before that term or vote is durable.
 @Suite struct HardStateTests {
     @Test func `a candidate asks for votes only when its own term and vote are durable`() {
         let fleet = Fleet(3)
@@ -15,7 +15,7 @@ import Testing
         #expect(fleet.sent.filter { isVote($0.message) }.count == 2)
     }
 
-    @Test func `a candidate with a slow disk waits instead of raising the term again`() {
+    @Test func `a candidate with a slow disk waits instead of incrementing its term again`() {
         let fleet = Fleet(3)
         fleet.heldDisks = [1]
         fleet.step(1, .triggerElection)
@@ -26,7 +26,7 @@ import Testing
         #expect(fleet[1].term == 1)
     }
 
-    @Test func `a vote is answered only when its record is durable`() {
+    @Test func `a voter sends its vote only once the vote is durable`() {
         let fleet = Fleet(3)
         fleet.heldDisks = [2, 3]
         fleet.step(1, .triggerElection)
@@ -38,7 +38,7 @@ import Testing
         #expect(fleet[1].role == .leader)
     }
 
-    @Test func `a vote that is lost in a crash was never sent`() {
+    @Test func `a vote that a crash discards before it is durable never reaches the candidate`() {
         let fleet = Fleet(3)
         fleet.heldDisks = [2]
         fleet.isolate(3)
@@ -51,7 +51,7 @@ import Testing
         #expect(fleet[1].role == .candidate)
     }
 
-    @Test func `a vote of a term that has passed meanwhile is not sent`() {
+    @Test func `a vote is not sent if a later term has begun before the vote became durable`() {
         let fleet = Fleet(3)
         fleet.heldDisks = [1]
         let first = VoteRequest(kind: .vote, term: 1, lastIndex: 0, lastTerm: 0)
@@ -62,7 +62,7 @@ import Testing
         #expect(fleet.sent.map(\.to) == [3])
     }
 
-    @Test func `a candidate that asks again gets the same vote, and nobody else does`() {
+    @Test func `a voter repeats its vote to the same candidate and rejects other candidates of that term`() {
         let fleet = Fleet(3)
         let request = VoteRequest(kind: .vote, term: 1, lastIndex: 0, lastTerm: 0)
         fleet.step(1, .message(.voteRequest(request), from: Fleet.uid(2)))
@@ -74,7 +74,7 @@ import Testing
         #expect(granted == [true, true, false])
     }
 
-    @Test func `entries are acknowledged only when the record of the term is durable too`() {
+    @Test func `a follower acknowledges entries only once its term is durable too`() {
         let fleet = Fleet(3, logs: [1: "1", 2: "1", 3: "1"])
         fleet.heldDisks = [3]
         fleet.elect(1)
@@ -87,7 +87,7 @@ import Testing
         #expect(fleet[1].peerOverview[1].match == 2)
     }
 
-    @Test func `a probe of what is durable waits for the record of the term`() {
+    @Test func `a follower delays its reply to a probe of durable entries until the new term is durable`() {
         let fleet = Fleet(3, logs: [3: "1 1"])
         fleet.heldDisks = [3]
         let message = AppendEntries(term: 4, previousIndex: 2, previousTerm: 1, commitIndex: 0, count: 0)

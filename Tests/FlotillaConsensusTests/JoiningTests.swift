@@ -2,9 +2,9 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
-/// Servers that join a cluster.
+/// Tests new members that join a cluster.
 @Suite struct JoiningTests {
-    @Test func `a server that is a member of nothing yet waits, takes entries and becomes a voter`() {
+    @Test func `a joining member does not campaign, receives the log once added, and is promoted to a voter`() {
         let fleet = Fleet(3, spare: 1)
         fleet.elect(1)
         fleet.advance(by: .seconds(60))
@@ -29,7 +29,7 @@ import Testing
         #expect(fleet.leaders == [4])
     }
 
-    @Test func `a promotion waits until the change before is committed`() {
+    @Test func `a learner is promoted only after the previous membership change is committed`() {
         let fleet = Fleet(3, spare: 1)
         fleet.elect(1)
         fleet.isolate(2)
@@ -44,7 +44,7 @@ import Testing
         #expect(fleet[4].committedConfigurationIndex == 3)
     }
 
-    @Test func `whoever leads next goes on with a promotion`() {
+    @Test func `a new leader promotes a learner that the previous leader added`() {
         let fleet = Fleet(3, spare: 1)
         fleet.elect(1)
         fleet.isolate(4)
@@ -73,7 +73,7 @@ import Testing
         #expect(fleet[1].configurationIndex == 7 && fleet[1].commitIndex == 7)
     }
 
-    @Test func `a joiner restarts as what it was`() {
+    @Test func `an added voter is still a voter after a restart`() {
         let fleet = Fleet(3, spare: 1)
         fleet.elect(1)
         fleet.change(.add(Fleet.member(4)), at: 1)
@@ -86,7 +86,7 @@ import Testing
         #expect(fleet.leaders == [4])
     }
 
-    @Test func `a change that is overwritten gives the smaller majority back`() {
+    @Test func `overwriting an uncommitted addition restores the previous, smaller majority`() {
         let fleet = Fleet(3, spare: 2)
         fleet.elect(1)
         fleet.cut(1, from: [2, 3])

@@ -3,7 +3,7 @@ import Testing
 
 @testable import FlotillaConsensus
 
-/// Votes that arrive after their term has moved on.
+/// Tests votes that arrive after their election is over.
 @Suite struct LateVoteTests {
     private func isVoteRequest(_ message: ConsensusMessage) -> Bool {
         if case .voteRequest(let request) = message { request.kind == .vote } else { false }
@@ -13,10 +13,10 @@ import Testing
         if case .voteReply(let reply) = message { reply.kind == .vote && reply.granted } else { false }
     }
 
-    @Test func `a late vote elects nobody in a term that another leads`() {
+    @Test func `a delayed vote does not elect a second leader in a term that already has a leader`() {
         let fleet = Fleet(5)
-        // Servers 1 and 2 campaign in the same term. Server 1 gets the vote of 4, whose reply is late, and 2 those of 3
-        // and 5.
+        // Members 1 and 2 campaign in the same term. Member 4 votes for member 1, but its reply is delayed. Members 3
+        // and 5 vote for member 2.
         fleet.loses = { envelope in
             if isVoteRequest(envelope.message) { return (envelope.to == 4) != (envelope.from == 1) }
             return isVoteReply(envelope.message) && envelope.to == 1
@@ -43,17 +43,18 @@ import Testing
         #expect(fleet.leaders == [2])
     }
 
-    @Test func `a vote that was written slowly does not elect a leader again that has lost entries of that term`() {
+    @Test func `a vote delayed by a slow disk does not re-elect a restarted leader in the same term`() {
         let fleet = Fleet(3)
         fleet.heldDisks = [3]
         fleet.elect(1)
-        // Its node has noticed that its disk stalls.
+        // Member 3's node has detected that its disk is stalled.
         fleet.step(3, .unfitToLead(true))
-        // The command is in all logs, but only on the disk of server 2 when 1 and 2 go down.
+        // Propose a command that will be in all logs, but durable only on member 2, when members 1 and 2 crash.
         fleet.heldDisks = [1, 3]
         fleet.propose(at: 1)
         fleet.settle()
-        // Server 3 acknowledges nothing before its term is durable, so only a new connection brings it the command.
+        // Member 3 acknowledges nothing until its term is durable, so the leader sends it the command only after a
+        // reconnection.
         fleet.step(1, .peerUp(Fleet.uid(3)))
         fleet.settle()
         #expect(fleet.log(of: 3) == "1 1")

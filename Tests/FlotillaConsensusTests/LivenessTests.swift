@@ -3,7 +3,7 @@ import FlotillaWire
 import Testing
 
 @Suite struct LivenessTests {
-    @Test func `an idle cluster is silent and waits for nothing`() {
+    @Test func `an idle cluster sends no messages and runs no timers`() {
         let fleet = Fleet(5)
         fleet.elect(1)
         fleet.propose(3, at: 1)
@@ -15,7 +15,7 @@ import Testing
         #expect(fleet.leaders == [1])
     }
 
-    @Test func `a leader that hears no majority steps down after an election timeout`() {
+    @Test func `a leader without contact with a majority steps down after an election timeout`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         fleet.isolate(1)
@@ -26,7 +26,7 @@ import Testing
         #expect(fleet[1].leader == nil)
     }
 
-    @Test func `a leader goes on while a majority is heard`() {
+    @Test func `a leader remains leader while it is in contact with a majority`() {
         let fleet = Fleet(5)
         fleet.elect(1)
         fleet.cut(1, from: [2, 3])
@@ -41,8 +41,9 @@ import Testing
         #expect(fleet[1].role == .leader)
     }
 
-    /// Without the short loss of the connection, the leader would go on however slow that disk is.
-    @Test func `a leader goes on after a reconnect though the other voter writes slowly`() {
+    /// A slow follower disk does not normally make the leader step down, and a brief disconnection must not change
+    /// that.
+    @Test func `a leader remains leader after a reconnection even if the other voter's disk is stalled`() {
         let fleet = Fleet(2)
         fleet.elect(1)
         fleet.heldDisks = [2]
@@ -51,7 +52,7 @@ import Testing
         fleet.isolate(2)
         fleet.heal()
         fleet.settle()
-        // A list of leaders that the other node had sent before it heard of this one again.
+        // Deliver an outdated report, which member 2's node sent before it was in contact with the leader's node again.
         fleet.step(1, .peerState(Fleet.uid(2), term: 1, leader: nil))
         fleet.settle()
         fleet.advance(by: .milliseconds(900))
@@ -62,8 +63,9 @@ import Testing
         #expect(fleet[1].term == 1)
     }
 
-    /// It acknowledges the snapshot only once that is installed. Here this takes for ever, since the offer gets lost.
-    @Test func `a leader goes on though the only other voter that is up needs a snapshot`() {
+    /// The voter acknowledges a snapshot only after installing it. In this test that never happens, because the offer
+    /// is dropped.
+    @Test func `a leader remains leader even if the only other reachable voter needs a snapshot`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         fleet.isolate(3)
@@ -79,7 +81,7 @@ import Testing
         #expect(fleet[3].leader == Fleet.uid(1))
     }
 
-    @Test func `after reconnecting, a follower counts as heard only once it confirms the leader`() {
+    @Test func `after a reconnection, a follower counts for check-quorum only once it confirms the leader`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         for other in [2, 3] {
@@ -93,7 +95,7 @@ import Testing
         #expect(!fleet[1].peerOverview[1].isHeard)
     }
 
-    @Test func `a follower that does not confirm its leader is asked by it`() {
+    @Test func `a leader probes a follower that reports having no leader`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         let before = fleet.sent.count
@@ -104,7 +106,7 @@ import Testing
         #expect(fleet[1].peerOverview[0].isHeard)
     }
 
-    @Test func `a follower campaigns sooner if its leader's node is lost than if its leader is not confirmed`() {
+    @Test func `a follower campaigns sooner if its leader is down than if the leader reports stepping down`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         #expect(fleet[2].deadline == nil)
@@ -124,7 +126,7 @@ import Testing
         fleet.servers[number]?.deadline.map { $0 - fleet.now } ?? .zero
     }
 
-    @Test func `a restarted follower is told of its leader by the nodes' exchange alone`() {
+    @Test func `a restarted follower learns its leader from a peerState report alone`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         fleet.crash(2)
@@ -135,7 +137,7 @@ import Testing
         #expect(fleet[2].deadline == nil)
     }
 
-    @Test func `answers from before a connection broke do not count as heard`() {
+    @Test func `replies from before a disconnection do not count for check-quorum`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         fleet.propose(at: 1)
@@ -149,7 +151,7 @@ import Testing
         #expect(fleet[1].role == .follower)
     }
 
-    @Test func `a cluster whose leader is cut off goes on, and is one again afterwards`() {
+    @Test func `a cluster replaces a partitioned leader, which follows the new leader after the partition`() {
         let fleet = Fleet(5)
         fleet.elect(1)
         fleet.isolate(1)
@@ -166,8 +168,9 @@ import Testing
         #expect(fleet[1].leader == fleet[fleet.leaders[0]].uid)
     }
 
-    /// The followers' connections never broke, so they would go on hearing a leader that has stepped down.
-    @Test func `a leader that stepped down may campaign though the others still hear it`() {
+    /// The followers' connections never broke, so they still believe in the old leader and would otherwise reject its
+    /// pre-vote.
+    @Test func `a leader that has stepped down can be re-elected by followers that still consider it leader`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         for other in [2, 3] { fleet.step(1, .peerDown(Fleet.uid(other))) }

@@ -3,7 +3,7 @@ import Testing
 
 @testable import FlotillaConsensus
 
-/// A simple model that lists the term of every entry.
+/// A reference model for `LogTerms` that stores the term of every entry.
 private struct DumbLog {
     var base = 0
     var baseTerm: UInt64 = 0
@@ -23,7 +23,7 @@ private struct DumbLog {
 }
 
 @Suite struct LogTermsTests {
-    @Test func `any sequence of changes leaves what a plain list of terms holds`() {
+    @Test func `LogTerms matches a plain list of terms after random appends, truncations and compactions`() {
         for seed in 1...60 as ClosedRange<UInt64> {
             var random = SplitMix64(seed: seed)
             var log = LogTerms()
@@ -71,7 +71,7 @@ private struct DumbLog {
         }
     }
 
-    @Test func `the shared part of two logs is what a comparison entry by entry finds`() {
+    @Test func `sharedCount matches an entry-by-entry comparison of two logs`() {
         var random = SplitMix64(seed: 7)
         for _ in 0..<500 {
             let own = terms(using: &random)
@@ -97,7 +97,7 @@ private struct DumbLog {
         }
     }
 
-    @Test func `runs that overlap the end are appended from the end on`() {
+    @Test func `appending runs that overlap the log adds only the entries after the log's end`() {
         var log = LogTerms()
         log.append(count: 3, term: 1)
         log.append([TermRun(first: 2, term: 1), TermRun(first: 5, term: 4)], through: 6)

@@ -3,7 +3,7 @@ import FlotillaWire
 import Testing
 
 @Suite struct MembershipTests {
-    @Test func `a configuration is in force as soon as it is appended, on leader and followers`() {
+    @Test func `a configuration takes effect on leader and followers as soon as it is appended`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         fleet.changeConfiguration(at: 1, to: Fleet.configuration([1, 2, 3, 4]))
@@ -17,7 +17,7 @@ import Testing
         }
     }
 
-    @Test func `the larger majority counts at once`() {
+    @Test func `the larger majority of a new configuration is required immediately`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         fleet.crash(3)
@@ -26,7 +26,7 @@ import Testing
         #expect(fleet[1].commitIndex == 1, "two of four are no majority")
     }
 
-    @Test func `an overwritten configuration gives way to the one before`() {
+    @Test func `a member returns to the previous configuration when the latest configuration is overwritten`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         fleet.loses = { $0.to == 2 }
@@ -37,7 +37,7 @@ import Testing
         fleet.crash(1)
         fleet.crash(3)
         fleet.loses = { _ in false }
-        // Server 1 returns without the entries that it had sent only to server 3.
+        // Member 1 restarts without the configuration entry, which was not durable there and reached only member 3.
         fleet.heldDisks = []
         fleet.restart(1)
         fleet.campaign(2)
@@ -49,7 +49,7 @@ import Testing
         #expect(fleet.log(of: 3) == fleet.log(of: 2))
     }
 
-    @Test func `a non-voter gets everything and counts for nothing`() {
+    @Test func `a non-voter receives all entries but does not count towards a majority`() {
         let fleet = Fleet(4, nonVoters: [3, 4])
         fleet.elect(1)
         fleet.propose(3, at: 1)
@@ -74,9 +74,9 @@ import Testing
         #expect(fleet.leaders == [4])
     }
 
-    /// Its log may lack the configuration that makes it a voter. The candidate has that configuration, and counts by
-    /// it.
-    @Test func `a server answers vote requests even if its own configuration gives it no vote`() {
+    /// The member's log may lack the configuration that promotes it to a voter. The candidate has that configuration,
+    /// and needs the member's vote.
+    @Test func `a member grants votes even if it is a non-voter in its own configuration`() {
         let fleet = Fleet(4, nonVoters: [4])
         let request = VoteRequest(kind: .vote, term: 1, lastIndex: 5, lastTerm: 1)
         fleet.step(4, .message(.voteRequest(request), from: Fleet.uid(2)))

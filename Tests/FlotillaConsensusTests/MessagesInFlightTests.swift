@@ -4,7 +4,7 @@ import Testing
 @testable import FlotillaConsensus
 
 @Suite struct MessagesInFlightTests {
-    @Test func `messages leave in order as far as they are answered`() {
+    @Test func `acknowledged messages are removed from the messages in flight, in order`() {
         var random = SplitMix64(seed: 5)
         var messages = MessagesInFlight()
         var model: [MessagesInFlight.Message] = []

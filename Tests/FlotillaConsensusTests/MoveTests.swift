@@ -3,7 +3,7 @@ import Testing
 
 @testable import FlotillaConsensus
 
-/// A configuration names the member that a new one replaces.
+/// Tests moves, in which the configuration records which existing member a new member will replace.
 @Suite struct MoveTests {
     private let toFourth = MembershipChange.move(Fleet.uid(3), to: Fleet.member(4, .promotable(target: .zero)))
 
@@ -17,20 +17,20 @@ import Testing
         return fleet
     }
 
-    @Test func `a move needs its format level`() {
+    @Test func `a member move is rejected below the format level that supports moves`() {
         let fleet = Fleet(3, spare: 1)
         fleet.elect(1)
         #expect(fleet.change(toFourth, at: 1) == .notPermitted)
     }
 
-    @Test func `a cluster has one move at a time, which keeps its size`() {
+    @Test func `a cluster allows one member move at a time, and the move does not change its size`() {
         let fleet = moving()
         #expect(fleet[2].configuration.move == .init(old: Fleet.uid(3), new: Fleet.uid(4)))
         #expect(fleet[2].configuration.size == 3)
         #expect(fleet.change(.move(Fleet.uid(2), to: Fleet.member(5, .nonVoter)), at: 1) == .notPermitted)
     }
 
-    @Test func `only the caller promotes the new member, and the move stays open`() {
+    @Test func `the new member of a move is not promoted automatically, and promoting it does not end the move`() {
         let fleet = moving()
         fleet.connect(4)
         fleet.propose(3, at: 1)
@@ -41,17 +41,17 @@ import Testing
     }
 
     @Test(arguments: [2, 3, 4])
-    func `the removal of one of its two members ends a move`(removed: Int) {
+    func `removing the old or the new member of a move ends the move`(removed: Int) {
         let fleet = moving()
         #expect(fleet.change(.remove(Fleet.uid(removed)), at: 1) == nil)
         #expect((fleet[1].configuration.move == nil) == (removed != 2))
     }
 
-    @Test func `the level does not rise during a move`() {
+    @Test func `the format level cannot be upgraded during a member move`() {
         #expect(moving().change(.raiseLevel(.healing), at: 1) == .notPermitted)
     }
 
-    @Test func `the level never falls, and a shrink keeps it but drops the move`() {
+    @Test func `the format level never decreases, and a shrink keeps the level but cancels a member move`() {
         let fleet = moving()
         #expect(fleet.change(.raiseLevel(.original), at: 1) == nil)
         fleet.settle()

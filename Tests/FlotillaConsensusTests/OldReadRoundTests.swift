@@ -3,16 +3,18 @@ import Testing
 
 @testable import FlotillaConsensus
 
-/// Every link delivers in order, as a connection does. Only the link between 1 and 2 is slow.
+/// Tests delayed replies to read rounds. Every link delivers messages in order, like a TCP connection. Only the link
+/// between members 1 and 2 is slow.
 @Suite struct OldReadRoundTests {
-    /// - Parameter isOldVersion: whether server 2 repeats the old round number in its reply, as the first release does.
+    /// - Parameter isOldVersion: Whether member 2 echoes the old round number in its reply, as the first release does.
     @Test(arguments: [false, true])
-    func `an old round that is answered in a later term does not confirm that term's leader`(isOldVersion: Bool) throws
+    func `a reply to a read round from an earlier term does not confirm a later leadership`(isOldVersion: Bool) throws
     {
         let fleet = Fleet(3)
         fleet.elect(1)
 
-        // Term 1: server 1 leads and asks both others to confirm a read. Server 3 does; the message to 2 is delayed.
+        // In term 1, the leader (member 1) asks both followers to confirm a read. Member 3 confirms it, and the message
+        // to member 2 is delayed.
         fleet.step(1, .read(token: 1))
         fleet.flush(1)
         var slow = fleet.removeMessages { $0.from == 1 && $0.to == 2 }
@@ -28,7 +30,7 @@ import Testing
         }
         talk()
 
-        // Leadership goes from 1 to 3 (term 2) and back to 1 (term 3), as when node 1 is drained for a moment.
+        // Transfer leadership from member 1 to member 3 (term 2) and back (term 3), as when node 1 is briefly drained.
         fleet.step(1, .transferLeadership(to: Fleet.uid(3), giveUpAt: fleet.now + .seconds(5)))
         talk()
         #expect(fleet.leaders == [3])
@@ -36,7 +38,7 @@ import Testing
         talk()
         #expect(fleet.leaders == [1] && fleet[1].term == 3)
 
-        // Server 2 hears that 3 leads no more, asks for votes, is refused by 3, and so learns of term 3.
+        // Member 2 learns that member 3 is no longer leader, and campaigns. Member 3's rejection informs it of term 3.
         fleet.step(2, .peerState(Fleet.uid(3), term: 3, leader: Fleet.uid(1)))
         var back = [Envelope]()
         fleet.fire(2)
@@ -44,14 +46,14 @@ import Testing
         talk()
         #expect(fleet[2].term == 3 && fleet[2].role == .follower)
 
-        // Now the round of term 1 arrives at 2, which answers it. The reply is delayed.
+        // The read round from term 1 now reaches member 2. Its reply is delayed.
         fleet.deliver(slow.removeFirst())
         var answers = fleet.removeMessages { $0.from == 2 && $0.to == 1 }
         #expect(answers.last?.message == .readRoundReply(ReadRound(term: 3, round: 0)))
         if isOldVersion { answers[answers.count - 1].message = .readRoundReply(ReadRound(term: 3, round: old.round)) }
         back += answers
 
-        // Server 3 loses its connection to 1. 2 and 3 elect another leader, which commits more.
+        // Members 2 and 3 lose their connections to member 1, and elect member 3, which commits more entries.
         fleet.cuts.insert([1, 3])
         fleet.step(3, .peerDown(Fleet.uid(1)))
         fleet.step(2, .peerDown(Fleet.uid(1)))
@@ -69,7 +71,7 @@ import Testing
         talkWithout1()
         #expect(fleet[3].commitIndex >= acknowledged ?? 0)
 
-        // Server 1 does not know yet that it was deposed. A read there starts a round of term 3.
+        // Member 1 does not know yet that it was deposed, so a read on member 1 starts a round in term 3.
         fleet.notes = [:]
         fleet.checker.noteRead(2)
         fleet.step(1, .read(token: 2))

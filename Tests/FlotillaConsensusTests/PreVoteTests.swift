@@ -13,7 +13,7 @@ import Testing
         return reply
     }
 
-    @Test func `a pre-vote leaves term and vote untouched`() {
+    @Test func `granting a pre-vote does not change the voter's term or vote`() {
         let fleet = Fleet(3, logs: [1: "1 1"])
         let before = fleet[1].hardState
         fleet.step(1, preVote(term: 8))
@@ -22,7 +22,7 @@ import Testing
         #expect(fleet.logs[1]?.pending.isEmpty == true)
     }
 
-    @Test func `a pre-vote is refused to a log that is behind`() {
+    @Test func `a pre-vote is rejected if the candidate's log is less up to date`() {
         let fleet = Fleet(3, logs: [1: "1 1"])
         fleet.step(1, preVote(term: 2, lastIndex: 1, lastTerm: 1))
         #expect(lastReply(fleet)?.granted == false)
@@ -30,7 +30,7 @@ import Testing
         #expect(lastReply(fleet)?.granted == true)
     }
 
-    @Test func `a candidate answers pre-votes by the same rules and yields to a later term`() {
+    @Test func `a candidate answers pre-votes by the normal rules and becomes a follower on a later term`() {
         let fleet = Fleet(3, logs: [1: "1 1"])
         fleet.step(1, .triggerElection)
         let promise = VoteReply(kind: .preVote, term: 2, granted: true)
@@ -49,7 +49,7 @@ import Testing
         #expect(fleet[1].term == 5)
     }
 
-    @Test func `a pre-vote is refused while a leader is heard, and by the leader, which asserts itself`() {
+    @Test func `a leader and its followers reject a pre-vote, and the sender resumes following the leader`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         fleet.step(2, .triggerElection)
@@ -60,7 +60,7 @@ import Testing
         #expect((1...3).map { fleet[$0].term } == [1, 1, 1])
     }
 
-    @Test func `a server that was cut off does not depose the leader when it comes back`() {
+    @Test func `a partitioned member does not depose the leader when it reconnects`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         fleet.isolate(3)
@@ -86,7 +86,7 @@ import Testing
         #expect(fleet[1].role == .preCandidate)
     }
 
-    @Test func `a follower with a later term than the leader's brings about a new election`() {
+    @Test func `a follower with a later term than the leader's causes a new election`() {
         let fleet = Fleet(3, logs: [1: "1", 2: "1", 3: "1"])
         fleet.elect(1)
         fleet.crash(3)

@@ -21,7 +21,7 @@ struct QuorumTests {
         return configuration
     }
 
-    @Test func `are more than half of the voters`() throws {
+    @Test func `a majority is more than half of the voters`() throws {
         let sizes = try (1...7).map { count in
             let quorum = Quorum(try configuration(voters: count, learners: 2), seenBy: .none)
             return (0...count).first { agreeing in quorum.isMet { $0 < agreeing || $0 >= count } }
@@ -30,7 +30,7 @@ struct QuorumTests {
     }
 
     @Test(arguments: 2...7)
-    func `with a shared seat are majorities of both configurations`(_ voters: Int) throws {
+    func `during a move, a quorum needs a majority of both the old and the new voters`(_ voters: Int) throws {
         let joint = try configuration(voters: voters, movesAt: .healing)
         let earlier = Quorum(try configuration(voters: voters, movesAt: .moves), seenBy: .none)
         for set in 0..<1 << voters {
@@ -42,7 +42,7 @@ struct QuorumTests {
     }
 
     @Test(arguments: 1...Limits.members)
-    func `have reached the median index`(_ count: Int) throws {
+    func `the index that a majority has reached is the median of the match indexes`(_ count: Int) throws {
         var random = SplitMix64(seed: UInt64(count))
         let quorum = Quorum(try configuration(voters: count), seenBy: .none)
         for _ in 0..<200 {
@@ -51,7 +51,7 @@ struct QuorumTests {
         }
     }
 
-    @Test func `reach nothing without voters`() throws {
+    @Test func `the index that a majority has reached is zero if there are no voters`() throws {
         #expect(Quorum(try configuration(voters: 0, learners: 1), seenBy: .none).reached { _ in LogIndex(5) } == .zero)
     }
 }

@@ -3,36 +3,38 @@ import FlotillaWire
 import TestSupport
 import Testing
 
-/// Clusters under random faults: messages are lost, duplicated and reordered, links are cut, servers crash and lose
-/// what was not durable, disks lag. The fleet checks the guarantees of Raft after every step. In the end all faults
-/// stop, and the cluster must agree.
+/// Tests clusters under random faults: lost, duplicated and reordered messages, partitions, crashes that discard writes
+/// that are not durable, and slow disks. Raft's safety properties are checked after every step. Finally, all faults
+/// stop, and the members must converge.
 @Suite struct RandomizedTests {
     @Test(arguments: seeds(quick: 20, full: 60))
-    func `nothing is ever lost or decided twice, and a healed cluster agrees`(seed: UInt64) {
+    func `under random faults, committed entries are never lost or changed, and the members converge`(seed: UInt64) {
         var chaos = Chaos(seed: seed)
         for _ in 0..<3_000 { chaos.act() }
         chaos.heal()
     }
 
-    /// A step delivers one message at most, and a change of the members takes many.
+    /// The number of random steps in tests with membership changes. These tests need more steps, because a step
+    /// delivers at most one message and a change takes many messages.
     private static let stepsWithChanges = 3_500
 
     @Test(arguments: seeds(quick: 15, full: 40))
-    func `nothing is lost while members come and go all the time`(seed: UInt64) {
+    func `no committed entry is lost while members are continually added and removed`(seed: UInt64) {
         var chaos = Chaos(seed: seed, spare: 2)
         for _ in 0..<Self.stepsWithChanges { chaos.act() }
         chaos.heal()
     }
 
     @Test(arguments: seeds(quick: 20, full: 60))
-    func `nothing is lost while logs are compacted`(seed: UInt64) {
+    func `no committed entry is lost while logs are compacted`(seed: UInt64) {
         var chaos = Chaos(seed: seed, spare: seed % 2 == 0 ? 2 : 0, takesSnapshots: true)
         for _ in 0..<3_000 { chaos.act() }
         chaos.heal()
     }
 
-    /// If hardly any change were committed under these faults, the other tests would prove nothing about changes.
-    @Test func `many changes of the members are committed under faults`() {
+    /// Checks the test harness: if hardly any membership change were committed under the faults, the other tests would
+    /// prove nothing about membership changes.
+    @Test func `many membership changes are committed under random faults`() {
         var changes = 0
         for seed in 1...40 as ClosedRange<UInt64> {
             var chaos = Chaos(seed: seed, spare: 2)
@@ -42,9 +44,10 @@ import Testing
         #expect(changes > 60)
     }
 
-    /// If the faults left nothing that can go wrong, they would prove nothing. Some seeds are unlucky, so this counts
-    /// over many of them, and before the faults end, since the rest would be committed then.
-    @Test func `most of the time there is a leader, and much is committed under faults`() {
+    /// Checks the test harness: if the faults prevented all progress, the safety tests would prove nothing. The test
+    /// sums over many seeds because some seeds make little progress. It counts before the faults stop, because all
+    /// remaining entries would be committed afterwards.
+    @Test func `under random faults, the cluster usually has a leader and commits many entries`() {
         var steps = 0
         var stepsWithLeader = 0
         var committed = 0
@@ -74,7 +77,7 @@ private struct Chaos {
         self.takesSnapshots = takesSnapshots
         random = SplitMix64(seed: seed)
         let count = [3, 3, 4, 5][Int.random(in: 0..<4, using: &random)]
-        // Short messages and a small window, so that both limits are reached all the time.
+        // Use small messages and a small flow-control window, so that both limits are reached constantly.
         let settings = RaftSettings(appendBytes: 300, followerWindowBytes: 900, followerWindowEntries: 12)
         fleet = Fleet(count, spare: spare, settings: settings, seed: seed)
         fleet.heldDisks = Set(fleet.members)
@@ -103,7 +106,8 @@ private struct Chaos {
         }
     }
 
-    /// Delivers any message from the queue, so that messages overtake each other.
+    /// Delivers a random message from the front of the queue, so that messages are reordered. If `keep` is set, the
+    /// message also stays queued, and so is duplicated.
     private mutating func deliverAny(keep: Bool) {
         guard !fleet.network.isEmpty else { return }
         let position = pick(0..<min(fleet.network.count, 12))
@@ -121,7 +125,8 @@ private struct Chaos {
         fleet.step(anyServer(), .read(token: token))
     }
 
-    /// Restarts are more likely than crashes; otherwise there would mostly be no majority.
+    /// Crashes or restarts a member. Restarts are more likely than crashes, because otherwise the cluster would rarely
+    /// have a majority.
     private mutating func crashOrRestart() {
         if let down = fleet.members.first(where: { fleet.servers[$0] == nil }), pick(0..<4) > 0 {
             return fleet.restart(down)
@@ -154,7 +159,7 @@ private struct Chaos {
         fleet.change(choices[pick(0..<choices.count)], at: leader)
     }
 
-    /// Has a server compact its log, or drop it from memory, or ends a snapshot transfer.
+    /// Makes a random member compact its log, evict its entries from memory, or end its snapshot transfers.
     private mutating func takeSnapshot() {
         let number = anyServer()
         guard let server = fleet.servers[number] else { return }
@@ -173,7 +178,8 @@ private struct Chaos {
         fleet.step(one, .peerState(Fleet.uid(other), term: fleet[other].term, leader: fleet[other].leader))
     }
 
-    /// Ends all faults. Links are reported as broken and up again, as after lost messages.
+    /// Stops all faults, and checks that the members converge. Every connection is reported as down and up again, as it
+    /// would be after losing messages.
     mutating func heal() {
         for number in fleet.members where fleet.servers[number] == nil { fleet.restart(number) }
         fleet.heldDisks = []
@@ -184,8 +190,8 @@ private struct Chaos {
         for _ in 0..<100 where !isQuiet {
             fleet.settle()
             fleet.advance(by: .milliseconds(100))
-            // A server that was removed at an index above the leader's commit index is told so only once that has
-            // caught up.
+            // Keep committing entries. A removed member accepts the notice of its removal only once the leader's commit
+            // index has passed its own.
             if changesMembers, fleet.leaders.count == 1 { fleet.propose(at: fleet.leaders[0]) }
         }
         fleet.settle()
@@ -200,7 +206,7 @@ private struct Chaos {
         fleet.checker.checkLogMatching(fleet.logs, members: fleet.members)
     }
 
-    /// Whether there is one leader, and nothing is left to do.
+    /// Whether the cluster has exactly one leader, no messages in flight and no running timers.
     private var isQuiet: Bool {
         fleet.leaders.count == 1 && fleet.network.isEmpty && fleet.nextDeadline == nil
     }

@@ -10,7 +10,7 @@ import Testing
         return fleet
     }
 
-    @Test func `a query is answered after a majority has confirmed the leader, without an entry`() {
+    @Test func `a query is answered without a log entry once a majority has confirmed the leader`() {
         let fleet = elected()
         fleet.propose(4, at: 1)
         fleet.settle()
@@ -21,14 +21,14 @@ import Testing
         #expect(fleet.log(of: 1) == "1 1 1 1 1")
     }
 
-    @Test func `a single voter answers at once`() {
+    @Test func `a sole voter answers a query without sending messages`() {
         let fleet = elected(1)
         fleet.step(1, .read(token: 7))
         fleet.flush(1)
         #expect(fleet.notes[1] == [.readReady(token: 7, index: 1)])
     }
 
-    @Test func `queries that wait share one round, and those that come during a round wait for the next`() {
+    @Test func `waiting queries share a read round, and queries that arrive during it wait for the next round`() {
         let fleet = elected()
         fleet.step(1, .read(token: 1))
         fleet.step(1, .read(token: 2))
@@ -46,7 +46,7 @@ import Testing
         #expect(fleet.notes[1]?.last == .readReady(token: 3, index: 1))
     }
 
-    @Test func `a minority answers nothing, and the same query is answered when the majority is back`() {
+    @Test func `a partitioned leader answers a query only after it reaches a majority again`() {
         let fleet = elected()
         fleet.isolate(1)
         fleet.step(1, .read(token: 7))
@@ -82,7 +82,7 @@ import Testing
         #expect(fleet.notes[1]?.prefix(2) == [.readAborted(token: 1), .readAborted(token: 2)])
     }
 
-    @Test func `an answer for an earlier leader's round does not count for the new leader`() {
+    @Test func `a reply to a previous leader's read round does not confirm the new leader`() {
         let fleet = elected(5)
         fleet.step(1, .read(token: 1))
         fleet.flush(1)
@@ -100,7 +100,7 @@ import Testing
         #expect(fleet.notes[2]?.contains(.readReady(token: 2, index: 2)) == false)
     }
 
-    @Test func `a deposed leader that does not know it answers no query`() {
+    @Test func `a deposed leader that is unaware of the new leader answers no query`() {
         let fleet = elected()
         for number in [2, 3] {
             fleet.cuts.insert([1, number])
@@ -119,7 +119,7 @@ import Testing
         #expect(fleet.leaders == [2])
     }
 
-    @Test func `only voters confirm a leader`() {
+    @Test func `replies from non-voters do not confirm a read round`() {
         let fleet = Fleet(4, nonVoters: [3, 4])
         fleet.elect(1)
         fleet.notes = [:]
@@ -133,7 +133,7 @@ import Testing
         #expect(fleet.notes[1] == nil)
     }
 
-    @Test func `a round whose messages were lost is sent again after an election timeout`() {
+    @Test func `a read round whose messages were lost is resent after an election timeout`() {
         let fleet = elected()
         fleet.step(1, .read(token: 1))
         fleet.flush(1)
@@ -145,7 +145,7 @@ import Testing
         #expect(fleet[1].deadline == nil)
     }
 
-    @Test func `a follower asks the leader for an index`() {
+    @Test func `a follower obtains the read index of a query from the leader`() {
         let fleet = elected()
         fleet.propose(4, at: 1)
         fleet.settle()
@@ -155,7 +155,7 @@ import Testing
         #expect(fleet.notes[2] == [.readReady(token: 7, index: 5)])
     }
 
-    @Test func `a follower aborts a query when it knows no leader or loses it`() {
+    @Test func `a follower aborts a query if it knows no leader or loses contact with the leader`() {
         let fleet = elected()
         fleet.step(2, .read(token: 1))
         fleet.step(2, .peerDown(Fleet.uid(1)))
@@ -166,7 +166,7 @@ import Testing
         #expect(fleet.notes[2]?.contains(.readReady(token: 1, index: 1)) == false, "the late answer is not used")
     }
 
-    @Test func `a follower's query is aborted when the server that it asked does not lead`() {
+    @Test func `a follower's query is aborted if the member that it asked is no longer the leader`() {
         let fleet = elected()
         fleet.step(2, .read(token: 1))
         fleet.isolate(1)
@@ -176,9 +176,9 @@ import Testing
         #expect(fleet.notes[2]?.contains(.readAborted(token: 1)) == true)
     }
 
-    /// A node drops what comes from one that it takes for down, as after a long pause. When it has heard that one again,
-    /// it says whom its servers follow.
-    @Test func `a follower asks again when the leader's node may have dropped its request`() {
+    /// A node drops the messages of a node that it considers down, for example after a long pause. When contact
+    /// resumes, it reports its members' terms and leaders, which arrive here as `peerState`.
+    @Test func `a follower resends its read index request when the leader's node may have dropped it`() {
         let fleet = elected()
         fleet.step(2, .read(token: 1))
         fleet.lose()
@@ -187,9 +187,9 @@ import Testing
         #expect(fleet.notes[2]?.contains(.readReady(token: 1, index: 1)) == true)
     }
 
-    /// The request was in flight when the follower crashed. Its answer is as old as the request, and after its restart
-    /// the follower may have asked for something newer.
-    @Test func `a request from before a crash does not answer a query from after it`() {
+    /// The request was in flight when the follower crashed. The read index in its reply is too old for a query that the
+    /// follower starts after restarting.
+    @Test func `the reply to a read index request from before a crash does not answer a later query`() {
         let fleet = elected()
         fleet.step(2, .read(token: 1))
         let old = fleet.removeMessages { if case .readIndexRequest = $0.message { true } else { false } }

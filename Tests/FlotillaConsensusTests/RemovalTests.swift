@@ -2,7 +2,7 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
-/// Servers that leave a cluster, and servers that were removed and do not know it.
+/// Tests members that leave a cluster, and members that have been removed without knowing it.
 @Suite struct RemovalTests {
     private func elected(_ count: Int, spare: Int = 0) -> Fleet {
         let fleet = Fleet(count, spare: spare)
@@ -12,7 +12,7 @@ import Testing
         return fleet
     }
 
-    @Test func `a leader that removes itself leads until that is committed, then hands over`() {
+    @Test func `a leader that removes itself stays leader until the commit, and then transfers leadership`() {
         let fleet = elected(3)
         fleet.heldDisks = [2]
         #expect(fleet.change(.remove(Fleet.uid(1)), at: 1) == nil)
@@ -32,8 +32,8 @@ import Testing
         #expect(fleet[1].role == .follower && fleet[2].term == 2)
     }
 
-    /// The new member on its node may have its place, and its vote may be needed for an election.
-    @Test func `a removed server learns of it even if there is no leader`() {
+    /// The removed member must make way for a replacement on its node, whose vote may be needed to elect a leader.
+    @Test func `a removed member learns of its removal even if the cluster has no leader`() {
         let fleet = elected(3)
         fleet.isolate(3)
         fleet.change(.remove(Fleet.uid(3)), at: 1)
@@ -48,7 +48,7 @@ import Testing
         #expect(fleet[3].isRemoved && fleet.leaders.isEmpty)
     }
 
-    @Test func `a leader that gives its vote away hands over and follows`() {
+    @Test func `a leader that demotes itself to a non-voter transfers leadership and becomes a follower`() {
         let fleet = elected(3)
         #expect(fleet.change(.add(Fleet.member(1, .nonVoter)), at: 1) == nil)
         fleet.settle()
@@ -58,8 +58,9 @@ import Testing
         #expect(fleet[1].commitIndex == fleet[2].commitIndex && !fleet[1].isRemoved)
     }
 
-    /// Nobody may report that the leader is gone: it is no longer a member, so no node reports its state.
-    @Test func `followers of a leader that left elect another even if nothing of its farewell arrives`() {
+    /// The followers cannot rely on a report that the leader has stepped down, because no node reports the state of a
+    /// removed member.
+    @Test func `followers replace a removed leader even if its TimeoutNow and commit notices are lost`() {
         let fleet = elected(3)
         fleet.loses = { if case .timeoutNow = $0.message { true } else { $0.message.isCommitNotice } }
         fleet.change(.remove(Fleet.uid(1)), at: 1)
@@ -72,7 +73,7 @@ import Testing
         #expect(fleet.leaders == [2] || fleet.leaders == [3])
     }
 
-    @Test func `a leader of two that removes itself hands over to the other`() {
+    @Test func `a leader that removes itself from a two-member cluster transfers leadership to the other member`() {
         let fleet = elected(2)
         fleet.change(.remove(Fleet.uid(1)), at: 1)
         fleet.settle()
@@ -82,8 +83,9 @@ import Testing
         #expect(fleet[2].commitIndex == fleet[2].lastIndex)
     }
 
-    /// Otherwise neither could be elected, since the other's log is behind.
-    @Test func `a server still campaigns if only its own log has its removal`() {
+    /// Otherwise no leader could be elected, because the removed member does not vote for the other member's shorter
+    /// log.
+    @Test func `a member still campaigns if its removal is only in its own log`() {
         let fleet = elected(2)
         fleet.loses = { $0.message.isAppendEntries }
         fleet.change(.remove(Fleet.uid(1)), at: 1)
@@ -103,7 +105,7 @@ import Testing
         #expect(fleet[1].isRemoved)
     }
 
-    @Test func `a removed server with the longest log is told so and deposes nobody`() {
+    @Test func `a removed member with the longest log is notified of its removal and does not depose the leader`() {
         let fleet = elected(4)
         fleet.isolate(1)
         fleet.propose(50, at: 1)
@@ -121,7 +123,7 @@ import Testing
         #expect(fleet[1].isRemoved && fleet[1].lastIndex == 54)
     }
 
-    @Test func `a removed server wins nothing while the others have no leader`() {
+    @Test func `a removed member cannot win an election while the cluster has no leader`() {
         let fleet = elected(4)
         fleet.isolate(4)
         fleet.change(.remove(Fleet.uid(4)), at: 1)
@@ -138,7 +140,7 @@ import Testing
         #expect(fleet.leaders == [2])
     }
 
-    @Test func `a removed server that does not campaign is told when nodes compare notes`() {
+    @Test func `a removed member that does not campaign is notified of its removal after a peerState report`() {
         let fleet = elected(4)
         fleet.cut(4, from: [1])
         fleet.change(.remove(Fleet.uid(4)), at: 1)
@@ -149,8 +151,8 @@ import Testing
         #expect(fleet[4].isRemoved && fleet[4].leader == nil)
     }
 
-    /// It can't reach the leader. Neither of the two knows the other as a member.
-    @Test func `a removed server is told by another that was removed after it`() {
+    /// Member 3 cannot reach the leader, so only member 2, which was also removed, can notify it.
+    @Test func `a removed member is notified of its removal by a member that was removed later`() {
         let fleet = elected(3)
         fleet.isolate(3)
         fleet.change(.remove(Fleet.uid(3)), at: 1)
@@ -170,13 +172,13 @@ import Testing
         #expect(fleet[3].isRemoved && fleet[3].role == .follower && fleet[3].deadline == nil)
     }
 
-    @Test func `a server that never was a member is not told that it was removed`() {
+    @Test func `a replica that was never in a configuration ignores a removal notice`() {
         let fleet = elected(3, spare: 1)
         fleet.step(4, .message(.removed(Removed(term: 1, committedIndex: 4)), from: Fleet.uid(1)))
         #expect(!fleet[4].isRemoved)
     }
 
-    @Test func `a removed server is out even if a lost change in its own log names it later`() {
+    @Test func `a member accepts a removal notice even if a later, uncommitted configuration includes it`() {
         let fleet = Fleet(4, spare: 1)
         fleet.elect(1)
         fleet.isolate(1)
@@ -193,14 +195,15 @@ import Testing
         #expect(fleet[1].isRemoved)
     }
 
-    @Test func `a transfer to a server that is being removed does no harm`() {
+    @Test func `a leadership transfer to a member that is being removed does not leave it as leader`() {
         let fleet = elected(4)
         fleet.loses = { $0.from == 2 || $0.from == 3 }
         fleet.change(.remove(Fleet.uid(4)), at: 1)
         fleet.settle()
         fleet.step(1, .transferLeadership(to: Fleet.uid(4), giveUpAt: fleet.now + .seconds(1)))
         #expect(fleet.notes[1]?.last == .transferEnded(to: Fleet.uid(4), .refused(.unknownMember)))
-        // A late request from before the removal. The others have the removal, and so more of the log.
+        // Deliver a delayed `TimeoutNow` from before the removal. The other members have the removal entry, and
+        // therefore longer logs than member 4.
         fleet.step(4, .message(.timeoutNow(TimeoutNow(term: 1)), from: Fleet.uid(1)))
         fleet.loses = { _ in false }
         for _ in 0..<20 where fleet.leaders.isEmpty || fleet.leaders == [4] {
@@ -210,7 +213,7 @@ import Testing
         #expect(fleet.leaders.count == 1 && fleet.leaders != [4])
     }
 
-    @Test func `a transfer that is under way when the leader retires is not doubled`() {
+    @Test func `a leader that removes itself during a leadership transfer sends only one TimeoutNow`() {
         let fleet = elected(3)
         fleet.heldDisks = [2, 3]
         fleet.change(.remove(Fleet.uid(1)), at: 1)

@@ -10,7 +10,7 @@ import Testing
         }
     }
 
-    @Test func `one turn's proposals go to each follower in one message`() {
+    @Test func `all proposals before a flush are sent to each follower in one message`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         let before = fleet.sent.count
@@ -21,7 +21,7 @@ import Testing
         #expect(fleet[1].commitIndex == 8)
     }
 
-    @Test func `proposals are sent without waiting for answers, as far as the window allows`() {
+    @Test func `entries are sent without waiting for replies, up to the limit on unacknowledged bytes`() {
         let settings = RaftSettings(appendBytes: 300, followerWindowBytes: 900, followerWindowEntries: 100)
         let fleet = Fleet(3, settings: settings)
         fleet.elect(1)
@@ -34,7 +34,7 @@ import Testing
         #expect(fleet[1].peerOverview[0].inFlightBytes == 0)
     }
 
-    @Test func `the window is bounded in entries, too, and one message always may go`() {
+    @Test func `unacknowledged entries are limited by count too, and one message is always allowed`() {
         let settings = RaftSettings(appendBytes: 1_000, followerWindowBytes: 50, followerWindowEntries: 4)
         let fleet = Fleet(3, settings: settings)
         fleet.elect(1)
@@ -45,7 +45,7 @@ import Testing
         #expect(fleet.log(of: 2) == fleet.log(of: 1))
     }
 
-    @Test func `a message without entries asks when a connection comes up`() {
+    @Test func `a leader probes a follower with an empty AppendEntries when the follower reconnects`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         let before = fleet.sent.count
@@ -58,7 +58,7 @@ import Testing
         #expect(fleet[1].peerOverview[0].state == .pipeline)
     }
 
-    @Test func `a timeout asks, and the conflict brings a lost message again`() {
+    @Test func `after a timeout, the conflict reply to an empty AppendEntries makes the leader resend entries`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         fleet.propose(2, at: 1)
@@ -75,7 +75,7 @@ import Testing
         #expect(fleet[1].deadline == nil)
     }
 
-    @Test(arguments: [false, true]) func `entries that are only late are never sent again`(isProbe: Bool) {
+    @Test(arguments: [false, true]) func `entries that are merely delayed are never resent`(isProbe: Bool) {
         let fleet = Fleet(3)
         fleet.elect(1)
         let before = fleet.sent.count
@@ -88,7 +88,7 @@ import Testing
         #expect(fleet.log(of: 3) == "1 1 1" && fleet[1].deadline == nil)
     }
 
-    @Test func `a lost probe is sent again once, however many questions were answered`() {
+    @Test func `a lost probe is resent only once, even after several conflict replies`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         fleet.step(1, .peerUp(Fleet.uid(3)))
@@ -101,7 +101,7 @@ import Testing
         #expect(fleet.log(of: 3) == "1 1 1")
     }
 
-    @Test func `an entry that was appended during a partition is committed after it`() {
+    @Test func `an entry that was appended during a partition is committed after the partition heals`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         fleet.isolate(1)
@@ -113,7 +113,7 @@ import Testing
         #expect((1...3).map { fleet[$0].commitIndex } == [2, 2, 2])
     }
 
-    @Test func `an old leader's uncommitted entries give way to the new leader's`() {
+    @Test func `an old leader's uncommitted entries are overwritten by the new leader's entries`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         fleet.isolate(1)
@@ -128,7 +128,7 @@ import Testing
         #expect(fleet[1].role == .follower)
     }
 
-    @Test func `answers that come late or twice lower nothing`() {
+    @Test func `delayed or duplicated replies do not lower a follower's match index`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         fleet.propose(5, at: 1)
@@ -146,7 +146,7 @@ import Testing
         #expect(fleet.sent.count == before)
     }
 
-    @Test func `an acknowledgement of what was never sent is not believed`() {
+    @Test func `a leader ignores an acknowledgement of entries that it never sent`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         for index in [99, UInt64.max] {
@@ -156,7 +156,7 @@ import Testing
         #expect(fleet[1].peerOverview[0].match == 1)
     }
 
-    @Test func `a refusal that names an entry of another term makes the leader send from before it`() {
+    @Test func `a conflict reply with a different term makes the leader resend from an earlier index`() {
         let fleet = Fleet(3, logs: [1: "1 1 3 3", 2: "1 1 3 3", 3: "1 1 2 2"])
         fleet.elect(1)
         #expect(fleet.log(of: 3) == "1 1 3 3 4")
@@ -167,7 +167,7 @@ import Testing
         #expect(asked.prefix(2) == [4, 2])
     }
 
-    @Test func `a follower that is down is sent nothing`() {
+    @Test func `a leader sends nothing to a follower that is down`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         fleet.crash(3)
@@ -183,7 +183,7 @@ import Testing
         #expect(fleet[3].commitIndex == 4)
     }
 
-    @Test func `only a leader takes proposals`() {
+    @Test func `only a leader accepts proposals`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         #expect(fleet.refusal(at: 2) == .notLeader(leader: Fleet.uid(1)))

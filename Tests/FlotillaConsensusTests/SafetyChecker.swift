@@ -2,19 +2,19 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
-/// Checks the guarantees of Raft (figure 3 of the paper) on a fleet, without any knowledge of the implementation.
+/// Checks Raft's safety properties (figure 3 of the paper) on a simulated cluster, using only externally visible state.
 struct SafetyChecker {
-    /// Who led each term.
+    /// The leader of each term.
     private var leaderOf: [Term: Int] = [:]
-    /// The vote of each server in each term, as its messages say.
+    /// The candidate for which each member voted in each term according to its vote replies, keyed by member and term.
     private var votes: [[UInt64]: Int] = [:]
-    /// The committed entries, on which all servers agree.
+    /// The committed entries, on which all members must agree.
     private(set) var committed: [SimulatedEntry] = []
-    /// The commit index of each server since its start.
+    /// The commit index of each member at its last check. Reset when the member crashes.
     private var commits: [Int: LogIndex] = [:]
-    /// The configuration of each server before its last step.
+    /// The configuration of each member before its last step.
     private var configurations: [Int: ClusterConfiguration] = [:]
-    /// How much was committed when each read arrived.
+    /// The number of entries that were committed when each read arrived, keyed by the read's token.
     private var readFloors: [UInt64: LogIndex] = [:]
 
     mutating func forget(_ number: Int) {
@@ -29,7 +29,7 @@ struct SafetyChecker {
         #expect(index >= floor, "query \(token) at server \(number) would miss what was committed before it came")
     }
 
-    /// One vote a term (section 5.2), even over crashes.
+    /// Checks that a member votes for at most one candidate in each term (section 5.2), even across crashes.
     mutating func note(_ envelope: Envelope) {
         guard case .voteReply(let reply) = envelope.message, reply.granted, reply.kind != .preVote else { return }
         let key = [UInt64(envelope.from), reply.term.rawValue]
@@ -43,7 +43,8 @@ struct SafetyChecker {
         configurations[number] = server.configuration
     }
 
-    /// Election safety and leader completeness: a leader has everything that was committed before.
+    /// Checks election safety (at most one leader per term) and leader completeness (a new leader has all committed
+    /// entries).
     private mutating func checkLeader(_ number: Int, _ server: RaftServer, logs: [Int: SimulatedLog]) {
         guard leaderOf[server.term] != number else { return }
         #expect(leaderOf[server.term] == nil, "two leaders in term \(server.term)")
@@ -52,7 +53,7 @@ struct SafetyChecker {
         #expect(entries.starts(with: committed), "leader \(number) of term \(server.term) lacks what is committed")
     }
 
-    /// State machine safety, and that a majority has every committed entry on disk.
+    /// Checks state machine safety, and that every committed entry is durable on a majority.
     private mutating func checkCommit(_ number: Int, _ server: RaftServer, logs: [Int: SimulatedLog]) {
         let before = commits[number] ?? .zero
         #expect(server.commitIndex >= before, "server \(number) took a commit back")
@@ -64,7 +65,8 @@ struct SafetyChecker {
         }
         guard count > committed.count else { return }
         let last = entries[count - 1]
-        // A step may commit first and then change the members, or the other way round.
+        // Accept a majority of the configuration from either before or after the step, because one step can both commit
+        // and change the membership, in either order.
         let isHeld = [configurations[number] ?? server.configuration, server.configuration].contains { configuration in
             let voters = configuration.voters.map { Int($0.uid.low) }
             let holders = voters.filter { voter in
@@ -77,7 +79,8 @@ struct SafetyChecker {
         committed += entries[committed.count..<count]
     }
 
-    /// Log matching: entries with the same index and term have the same entries before them.
+    /// Checks the Log Matching Property: if two logs have an entry with the same index and term, all earlier entries
+    /// are identical.
     func checkLogMatching(_ logs: [Int: SimulatedLog], members: [Int]) {
         for one in members {
             for other in members where other > one {

@@ -2,7 +2,8 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
-/// An operator makes a server the only member, since the others are lost for good.
+/// Tests recovery from quorum loss, in which an operator makes one member the only member because the others have
+/// failed permanently.
 @Suite struct ShrinkingTests {
     private func elected() -> Fleet {
         let fleet = Fleet(3)
@@ -12,7 +13,7 @@ import Testing
         return fleet
     }
 
-    @Test func `a follower whose leader and peer are lost goes on alone, with all that it has`() {
+    @Test func `after a shrink, the surviving follower becomes the sole leader and commits its whole log`() {
         let fleet = elected()
         fleet.crash(1)
         fleet.crash(2)
@@ -35,7 +36,7 @@ import Testing
         #expect(fleet.leaders == [3], "it stays alone over a restart")
     }
 
-    @Test func `it waits for its disk before it leads`() {
+    @Test func `after a shrink, the survivor becomes leader only once its writes are durable`() {
         let fleet = elected()
         fleet.crash(1)
         fleet.crash(2)

@@ -1,16 +1,18 @@
 import FlotillaConsensus
 import FlotillaWire
 
-/// An entry: its term, an identity that distinguishes entries of the same term, and its configuration, if it is one.
+/// A log entry with its term, an ID that distinguishes entries of the same term, and a configuration if it is a
+/// configuration entry.
 struct SimulatedEntry: Equatable {
     var term: Term
     var id: Int
     var configuration: ClusterConfiguration?
-    /// Whether it ends the cluster.
+    /// Whether the entry deletes the cluster.
     var isEnd = false
 }
 
-/// A server's log and disk. Writes become durable in order, when the test says so. A crash loses the others.
+/// A member's simulated log and disk. Writes become durable in order, when the test completes them. A crash discards
+/// the pending writes.
 struct SimulatedLog: LogExtents {
     enum Write {
         case hardState(HardState)
@@ -24,14 +26,15 @@ struct SimulatedLog: LogExtents {
     var diskEntries: [SimulatedEntry] = []
     var diskHardState = HardState.initial
     var pending: [Write] = []
-    /// The commit index that is remembered over a crash.
+    /// The commit index that the member recovers after a crash.
     var commitFloor: LogIndex = .zero
     var initialConfiguration: ClusterConfiguration
-    /// The entries in the durable snapshot. The model keeps them; the server forgets them.
+    /// The entries that the durable snapshot covers. The simulation keeps them for its checks, although `RaftServer`
+    /// has compacted them.
     var snapshot: [SimulatedEntry] = []
-    /// Entries before this one are not in memory.
+    /// The index of the first entry in memory. Earlier entries must be fetched from disk.
     var memoryStart: LogIndex = 1
-    /// The first entry that was fetched into memory.
+    /// The index from which entries were last fetched from disk into memory.
     var fetched: LogIndex?
 
     func extent(from first: LogIndex, through last: LogIndex, bytes: Int) -> (through: LogIndex, bytes: Int)? {
@@ -70,7 +73,7 @@ struct SimulatedLog: LogExtents {
         }
     }
 
-    /// Drops what was not durable.
+    /// Simulates a crash by discarding all writes that are not durable.
     mutating func crash() {
         pending = []
         if diskEntries.count < snapshot.count { diskEntries = snapshot }
@@ -78,10 +81,10 @@ struct SimulatedLog: LogExtents {
         commitFloor = min(commitFloor, LogIndex(UInt64(entries.count)))
     }
 
-    /// The end of the snapshot.
+    /// The last index that the snapshot covers.
     var base: LogIndex { LogIndex(UInt64(snapshot.count)) }
 
-    /// Takes a durable snapshot of the first entries.
+    /// Takes a durable snapshot of the entries through `index`.
     mutating func compact(through index: LogIndex) {
         if index > base { snapshot = Array(entries.prefix(Int(index.rawValue))) }
     }
@@ -99,7 +102,7 @@ struct SimulatedLog: LogExtents {
         }
     }
 
-    /// The configuration in force after some entries from the beginning.
+    /// Returns the configuration that is in effect after `prefix`, which are the first entries of the log.
     func configuration(of prefix: [SimulatedEntry]) -> (index: LogIndex, configuration: ClusterConfiguration) {
         prefix.configurations(after: .zero).last ?? (.zero, initialConfiguration)
     }
@@ -121,10 +124,10 @@ struct SimulatedLog: LogExtents {
 }
 
 extension Array where Element == SimulatedEntry {
-    /// The terms, as in the figures of the Raft paper: `1 1 4 5`.
+    /// The terms of the entries, written as in the figures of the Raft paper, for example `1 1 4 5`.
     var text: String { map(\.term.description).joined(separator: " ") }
 
-    /// The runs of terms, if the first entry follows `previous`.
+    /// Returns the terms of the entries as runs, assuming that the first entry follows index `previous`.
     func runs(after previous: LogIndex) -> [TermRun] {
         var runs: [TermRun] = []
         for (offset, entry) in enumerated() where runs.last?.term != entry.term {
@@ -133,10 +136,12 @@ extension Array where Element == SimulatedEntry {
         return runs
     }
 
-    /// The index of the first entry that ends the cluster.
+    /// Returns the index of the first entry that deletes the cluster, assuming that the entries follow index
+    /// `previous`.
     func end(after previous: LogIndex) -> LogIndex? { firstIndex(where: \.isEnd).map { previous + ($0 + 1) } }
 
-    /// The configurations and their indexes.
+    /// Returns the configurations among the entries with their indexes, assuming that the entries follow index
+    /// `previous`.
     func configurations(after previous: LogIndex) -> [(index: LogIndex, configuration: ClusterConfiguration)] {
         enumerated().compactMap { offset, entry in entry.configuration.map { (previous + (offset + 1), $0) } }
     }

@@ -9,7 +9,7 @@ import Testing
         }
     }
 
-    /// A fleet in which server 3 is far behind a leader that has compacted its log.
+    /// Returns a cluster in which the partitioned member 3 lacks entries that the leader has compacted.
     private func fleetWithStraggler() -> Fleet {
         let fleet = Fleet(3)
         fleet.elect(1)
@@ -50,7 +50,7 @@ import Testing
         #expect(fleet[3].commitIndex == 9)
     }
 
-    @Test func `a log that parts from the snapshot is superseded whole, and late notices confirm nothing of it`() {
+    @Test func `a snapshot replaces the whole log of a follower whose log conflicts with it`() {
         let fleet = Fleet(3, logs: [1: "1 2 2 2", 2: "1 2 2 2", 3: "1 1 1 1 1 1"])
         fleet.isolate(3)
         fleet.elect(1)
@@ -63,7 +63,7 @@ import Testing
         #expect(fleet[3].durableIndex == 5)
     }
 
-    @Test func `a follower that has the snapshot's last entry keeps what follows`() {
+    @Test func `a follower that has a snapshot's last entry keeps its log`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         fleet.propose(4, at: 1)
@@ -79,7 +79,7 @@ import Testing
         #expect(fleet.logs[2]?.entries == entries)
     }
 
-    @Test func `a snapshot that entries have overtaken shortens the log all the same`() {
+    @Test func `an installed snapshot compacts the log even if its entries are already committed`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         fleet.propose(5, at: 1)
@@ -92,8 +92,9 @@ import Testing
         #expect(fleet[2].logTerms.baseIndex == 4 && fleet[2].lastIndex == 6)
     }
 
-    /// It was a learner when it went down. Its leader is lost while it installs the snapshot.
-    @Test func `a server that a snapshot makes a voter campaigns if no leader is known`() throws {
+    /// The member is a learner according to its own log, and loses contact with the leader while it installs the
+    /// snapshot.
+    @Test func `a learner that a snapshot promotes to a voter campaigns if no leader is known`() throws {
         var server = RaftServer(
             uid: Fleet.uid(3), settings: RaftSettings(),
             recovered: .fresh(Fleet.configuration([1, 2, 3], nonVoters: [3])), seed: 1, now: .zero)
@@ -112,7 +113,7 @@ import Testing
         #expect(server.role == .preCandidate)
     }
 
-    @Test func `a snapshot of what is committed already is answered with how far the log goes`() {
+    @Test func `a follower answers the offer of an already committed snapshot with its match index`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         fleet.propose(4, at: 1)
@@ -126,7 +127,7 @@ import Testing
         #expect(reply.outcome == .matched(5))
     }
 
-    @Test func `an offer of an earlier term is refused, and an impossible one is ignored`() {
+    @Test func `a snapshot offer from an earlier term is rejected, and an invalid offer is ignored`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         fleet.crash(1)
@@ -157,7 +158,7 @@ import Testing
         #expect(fleet[3].commitIndex == 21)
     }
 
-    @Test func `a restarted server goes on from its snapshot`() {
+    @Test func `a restarted member resumes from its snapshot`() {
         let fleet = fleetWithStraggler()
         fleet.propose(1, at: 1)
         fleet.settle()

@@ -2,8 +2,8 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
-/// A server that can't write its vote.
-@Suite("A server whose disk stalls")
+/// Tests a member whose disk is stalled, so that it cannot persist its term and vote.
+@Suite("A member whose disk stalls")
 struct StalledDiskTests {
     private func elected() -> Fleet {
         let fleet = Fleet(3)
@@ -11,7 +11,7 @@ struct StalledDiskTests {
         return fleet
     }
 
-    @Test func `does not campaign when its leader is lost, and does when the disk works again`() {
+    @Test func `a member with a stalled disk campaigns only after the disk recovers`() {
         let fleet = elected()
         fleet.step(2, .unfitToLead(true))
         fleet.step(2, .peerDown(Fleet.uid(1)))
@@ -25,7 +25,7 @@ struct StalledDiskTests {
         #expect(fleet[2].role == .preCandidate)
     }
 
-    @Test func `gives up asking when it has only asked whether it would be elected`() {
+    @Test func `a pre-candidate whose disk stalls abandons its pre-vote`() {
         let fleet = elected()
         fleet.step(2, .peerDown(Fleet.uid(1)))
         fleet.step(2, .triggerElection)
@@ -38,7 +38,7 @@ struct StalledDiskTests {
         #expect(fleet[2].deadline != nil)
     }
 
-    @Test func `takes over from nobody, so that the leader goes on`() {
+    @Test func `a member with a stalled disk ignores a leadership transfer, and the leader continues`() {
         let fleet = elected()
         fleet.step(2, .unfitToLead(true))
         fleet.step(1, .transferLeadership(to: Fleet.uid(2), giveUpAt: fleet.now + .seconds(5)))
@@ -49,7 +49,7 @@ struct StalledDiskTests {
         #expect(fleet.propose(at: 1) == 2)
     }
 
-    @Test func `is not made to campaign by the operator`() {
+    @Test func `a member with a stalled disk does not campaign when an operator triggers an election`() {
         let fleet = elected()
         fleet.step(2, .peerDown(Fleet.uid(1)))
         fleet.step(2, .unfitToLead(true))
@@ -57,7 +57,7 @@ struct StalledDiskTests {
         #expect(fleet[2].role == .follower)
     }
 
-    @Test func `holds the first election of its cluster soon after the disk works again`() {
+    @Test func `a first election that was triggered during a disk stall starts soon after the disk recovers`() {
         let fleet = Fleet(3)
         fleet.step(1, .unfitToLead(true))
         fleet.step(1, .triggerElection)
@@ -67,7 +67,7 @@ struct StalledDiskTests {
         #expect(fleet.leaders == [1])
     }
 
-    @Test func `hands over what is durable on the others only, without its own disk`() {
+    @Test func `a leader with a stalled disk can transfer leadership without any durable write of its own`() {
         let fleet = elected()
         fleet.heldDisks = [1]
         fleet.step(1, .unfitToLead(true))

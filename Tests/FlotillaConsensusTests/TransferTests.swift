@@ -19,7 +19,7 @@ import Testing
         return fleet
     }
 
-    @Test func `the target leads, without a pre-vote and though the others hear their leader`() {
+    @Test func `a transfer's target is elected without a pre-vote, although the voters still have a leader`() {
         let fleet = elected()
         let before = fleet.sent.count
         transfer(fleet, to: 2)
@@ -36,7 +36,7 @@ import Testing
         #expect(fleet[1].deadline == nil)
     }
 
-    @Test func `proposals are refused with the target's name until it is over`() {
+    @Test func `during a leadership transfer, proposals are rejected with the ID of the target`() {
         let fleet = elected()
         transfer(fleet, to: 2)
         #expect(fleet.refusal(at: 1) == .transferring(to: Fleet.uid(2)))
@@ -45,7 +45,7 @@ import Testing
         #expect(fleet.refusal(at: 1) == .notLeader(leader: Fleet.uid(2)))
     }
 
-    @Test func `the leader goes on after an election timeout when nothing came of it`() {
+    @Test func `a leader accepts proposals again if its transfer does not complete within an election timeout`() {
         let fleet = elected()
         transfer(fleet, to: 2)
         fleet.lose()
@@ -57,7 +57,7 @@ import Testing
         #expect(fleet[1].role == .leader)
     }
 
-    @Test func `the target is asked only when it has the whole log`() {
+    @Test func `the target of a transfer is sent TimeoutNow only once it has the whole log`() {
         let fleet = elected()
         fleet.heldDisks = [2]
         fleet.propose(5, at: 1)
@@ -72,7 +72,7 @@ import Testing
         #expect(endings(fleet) == [.completed(by: Fleet.uid(2))])
     }
 
-    @Test func `a target that does not catch up in time is not asked`() {
+    @Test func `a leadership transfer fails if its target does not catch up in time`() {
         let fleet = elected()
         fleet.crash(2)
         fleet.propose(5, at: 1)
@@ -85,8 +85,8 @@ import Testing
         #expect(fleet.propose(at: 1) == 7)
     }
 
-    /// It may need minutes, and the caller may have as much patience.
-    @Test func `commands are taken while the target is still far behind`() {
+    /// Catching up can take minutes, and the caller may allow the transfer that much time.
+    @Test func `a leader accepts commands while the target of its transfer is still lagging`() {
         let fleet = elected()
         fleet.crash(2)
         fleet.propose(at: 1)
@@ -102,8 +102,8 @@ import Testing
         #expect(endings(fleet) == [.completed(by: Fleet.uid(2))])
     }
 
-    /// A leader that can't serve, or whose disk stalls, must not have to wait for it.
-    @Test func `a transfer whose target is far behind gives way to another one`() {
+    /// A leader that cannot serve clients, or whose disk is stalled, must not have to wait for the earlier transfer.
+    @Test func `a new leadership transfer replaces a transfer whose target is still lagging`() {
         let fleet = elected()
         fleet.crash(2)
         fleet.propose(at: 1)
@@ -116,7 +116,7 @@ import Testing
         #expect(endings(fleet) == [.notUpToDate, .completed(by: Fleet.uid(3))])
     }
 
-    @Test func `an impossible transfer is refused at once`() {
+    @Test func `an invalid leadership transfer is rejected immediately`() {
         let fleet = elected(4, nonVoters: [4])
         transfer(fleet, to: 1)
         transfer(fleet, to: 9)
@@ -129,7 +129,7 @@ import Testing
         #expect(endings(fleet, 3) == [.refused(.notLeader)])
     }
 
-    @Test func `voters honour a transfer only for the term after their leader's, and still look at the log`() {
+    @Test func `a transfer's vote request overrides a leader only in the next term, and needs an up-to-date log`() {
         let fleet = elected()
         fleet.propose(2, at: 1)
         fleet.settle()
@@ -148,7 +148,7 @@ import Testing
         #expect(fleet[3].hardState == HardState(term: 2, vote: nil))
     }
 
-    @Test func `a request to campaign is heeded only from the leader of this term`() {
+    @Test func `a member obeys TimeoutNow only from the leader of its current term`() {
         let fleet = elected()
         fleet.step(2, .message(.timeoutNow(TimeoutNow(term: 1)), from: Fleet.uid(3)))
         fleet.step(2, .message(.timeoutNow(TimeoutNow(term: 0)), from: Fleet.uid(1)))

@@ -2,10 +2,10 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
-/// Servers that the configuration does not name: removed ones that do not know it, and new ones that others have not
-/// heard of yet.
+/// Tests messages from replicas that are not in the receiver's configuration: removed members that are unaware of their
+/// removal, and new members that the receiver does not know yet.
 @Suite struct UnknownSenderTests {
-    /// Four servers, of which the fourth was removed while it was cut off.
+    /// Returns a cluster from which member 4 was removed while it was partitioned from the other three members.
     private func fleetWithoutFour() -> Fleet {
         let fleet = Fleet(4)
         fleet.elect(1)
@@ -33,7 +33,7 @@ import Testing
         #expect(fleet[1].term == 9, "a member is believed")
     }
 
-    @Test func `a removed server is told so and stops campaigning`() {
+    @Test func `a removed member is notified of its removal and stops campaigning`() {
         let fleet = fleetWithoutFour()
         fleet.heal()
         fleet.step(4, .triggerElection)
@@ -46,7 +46,7 @@ import Testing
         #expect(fleet.leaders == [1])
     }
 
-    @Test func `a removed server campaigns again when a configuration names it again`() {
+    @Test func `a removed member can campaign again once a later configuration includes it`() {
         let fleet = fleetWithoutFour()
         fleet.heal()
         fleet.step(4, .triggerElection)
@@ -58,7 +58,7 @@ import Testing
         #expect(fleet.leaders == [4])
     }
 
-    @Test func `a server with a later configuration than the sender's ignores that it was removed`() {
+    @Test func `a member ignores a removal notice that is not newer than its own commit index`() {
         let fleet = fleetWithoutFour()
         for index in [0, 1, 2] as [LogIndex] {
             fleet.step(2, .message(.removed(Removed(term: 1, committedIndex: index)), from: Fleet.uid(4)))
@@ -67,7 +67,7 @@ import Testing
         #expect(fleet[2].deadline != nil)
     }
 
-    @Test func `a follower refuses a non-member while it hears its leader, and votes by the usual rules otherwise`() {
+    @Test func `a follower rejects a non-member's vote request only while it is in contact with its leader`() {
         let fleet = fleetWithoutFour()
         let request = VoteRequest(kind: .vote, term: 9, lastIndex: 9, lastTerm: 9)
         fleet.step(2, .message(.voteRequest(request), from: Fleet.uid(4)))

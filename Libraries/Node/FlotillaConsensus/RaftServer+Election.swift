@@ -35,7 +35,7 @@ extension RaftServer {
     }
 
     /// Sets whether this member delays its campaigns because it cannot serve clients, so that another member can win
-    /// first.
+    /// first. A running election timer is restarted with the new delay.
     ///
     /// The member still campaigns eventually, because it may be the only reachable member with all committed entries.
     mutating func reluctantToLead(_ isReluctant: Bool, now: Instant) {
