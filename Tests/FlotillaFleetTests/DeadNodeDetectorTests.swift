@@ -8,7 +8,7 @@ import Testing
     private let fresh = DeadNodeDetector(stableAfter: .seconds(60), deadAfter: .seconds(1_800))
 
     @Test(arguments: [(1, true), (3, false)])
-    func `one reachable voter is witness enough, once the leader has missed the node for a minute`(
+    func `a node is dead once a voter reports it dead and the leader cannot reach it for a minute`(
         witness: Int, isVoter: Bool
     ) throws {
         let members = try Scene(zones: "aaaa", on: [0, 1, 2]).cluster.configuration
@@ -22,13 +22,13 @@ import Testing
         #expect(!watch.deaths(at: at(60)).isDead(nodes[2], for: members))
     }
 
-    @Test func `the silence of a new node begins when the node becomes known`() {
+    @Test func `a node that has never been up is timed as unreachable from when it becomes known`() {
         var watch = fresh
         let silent = [5_000, 6_799, 6_800].map { watch.longSilent(among: [nodes[3]], at: at($0)).count }
         #expect(silent == [0, 0, 1])
     }
 
-    @Test func `a node is stable after a minute without trouble`() {
+    @Test func `a node is rated stable after a minute without resource problems`() {
         var (watch, report) = (fresh, NodeReport())
         watch.cameUp(nodes[0], at: at(0))
         report.isTroubled = true

@@ -10,7 +10,7 @@ import Testing
     init() throws { plain = Eligibility.Node(name: try NodeName("n1")) }
 
     @Test(arguments: [Eligibility.Resource.memory, .disk])
-    func `a member fits, uses up to half of the reserve, or is refused`(resource: Eligibility.Resource) {
+    func `a new member may use up to half of a node's reserve`(resource: Eligibility.Resource) {
         var node = plain
         (node.freeCapacity.memory, node.freeCapacity.disk) = (space, space)
         let verdicts = [92, 93, 120, 121].map { bytes in
@@ -21,7 +21,7 @@ import Testing
         #expect(verdicts == [.fits, .usesReserve(resource), .usesReserve(resource), .refused(.lacks(resource))])
     }
 
-    @Test func `a copy under way counts until it is measured, or has long had no leader`() {
+    @Test func `a reservation shrinks as its member is copied, and expires if the member has no leader`() {
         var reservations = Reservations(patience: .seconds(60))
         let size = MemberSize(memoryBytes: 50, diskBytes: 0)
         reservations.add(size, for: ServerUID(high: 1, low: 1), at: at(0))
@@ -37,7 +37,7 @@ import Testing
         #expect(outstanding == [30, 30, 0])
     }
 
-    @Test func `each purpose has its requirements`() {
+    @Test func `client requests and healing have stricter eligibility requirements than addMember`() {
         func obstacles(_ change: (inout Eligibility.Node) -> Void) -> [Eligibility.Obstacle?] {
             var node = plain
             change(&node)

@@ -7,9 +7,9 @@ import Testing
 private let servers = (0..<3).map { ServerUID(high: 1, low: $0) }
 private let nodes = (0..<4).map { NodeID(high: 1, low: $0) }
 
-@Suite("The rules of healing, without a kernel")
+@Suite("The rules of healing, tested without a kernel")
 struct HealingValuesTests {
-    @Test func `a handover asks members with room first, then willing ones, and each once`() {
+    @Test func `leadership transfers try each member in turn, preferring free capacity, then undrained nodes`() {
         var members = servers.map(Handover.Candidate.init)
         (members[0].match, members[0].isFull) = (LogIndex(9), true)
         (members[1].match, members[1].willingness) = (LogIndex(9), .drained)
@@ -18,7 +18,7 @@ struct HealingValuesTests {
         #expect(asked == [servers[2], servers[1], servers[0], servers[2], nil] && handover.isExhausted(.cannotServe))
     }
 
-    @Test func `a handover keeps its reasons apart, and waits longer after it has succeeded`() {
+    @Test func `transfer delays are tracked per reason, and are longer after a successful transfer`() {
         var handover = Handover()
         _ = handover.successor(for: .noRoom, among: [Handover.Candidate(uid: servers[0])], in: Term(1), at: at(0))
         let ends = [handover.end(), handover.end()]
@@ -26,12 +26,12 @@ struct HealingValuesTests {
         #expect(handover.isDue(.noRoom, in: Term(1), at: at(5)) && !handover.isDue(.noRoom, in: Term(3), at: at(59)))
     }
 
-    @Test func `a member without a quorum gets no voluntary handover, but campaigns as usual`() {
+    @Test func `a member that reaches no quorum is no target for optional transfers, but campaigns normally`() {
         let fitness = Handover.Fitness(appliesEntries: true, isFull: false, hasUnfitDisk: false, seesQuorum: false)
         #expect(!fitness.canLead && !fitness.isReluctant)
     }
 
-    @Test func `a node makes four copies at a time, and twenty handovers a second`() {
+    @Test func `a node allows four concurrent member copies, and twenty leadership transfers per second`() {
         var healingThrottle = HealingThrottle()
         let copies = (1...9).count { healingThrottle.beginCopy(of: ClusterID(high: 1, low: $0)) }
         let handovers = (0..<100).count { healingThrottle.beginHandover(at: at(1 + $0 / 50)) }
@@ -39,7 +39,7 @@ struct HealingValuesTests {
     }
 
     @Test(arguments: [(false, [6, 9, 18, 60, 120, 180, 240, 300]), (true, [60, 120, 240])])
-    func `a server without a leader asks soon, and a removed one ever more rarely`(isRemoved: Bool, seconds: [Int]) {
+    func `leaderless members query all nodes, and removed members back off`(isRemoved: Bool, seconds: [Int]) {
         var schedule = StraySchedule()
         let asked = stride(from: 3, through: 300, by: 3).filter {
             !schedule.round(of: [(ServerUID(high: 1, low: 1), isRemoved)], at: at($0)).isEmpty
@@ -47,7 +47,7 @@ struct HealingValuesTests {
         #expect(asked == seconds)
     }
 
-    @Test func `readiness takes neither a missing nor a late answer for one`() {
+    @Test func `a readiness round completes only when every node has responded to that round`() {
         var readiness = Readiness()
         let asked = [0, 1, 10].map { readiness.nodesToAsk(among: nodes, at: at($0)).count }
         for node in nodes { readiness.record([], of: node == nodes[0] ? 1 : 2, from: node) }

@@ -18,7 +18,8 @@ import Testing
         return server
     }
 
-    /// A survivor's own history, a rival's history with the same term, and a history without an identity.
+    /// Returns three members that have each been shrunk to a cluster of their own: the reference member, a rival with
+    /// the same term but a different history ID, and a member without a history ID.
     private func sides() throws -> [RaftServer] {
         [try survivor(0), try survivor(1), try survivor(0, level: .healing)]
     }
@@ -29,13 +30,13 @@ import Testing
         return end
     }
 
-    @Test func `only a deletion of the same history is accepted`() throws {
+    @Test func `a shrunk member accepts a cluster deletion only if it has the same history ID`() throws {
         let sides = try sides()
         #expect(sides.map { History(of: sides[0]).accepts(end(by: $0)) } == [true, false, false])
         #expect(sides.map { History(of: $0).needsIdentity } == [false, false, true])
     }
 
-    @Test func `only servers of the same history are told of their removal`() throws {
+    @Test func `only replicas with the leader's history ID are notified of their removal`() throws {
         let sides = try sides()
         let strays = sides.map { Stray(cluster: cluster, server: other, term: $0.term, history: History(of: $0).id) }
         #expect(strays.map(History(of: sides[0]).authority) == [.remove, .none, .release])
@@ -47,7 +48,7 @@ import Testing
         #expect(rivals == [false, true, false])
     }
 
-    @Test func `a deleted history gets no new member`() throws {
+    @Test func `an invitation to join is invalid if it has the history ID of a deleted cluster`() throws {
         let sides = try sides()
         let answers = sides.map { side in
             var invitation = PeerMessage.StartServer.Joining(member: side.configuration.members[0], term: side.term)

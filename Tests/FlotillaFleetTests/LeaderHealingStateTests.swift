@@ -9,7 +9,7 @@ import Testing
 
     init() throws { member = try Scene(zones: "a", on: [0]).cluster.configuration.members[0] }
 
-    @Test func `a copy stalls unless it passes its furthest position, and its node is then avoided`() {
+    @Test func `a copy to a new member stalls if it does not advance, and its node is then avoided`() {
         var state = fresh
         for (second, position) in [(0, 9), (30, 2), (60, 9 as UInt64)] {
             state.observe([(member, .reached(position))], at: at(second))
@@ -20,13 +20,13 @@ import Testing
         #expect(state.obstacle(at: at(61)) == "the copy to n0 was cancelled, because c@n0 makes no progress")
     }
 
-    @Test func `a copy whose snapshot cannot be sent stalls with that reason`() {
+    @Test func `a copy to a new member stalls with the reason why its snapshot cannot be sent`() {
         var state = fresh
         for second in [0, 59] { state.observe([(member, .hindered(reason: "no snapshot"))], at: at(second)) }
         #expect([59, 60].map { state.stalled(at: at($0)) } == [[:], [member.uid: "no snapshot"]])
     }
 
-    @Test func `a copy may wait for any time, but ends immediately when it is refused`() {
+    @Test func `a waiting copy to a new member never times out, but stalls immediately when it is rejected`() {
         var state = fresh
         for second in [0, 600] { state.observe([(member, .waiting)], at: at(second)) }
         #expect(state.stalled(at: at(600)).isEmpty)
@@ -36,7 +36,7 @@ import Testing
     }
 
     @Test(arguments: [(MemberReplacementPlanner.Decision.rest, true), (.blocked(reason: "no memory"), false)])
-    func `a cluster that waits for capacity is planned again after seconds`(
+    func `a healing plan that is blocked by capacity is recomputed after a few seconds`(
         decision: MemberReplacementPlanner.Decision, isSettled: Bool
     ) {
         var state = fresh

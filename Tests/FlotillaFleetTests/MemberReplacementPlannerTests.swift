@@ -3,9 +3,9 @@ import FlotillaFleet
 import FlotillaWire
 import Testing
 
-@Suite("The planner")
+@Suite("The member replacement planner")
 struct MemberReplacementPlannerTests {
-    @Test func `takes an absent voter out of the catalogue before a retired one that its majority needs`() throws {
+    @Test func `an unreachable catalogue voter is removed before a retired voter that the majority needs`() throws {
         var scene = try Scene(zones: "aaaaa", on: [0, 1, 2, 3, 4])
         scene.cluster.name = ClusterName(catalogue: ClusterID(high: 1, low: 1))
         scene.cluster.absent = Set(scene.cluster.configuration.members.suffix(2).map(\.uid))
@@ -20,7 +20,7 @@ struct MemberReplacementPlannerTests {
         #expect(removed == ["absent", "n0"])
     }
 
-    @Test func `gets nearer with each step, and ends with the best spread`() throws {
+    @Test func `every healing step makes progress, and healing ends with the best spread over zones`() throws {
         var random = SplitMix64(seed: 1)
         for round in 0..<2_000 {
             let zones = String(
@@ -35,7 +35,8 @@ struct MemberReplacementPlannerTests {
                 if case .move = step { #expect(scene.crowding <= before.crowding) }
             }
             guard !round.isMultiple(of: 2) else { continue }
-            // The k-th member of a zone adds 2k - 1 to the crowding.
+            // `crowding` is the sum of the squared member counts of the zones, so the k-th member of a zone adds 2k -
+            // 1.
             let costs = Dictionary(grouping: zones) { $0 }.values.flatMap { (1...$0.count).map { 2 * $0 - 1 } }.sorted()
             #expect(
                 scene.hosts.count == min(zones.count, 1 + round % 5)
@@ -43,7 +44,7 @@ struct MemberReplacementPlannerTests {
         }
     }
 
-    @Test func `waits for a dead zone, and for a target to be stable`() throws {
+    @Test func `a dead member is moved only once a node in a suitable zone is stable`() throws {
         var scene = try Scene(zones: "abcac", on: [0, 1, 2])
         scene.kill(2)
         let moves = [DeadNodeDetector.Health.down, .up, .stable].map { health in
@@ -53,7 +54,7 @@ struct MemberReplacementPlannerTests {
         #expect(moves == [false, false, true])
     }
 
-    @Test func `moves no pinned cluster, and spreads non-voters separately`() throws {
+    @Test func `a pinned cluster is not moved, and non-voters are spread over zones separately`() throws {
         var scene = try Scene(zones: "abcad", on: [0, 1, 2, 3], wanted: 4)
         #expect(scene.decision != .rest)
         scene.cluster.configuration.intent?.isManaged = false
@@ -63,14 +64,14 @@ struct MemberReplacementPlannerTests {
         #expect(scene.decision == .rest)
     }
 
-    @Test func `gives the catalogue as many voters as survive a zone`() throws {
+    @Test func `the catalogue gets five voters unless only three would survive the loss of a zone`() throws {
         let sizes = try ["a", "aa", "abcd", "aaaaa", "aabbc", "aaaabc"].map {
             MemberReplacementPlanner(try Scene(zones: $0, on: []).nodes).catalogueSize()
         }
         #expect(sizes == [1, 3, 3, 5, 5, 3])
     }
 
-    @Test func `counts a voter of the catalogue until it is dead, and other nodes while they are up`() throws {
+    @Test func `the catalogue's size counts voters until they are dead, and other nodes while they are up`() throws {
         var scene = try Scene(zones: "aaaaaa", on: [0, 1, 2, 3, 4])
         for number in [4, 5] { scene.nodes[Scene.id(number)]?.health = .down }
         #expect(scene.planner.catalogueSize(with: scene.cluster.configuration) == 5)
@@ -78,7 +79,7 @@ struct MemberReplacementPlannerTests {
         #expect(scene.planner.catalogueSize(with: scene.cluster.configuration) == 3)
     }
 
-    @Test func `does not grow onto the node that a dead voter needs`() throws {
+    @Test func `a cluster does not grow onto the node that is needed to replace a dead voter`() throws {
         var scene = try Scene(zones: "aaaa", on: [0, 1, 2], wanted: 5)
         scene.kill(2)
         scene.nodes[Scene.id(3)]?.health = .up
@@ -86,7 +87,7 @@ struct MemberReplacementPlannerTests {
     }
 
     @Test(arguments: [3, 4], [Eligibility.Verdict.usesReserve(.memory), .refused(.lacks(.disk))])
-    func `prefers the node with capacity, even if it must wait for it`(tight: Int, verdict: Eligibility.Verdict) throws
+    func `a move waits for a node with free capacity`(tight: Int, verdict: Eligibility.Verdict) throws
     {
         var scene = try Scene(zones: "aaaaa", on: [0, 1, 2])
         scene.kill(2)
@@ -98,7 +99,7 @@ struct MemberReplacementPlannerTests {
         #expect(targets == ["n\(7 - tight)", nil, verdict.obstacle == nil ? "n\(tight)" : nil])
     }
 
-    @Test func `uses no reserve to spread zones, and names the node and the resource`() throws {
+    @Test func `spreading over zones uses no reserved capacity, and the reason names node and resource`() throws {
         var scene = try Scene(zones: "aabc", on: [0, 1, 2])
         scene.cluster.verdicts[Scene.id(3)] = .usesReserve(.disk)
         #expect(
@@ -106,7 +107,7 @@ struct MemberReplacementPlannerTests {
                 == .blocked(reason: "members share a zone, and node n3 has too little disk space for the member"))
     }
 
-    @Test func `waits for a node that has returned with another disk, and moves only if that refuses`() throws {
+    @Test func `a member whose node has a new data directory is moved only if that node rejects a rebuild`() throws {
         var scene = try Scene(zones: "aaaaa", on: [0, 1, 2])
         scene.kill(2)
         scene.nodes[Scene.id(4)]?.name = try NodeName("n2")
@@ -117,7 +118,7 @@ struct MemberReplacementPlannerTests {
         #expect(scene.target == "n3")
     }
 
-    @Test func `counts a shared seat once when another voter is dead`() throws {
+    @Test func `the old and the new member of a move count as one voter for under-replication`() throws {
         var scene = try Scene(zones: "aaaa", on: [0, 1, 2, 3])
         let members = scene.cluster.configuration.members
         scene.cluster.configuration.formatLevel = .healing

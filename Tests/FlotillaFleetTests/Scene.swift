@@ -4,7 +4,7 @@ import FlotillaWire
 
 func at(_ seconds: Int) -> Instant { Instant(nanoseconds: 0) + .seconds(seconds) }
 
-/// A fleet and a cluster, and the planner's steps carried out on them.
+/// A model of a fleet and one cluster, to which tests apply the planner's steps.
 struct Scene {
     var nodes: [NodeID: MemberReplacementPlanner.Node] = [:]
     var cluster: MemberReplacementPlanner.Cluster
@@ -22,7 +22,7 @@ struct Scene {
 
     static func id(_ number: Int) -> NodeID { NodeID(high: 1, low: UInt64(number)) }
 
-    /// All nodes that are up report these nodes as silent.
+    /// The dead nodes, which every node that is up reports as unreachable.
     private(set) var dead: [NodeID] = []
 
     mutating func kill(_ numbers: Int...) {
@@ -41,7 +41,7 @@ struct Scene {
         return MemberReplacementPlanner(nodes, deaths: watch.deaths(at: at(0)))
     }
 
-    /// The node that gets a member in the next step.
+    /// The node on which the planner's next step places a new member, or `nil` if there is no such step.
     var target: String? {
         switch decision {
         case .take(.add(let node), _), .take(.move(_, let node), _): node.description

@@ -7,7 +7,7 @@ import Testing
 @Suite struct CompactionTests: LogScenario {
     let store = makeStore()
 
-    /// Leaves the first compaction running.
+    /// Writes a segment and a snapshot, and leaves the resulting compaction running.
     init() throws {
         try writeSegment()
         try takeSnapshot(live: 1)
@@ -22,12 +22,12 @@ import Testing
         return .compacted(outcome)
     }
 
-    @Test func `the log and its segments keep a tail before the snapshot`() {
+    @Test func `compaction keeps the last entries that the snapshot covers, for lagging followers`() {
         #expect(server.base == 8)
         #expect(compactionOrder?.through == 8 && compactionOrder?.isThorough == false)
     }
 
-    @Test func `a tight disk shortens the tail and limits the size of a compaction`() throws {
+    @Test func `with low disk space, fewer entries are retained and the size of a compaction is limited`() throws {
         try settle()
         host.isDiskTight = true
         try takeSnapshot()
@@ -42,7 +42,7 @@ import Testing
         }
     }
 
-    @Test func `a running compaction keeps its snapshot and delays the next compaction`() throws {
+    @Test func `a running compaction retains the snapshot that it reads, and delays the next compaction`() throws {
         try takeSnapshot(appending: 10)
         #expect(jobs == ["minor compaction"])
         try finish("minor compaction")
@@ -81,7 +81,7 @@ import Testing
         #expect(jobs == ["minor compaction"])
     }
 
-    @Test func `the pause doubles while compactions cannot read a file`() throws {
+    @Test func `the retry delay doubles while compactions keep failing to read a file`() throws {
         for pause in [1, 2, 4, 8] {
             try fail(try #require(jobs.first), with: .unreadable("data"))
             #expect(host.events.drain() == ["compacted 0 into 0", "read failed"])
@@ -92,14 +92,14 @@ import Testing
         #expect(host.fatalErrors == [])
     }
 
-    @Test func `a segment that a compaction finds damaged is repaired and verified`() throws {
+    @Test func `a corrupted segment that a compaction finds is repaired, and verified by the next compaction`() throws {
         try fail("minor compaction", with: .corrupt(segment: 1, of: server.uid))
         try finish("examine 1...10", with: .examined([3]))
         retryJobs(after: 1)
         #expect(compactionOrder?.suspect == 1)
     }
 
-    @Test func `removals on a full disk are retried`() throws {
+    @Test func `file deletions that fail on a full disk are retried`() throws {
         try takeSnapshot(appending: 10)
         try finish("minor compaction", with: outcome(removing: [1]))
         try fail("remove segments [1]", with: .diskFull)
@@ -110,13 +110,13 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `a write error in a compaction or a removal ends the node`(isRemoval: Bool) throws {
+    func `a write error in a compaction or a file deletion terminates the node`(isRemoval: Bool) throws {
         if isRemoval { try finish("minor compaction", with: outcome(removing: [1])) }
         try fail(isRemoval ? "remove segments [1]" : "minor compaction", with: .writeFailed)
         #expect(host.fatalErrors == [.writeFailed])
     }
 
-    @Test func `a major compaction that spares entries for a reader is followed by another`() throws {
+    @Test func `a major compaction that keeps entries for a reader is followed by another major compaction`() throws {
         try settle()
         store.holdLog(of: server, from: 9, for: 1) { _ in true }
         store.reclaim(server, through: 10)
@@ -127,7 +127,7 @@ import Testing
         #expect(store.holdingServers.count == 1)
     }
 
-    @Test func `a successful major compaction resets the pause`() throws {
+    @Test func `a successful major compaction resets the retry delay`() throws {
         try fail("minor compaction", with: .unreadable("data"))
         retryJobs(after: 1)
         store.reclaim(server, through: 10)

@@ -12,19 +12,19 @@ import Testing
         closeWALFile(1)
     }
 
-    @Test func `the loss is recorded and the WAL is released only after the final flush`() throws {
+    @Test func `a quarantined member is recorded as lost, and its WAL files released, after its final flush`() throws {
         #expect(quarantine())
         #expect(host.records.drain() == [])
         try finish("flush 1...5")
         #expect(host.records.drain() == ["server lost", "released before 2"])
     }
 
-    @Test func `a server without unflushed entries needs no final flush`() throws {
+    @Test func `a quarantined member without unflushed entries needs no final flush`() throws {
         try writeSegment()
         #expect(!quarantine())
     }
 
-    @Test func `a final flush cancels an incoming snapshot`() throws {
+    @Test func `the final flush of a quarantined member cancels its incoming snapshot`() throws {
         receiveOffer(20)
         try settle()
         server.append(1)
@@ -32,7 +32,7 @@ import Testing
         #expect(jobs == ["abandon", "flush 6...6"])
     }
 
-    @Test func `a final flush on a full disk is retried with new segment numbers`() throws {
+    @Test func `a quarantined member's final flush is retried with new segment numbers after a full disk`() throws {
         #expect(quarantine())
         try fail("flush 1...5", with: .diskFull)
         retryJobs(after: 1)
@@ -43,7 +43,7 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `the final flush of a deleted server is not retried`(isDeletedDuringFlush: Bool) throws {
+    func `the final flush of a deleted member is not retried`(isDeletedDuringFlush: Bool) throws {
         #expect(quarantine())
         if isDeletedDuringFlush { host.quarantined = [] }
         try fail("flush 1...5", with: .diskFull)
@@ -54,7 +54,7 @@ import Testing
         #expect(host.records.drain() == ["released before 2"])
     }
 
-    @Test func `any other failure of a final flush ends the node and keeps the WAL`() throws {
+    @Test func `a write error in a quarantined member's final flush terminates the node and keeps the WAL`() throws {
         #expect(quarantine())
         try fail("flush 1...5", with: .writeFailed)
         #expect(host.fatalErrors == [.writeFailed])

@@ -8,7 +8,7 @@ import Testing
 @Suite struct FlushingTests: LogScenario {
     let store = makeStore()
 
-    @Test func `entries leave memory only when their flush has ended`() throws {
+    @Test func `entries are removed from memory only after their flush has finished`() throws {
         startFlush()
         #expect(log.table.byteCount == 1_000)
         try finish("flush 1...10")
@@ -17,7 +17,7 @@ import Testing
         #expect(host.events.drain() == ["flushed"])
     }
 
-    @Test func `a flush includes only durable entries before the end of the cluster`() throws {
+    @Test func `a flush includes only durable entries, and stops before the entry that deletes the cluster`() throws {
         server.append(10)
         server.durable = 4
         server.clusterEnd = 8
@@ -51,7 +51,7 @@ import Testing
         #expect(log.flushed == 17)
     }
 
-    @Test func `a snapshot does not replace the flush that hides truncated entries`() throws {
+    @Test func `a snapshot does not avoid the flush that must supersede truncated entries in a segment`() throws {
         try writeSegment(committing: false)
         truncate(from: 5)
         try takeSnapshot(appending: 2)
@@ -64,14 +64,14 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `compacted entries are thinned unless a snapshot is being sent`(isSending: Bool) throws {
+    func `a flush omits obsolete entries unless a snapshot is being sent`(isSending: Bool) throws {
         try takeSnapshot(appending: 10, live: 1)
         if isSending { receiveRequest(for: 10) }
         store.flush(server, through: 10)
         #expect(jobs.last == (isSending ? "flush 1...10" : "thin 1...8, flush 9...10"))
     }
 
-    @Test func `a flush waits for a snapshot that is near`() throws {
+    @Test func `a flush is postponed if the member will soon take a snapshot`() throws {
         server.append(10)
         server.bytesToSnapshot = 1_000
         closeWALFile(1)
@@ -101,7 +101,7 @@ import Testing
         #expect(store.nextWriteRetry == nil)
     }
 
-    @Test func `any other failure of a flush ends the node`() throws {
+    @Test func `a write error in a flush terminates the node`() throws {
         startFlush()
         try fail("flush 1...10", with: .writeFailed)
         #expect(host.fatalErrors == [.writeFailed])

@@ -7,7 +7,8 @@ import Testing
 @Suite struct GapRepairTests: LogScenario {
     let store = makeStore()
 
-    /// Starts to search a log whose only segment begins at entry 9.
+    /// Creates a log whose only segment begins at entry 9, and starts a search for missing entries that the snapshot
+    /// refers to.
     init() throws {
         try takeSnapshot(appending: 10)
         try writeSegment()
@@ -31,13 +32,13 @@ import Testing
         #expect(log.segments.lookUp(3) == new && !log.work.isWritingSegments)
     }
 
-    @Test func `a gap within a segment leads to a repair of that segment`() throws {
+    @Test func `an entry that is missing within a segment's range leads to a repair of that segment`() throws {
         try finish("find gaps", with: .examined([12]))
         #expect(jobs == ["examine 9...20"])
     }
 
     @Test(arguments: [false, true])
-    func `an empty search pauses searches for a minute or until the next snapshot`(takesSnapshot: Bool) throws {
+    func `a search that finds no gap pauses searches for a minute or until a snapshot`(takesSnapshot: Bool) throws {
         try finish("find gaps")
         advance(seconds: 59)
         #expect(!store.fillGaps(of: server) && !log.isRepairing)
@@ -45,7 +46,7 @@ import Testing
         #expect(store.fillGaps(of: server))
     }
 
-    @Test func `an entry that no member has does not block the other entries`() throws {
+    @Test func `an entry that no member has does not block the repair of the other missing entries`() throws {
         try finish("find gaps", with: .examined([3, 4]))
         receiveEmptyReplies(for: 3)
         receiveEntries(entries([4]), first: 4)
@@ -53,7 +54,7 @@ import Testing
         #expect(jobs == ["fill gaps with 100 bytes"])
     }
 
-    @Test func `entries take turns while a member is unreachable`() throws {
+    @Test func `missing entries are requested in rotation while a member is unreachable`() throws {
         host.membersDown = [memberB]
         try finish("find gaps", with: .examined([3, 4]))
         for index: LogIndex in [3, 4, 3] {
@@ -66,7 +67,7 @@ import Testing
             ])
     }
 
-    @Test func `a search is abandoned when all members have lacked all entries for ten seconds`() throws {
+    @Test func `a repair of missing entries is abandoned once all members have lacked them for ten seconds`() throws {
         try finish("find gaps", with: .examined([3, 4]))
         for _ in 1...2 {
             receiveEmptyReplies(for: 3)
@@ -78,10 +79,10 @@ import Testing
         #expect(!store.fillGaps(of: server))
     }
 
-    @Test func `an intact segment does not count as damaged when its repair restarts`() throws {
+    @Test func `an intact segment with a gap is not treated as corrupted when its repair restarts`() throws {
         try finish("find gaps", with: .examined([12]))
         try finish("examine 9...20", with: .examined([12]))
-        // A newer segment hides the end of the segment.
+        // Add a newer segment that supersedes the last entries of the segment under repair.
         log.work.begin(.flush)
         log.addFlushed([segment(log.reserveSegmentNumbers(), 18...20, of: server.uid, kind: .flushed)], through: 20)
         log.work.end(.flush)
@@ -90,7 +91,7 @@ import Testing
         #expect(log.repair?.target?.isForGap == true)
     }
 
-    @Test func `a fetched entry is not requested again after a change of all members`() throws {
+    @Test func `a fetched entry is not requested again after all other members have changed`() throws {
         try finish("find gaps", with: .examined([3, 4, 5]))
         receiveEmptyReplies(for: 3)
         receiveEntries(entries([4]), first: 4)

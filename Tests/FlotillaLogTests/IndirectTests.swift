@@ -8,7 +8,7 @@ import Testing
         @Indirect var buffer: ByteBuffer?
     }
 
-    @Test func `copies are independent`() {
+    @Test func `changing a copy of an Indirect property does not change the original`() {
         var one = Owner()
         #expect(one.buffer == nil)
         one.buffer = ByteBuffer(string: "a")
@@ -19,7 +19,7 @@ import Testing
         #expect(one.buffer != nil && other.buffer == nil)
     }
 
-    @Test func `a buffer grows in place without a copy`() {
+    @Test func `a buffer in an Indirect property is modified in place without being copied`() {
         var owner = Owner()
         owner.buffer = ByteBufferAllocator().buffer(capacity: 1_024)
         owner.buffer?.writeInteger(7)

@@ -11,7 +11,7 @@ import Testing
         store.holdLog(of: server, from: index, for: client) { _ in isConnected }
     }
 
-    @Test func `the log follows its slowest reader until that reader has been silent for two minutes`() throws {
+    @Test func `the log is retained for its slowest reader until that reader has been idle for two minutes`() throws {
         hold(from: 3)
         hold(from: 6, for: 2)
         try takeSnapshot(appending: 10)
@@ -25,14 +25,14 @@ import Testing
         #expect(server.base == 8 && log.table.firstIndex == 9)
     }
 
-    @Test func `a reader of compacted entries holds nothing`() throws {
+    @Test func `no log is retained for a reader whose next entry is already compacted`() throws {
         try takeSnapshot(appending: 10)
         hold(from: 3)
         try takeSnapshot(appending: 10)
         #expect(server.base == 18)
     }
 
-    @Test func `a client that reconnects takes over its previous hold`() throws {
+    @Test func `a client that reconnects replaces the read position of its previous connection`() throws {
         hold(from: 3)
         hold(from: 3, for: 2, isConnected: false)
         hold(from: 6, for: 2)
@@ -40,13 +40,13 @@ import Testing
         #expect(server.base == 5)
     }
 
-    @Test func `only the eight most recent readers hold the log`() throws {
+    @Test func `the log is retained for only the eight most recent readers`() throws {
         for client: UInt64 in 1...9 { hold(from: LogIndex(client), for: client) }
         try takeSnapshot(appending: 10)
         #expect(server.base == 1)
     }
 
-    @Test func `the slowest readers are dropped when they hold much more than the live data`() throws {
+    @Test func `the slowest readers are dropped when the log retained for them far exceeds the live data`() throws {
         try takeSnapshot(appending: 10)
         receiveRequest(for: 10)
         hold(from: 11)
@@ -62,13 +62,13 @@ import Testing
         #expect(server.base == 60)
     }
 
-    @Test func `a reader within the tail does not shorten the tail`() throws {
+    @Test func `a reader that is nearly up to date does not reduce the entries kept for lagging followers`() throws {
         hold(from: 10)
         try takeSnapshot(appending: 10)
         #expect(server.base == 8)
     }
 
-    @Test func `only the server that holds the most drops its readers if that is enough`() throws {
+    @Test func `only the member that retains the most log drops its readers, if that frees enough`() throws {
         host.addServer()
         for count in [30, 40] {
             host.servers.reverse()
@@ -79,7 +79,7 @@ import Testing
         #expect(host.servers.map(\.base) == [38, 0])
     }
 
-    @Test func `a reader of index zero holds nothing`() throws {
+    @Test func `no log is retained for a reader at index zero`() throws {
         hold(from: 0)
         try takeSnapshot(appending: 10)
         #expect(server.base == 8)

@@ -20,7 +20,7 @@ import Testing
         return server.hasChanged
     }
 
-    @Test func `each activity notifies the owner of the log`() throws {
+    @Test func `repairs, snapshots, readers and transfers all notify the owner of the log`() throws {
         let file = try #require(log.floor)
         #expect(notifies { store.repair(server, after: .corrupt(file)) })
         #expect(notifies { startSnapshot() })

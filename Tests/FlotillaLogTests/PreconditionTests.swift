@@ -8,7 +8,8 @@ import Testing
 @Suite struct PreconditionTests: LogScenario {
     let store = makeStore()
 
-    /// Prepares the child process of an exit test. Printing a backtrace would take seconds.
+    /// Prepares the child process of an exit test. Restores the default signal handlers, because printing a backtrace
+    /// would take seconds.
     private static func child() -> Self {
         for number in [SIGILL, SIGTRAP] { signal(number, SIG_DFL) }
         let node = Self()
@@ -16,7 +17,7 @@ import Testing
         return node
     }
 
-    @Test func `a second snapshot during a snapshot traps`() async {
+    @Test func `starting a snapshot while another snapshot is being written traps`() async {
         await #expect(processExitsWith: .failure) {
             let node = PreconditionTests.child()
             node.startSnapshot()
@@ -32,23 +33,24 @@ import Testing
         }
     }
 
-    @Test func `a truncation that reaches the floor traps`() async {
+    @Test func `truncating an entry that the current snapshot covers traps`() async {
         await #expect(processExitsWith: .failure) {
             let node = PreconditionTests.child()
-            // A thrown error would also end the process with a failure.
+            // Ignore errors, because a thrown error would also exit with a failure and make the test pass for the wrong
+            // reason.
             _ = try? node.takeSnapshot()
             node.store.truncate(node.server, from: 10)
         }
     }
 
-    @Test func `a reset outside an installation traps`() async {
+    @Test func `resetting the log when no snapshot is being installed traps`() async {
         await #expect(processExitsWith: .failure) {
             let node = PreconditionTests.child()
             node.store.reset(node.server, after: 20)
         }
     }
 
-    @Test func `a final flush during another flush traps`() async {
+    @Test func `quarantining a member during a flush traps`() async {
         await #expect(processExitsWith: .failure) {
             let node = PreconditionTests.child()
             node.startFlush()
@@ -56,7 +58,7 @@ import Testing
         }
     }
 
-    @Test func `succeeding a log that has not been closed traps`() async {
+    @Test func `creating the successor of a log that has not been closed traps`() async {
         await #expect(processExitsWith: .failure) {
             let node = PreconditionTests.child()
             node.receiveOffer(20)

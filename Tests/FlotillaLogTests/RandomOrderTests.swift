@@ -16,7 +16,8 @@ import Testing
     }
 }
 
-/// The host follows the store's rules. The peers and the disk do not follow any rules.
+/// Drives a `LogStore` with random operations. The calls from the host obey the store's preconditions, while peer
+/// messages and disk errors are arbitrary.
 private final class RandomRun: LogScenario {
     let store = makeStore()
     private var random: SplitMix64
@@ -122,7 +123,7 @@ private final class RandomRun: LogScenario {
     private func endJob() {
         guard !host.jobs.isEmpty else { return }
         let job = host.jobs.remove(at: number(below: host.jobs.count))
-        // These errors are the errors that a node survives.
+        // Inject only errors that do not terminate the node.
         let error: StorageError =
             switch job.work {
             case .compact, .examine, .repair, .findGaps, .fillGaps, .readChunk, .verify: anyError()

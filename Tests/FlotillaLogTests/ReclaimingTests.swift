@@ -7,7 +7,8 @@ import Testing
 @Suite struct ReclaimingTests: LogScenario {
     let store = makeStore()
 
-    /// Begins a round with 2,000 stored bytes.
+    /// Stores 2,000 bytes in segments, and starts the period (a *round*) after which the member's disk usage is
+    /// checked.
     init() throws {
         try writeSegment()
         try writeSegment()
@@ -19,7 +20,7 @@ import Testing
         store.checkDiskUse(of: server) { fitsInReserve }
     }
 
-    @Test func `a wasteful server takes a snapshot, drops its tail and rewrites its segments after a round`() throws {
+    @Test func `a member with mostly obsolete data takes a snapshot and compacts its log and segments`() throws {
         check(after: 149)
         #expect(host.events.drain() == [])
         check(after: 1)
@@ -30,14 +31,14 @@ import Testing
         #expect(jobs == ["major compaction"])
     }
 
-    @Test func `a round also ends when the node has applied enough bytes`() {
+    @Test func `disk usage is checked early once the node has applied enough bytes`() {
         server.append(1)
         host.appliedBytes = 256_000
         check(after: 1)
         #expect(log.reclaiming.tailLimit == 20 && log.reclaiming.isInRound)
     }
 
-    @Test func `an idle server with mostly live data begins no round until it is resumed`() {
+    @Test func `an idle member with mostly live data stops checking its disk usage until it is resumed`() {
         #expect(!store.resumeReclaiming(of: server))
         server.liveData.bytes = 1_000
         check(after: 150)
@@ -48,14 +49,14 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `a tight disk is reclaimed sooner if the reserve can hold the rewrite`(fits: Bool) {
+    func `on a nearly full disk, space is reclaimed sooner if the reserve can hold the rewrite`(fits: Bool) {
         server.liveData.bytes = 1_000
         host.isDiskTight = true
         check(after: 10, fitsInReserve: fits)
         #expect(server.wantsSnapshot == fits)
     }
 
-    @Test func `only one server at a time takes a snapshot to measure its state`() {
+    @Test func `only one member at a time takes a snapshot to measure the size of its state`() {
         let other = host.addServer()
         other.append(20)
         store.checkDiskUse(of: other) { true }
@@ -66,13 +67,13 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `a server that is stopped or cannot take snapshots reclaims nothing`(isStopped: Bool) {
+    func `a member that is stopped or cannot take snapshots reclaims no disk space`(isStopped: Bool) {
         if isStopped { server.isStopped = true } else { server.canSnapshot = false }
         check(after: 150)
         #expect(!server.wantsSnapshot && !log.reclaiming.isInRound)
     }
 
-    @Test func `the first round after recovery is short and begins after the replay`() {
+    @Test func `the first disk usage check after recovery comes soon after the log has been replayed`() {
         var files = ServerFiles(uid: server.uid, directory: log.snapshots.directory)
         files.segments = log.segments
         host.servers = []
@@ -86,7 +87,7 @@ import Testing
         #expect(server.wantsSnapshot && !log.reclaiming.hasRecoveredSegments)
     }
 
-    @Test func `a tight disk does not make a server rewrite only live data`() {
+    @Test func `low disk space does not make a member rewrite its files if all their data is live`() {
         server.liveData.bytes = 2_000
         host.isDiskTight = true
         check(after: 10)

@@ -10,7 +10,7 @@ import Testing
 
     init() throws { try writeSegment() }
 
-    @Test func `a damaged segment is examined, fetched, rewritten and deleted`() throws {
+    @Test func `a corrupted segment is examined, rewritten with entries from other members, and deleted`() throws {
         try findDamage(at: [3, 4, 7])
         receiveEntries(entries([3, 4]), first: 3)
         receiveEntries(entries([7]), first: 7)
@@ -33,7 +33,7 @@ import Testing
         #expect(jobs == [])
     }
 
-    @Test func `the examination and the rewrite wait for flushes`() throws {
+    @Test func `a repair's examination and rewrite of a segment wait for running flushes`() throws {
         startFlush()
         store.repair(server, segment: 1)
         try finish("flush 11...20")
@@ -45,7 +45,7 @@ import Testing
         #expect(jobs == ["repair 1...10 with 100 bytes"])
     }
 
-    @Test func `a corrupt, truncated or wrong reply counts as empty`() throws {
+    @Test func `a corrupted, truncated or wrong reply to a repair request is treated as empty`() throws {
         var (corrupt, truncated) = (entries([3, 4]), entries([3, 4]))
         corrupt.setInteger(UInt8.max, at: 199)
         truncated.moveWriterIndex(to: 120)
@@ -57,7 +57,7 @@ import Testing
         }
     }
 
-    @Test func `unrequested and duplicate replies are ignored in every phase`() throws {
+    @Test func `a repair ignores unrequested and duplicate replies in every phase`() throws {
         receiveEntries(entries([3]), first: 3)
         store.repair(server, segment: 1)
         receiveEntries(entries([3]), first: 3)
@@ -72,7 +72,7 @@ import Testing
         #expect(jobs == ["repair 1...10 with 100 bytes"])
     }
 
-    @Test func `another member is asked after a second, and a late reply is still accepted`() throws {
+    @Test func `a repair asks another member after a second, and still accepts a late reply`() throws {
         try findDamage(at: [3])
         checkRepairs(after: 0)
         #expect(host.messages.drain() == ["ask A for [3]"])
@@ -82,7 +82,7 @@ import Testing
         #expect(jobs == ["repair 1...10 with 100 bytes"])
     }
 
-    @Test func `a repair without replies takes turns with a waiting repair`() throws {
+    @Test func `a repair that receives no replies alternates with a queued repair`() throws {
         try writeSegment()
         try findDamage(at: [3])
         store.repair(server, segment: try #require(log.segments.lookUp(11)).number)
@@ -93,7 +93,7 @@ import Testing
         #expect(jobs == ["examine 1...10"])
     }
 
-    @Test func `a segment that has been compacted away is not rewritten`() throws {
+    @Test func `a repair does not rewrite a segment that a compaction has deleted`() throws {
         try findDamage(at: [3])
         try takeSnapshot(appending: 10)
         var outcome = CompactionOutcome()
@@ -104,7 +104,7 @@ import Testing
         #expect(jobs.isEmpty && !log.isRepairing)
     }
 
-    @Test func `a failed job ends the repair, and only a write error ends the node`() throws {
+    @Test func `a failed repair job abandons the repair, and only a write error terminates the node`() throws {
         let file = try takeSnapshot()
         try settle()
         for error in [StorageError.diskFull, .unreadable(file.path), .writeFailed] {
@@ -114,7 +114,7 @@ import Testing
         #expect(host.fatalErrors == [.writeFailed] && log.damagedSnapshots.needsReplacement)
     }
 
-    @Test func `a truncation before a repair does not keep WAL files during the repair`() throws {
+    @Test func `a truncation before a repair does not cause WAL files to be retained during the repair`() throws {
         store.holdLog(of: server, from: 1, for: 1) { _ in true }
         try takeSnapshot(appending: 5)
         try settle()

@@ -22,13 +22,13 @@ import Testing
         store.chunkDelivered(chunk, of: server, to: 1)
     }
 
-    @Test func `asking for the newest or an unknown snapshot holds nothing`() throws {
+    @Test func `no snapshot is retained for a client that asks for the newest or for an unknown snapshot`() throws {
         try takeSnapshot(appending: 10)
         #expect([hold(nil), hold(9)] == ["ready 10", "gone"])
         #expect(!log.isTransferring)
     }
 
-    @Test func `a snapshot and its live entries stay until the last chunk has been delivered`() throws {
+    @Test func `a snapshot and the entries that it refers to are retained until a client has the last chunk`() throws {
         try writeSegment()
         let file = try takeSnapshot(live: 1)
         try settle()
@@ -44,7 +44,7 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `a waiting client gets its snapshot unless a newer snapshot needs no flush`(needsFlush: Bool) throws {
+    func `a client gets the snapshot it waited for, unless a newer snapshot needs no flush`(needsFlush: Bool) throws {
         try takeSnapshot(appending: 10, live: 1)
         #expect(hold(nil) == "flushing 10")
         try takeSnapshot(appending: 10, live: needsFlush ? 1 : 0)
@@ -53,7 +53,7 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `a hold ends when its client disconnects or is idle for 30 seconds`(disconnects: Bool) throws {
+    func `a snapshot is released when its reader disconnects or is idle for 30 seconds`(disconnects: Bool) throws {
         func isHeld(after seconds: Int, isConnected: Bool = true, isWaiting: Bool = false) -> Bool {
             advance(seconds: seconds)
             store.expireSnapshotHolds(of: server, isConnected: { _ in isConnected }, isWaiting: { _ in isWaiting })

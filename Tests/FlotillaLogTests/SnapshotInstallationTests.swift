@@ -7,7 +7,7 @@ import Testing
 @Suite struct SnapshotInstallationTests: LogScenario {
     let store = makeStore()
 
-    @Test func `an installed snapshot replaces the log and brings its live entries`() throws {
+    @Test func `an installed snapshot replaces the log, and adds the log entries that it refers to`() throws {
         try writeSegment()
         try receiveSnapshot(20)
         let live = segment(log.segments.nextNumber, 15...15, of: server.uid, kind: .installed(index: 20, term: 1))
@@ -28,7 +28,7 @@ import Testing
         #expect(log.flushed == 2 && log.table.firstIndex == 3)
     }
 
-    @Test func `offers and chunks are ignored during the commit and the installation`() throws {
+    @Test func `snapshot offers and chunks are ignored while a received snapshot is committed and installed`() throws {
         try receiveSnapshot(20)
         receiveOffer(20, from: memberB)
         receiveOffer(30)
@@ -40,7 +40,7 @@ import Testing
         #expect(jobs == [])
     }
 
-    @Test func `a transfer begins with a flush of all entries, and its commit waits for that flush`() throws {
+    @Test func `receiving a snapshot first flushes all entries, and its commit waits for that flush`() throws {
         server.append(5)
         server.durable = 4
         receiveOffer(20)
@@ -53,7 +53,7 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `a commit waits for a local snapshot and is abandoned if the log catches up`(catchesUp: Bool) throws {
+    func `a received snapshot waits for a local one, and is dropped if the log catches up`(catchesUp: Bool) throws {
         server.append(1)
         startSnapshot()
         try receiveSnapshot(20)
@@ -63,7 +63,7 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `a commit waits for a restore and for its term to be durable`(isRestoring: Bool) throws {
+    func `a received snapshot waits for a running restore and for its term to be durable`(isRestoring: Bool) throws {
         if isRestoring { server.isRestoring = true } else { server.durableTerm = 0 }
         try receiveSnapshot(20)
         checkTransfers(after: 60)
@@ -73,7 +73,7 @@ import Testing
         #expect(jobs == ["commit 20"])
     }
 
-    @Test func `a snapshot that waits for a blocked WAL gives way to a flush`() throws {
+    @Test func `a received snapshot that waits for a blocked WAL is abandoned so that a flush can run`() throws {
         server.append(2)
         server.durableTerm = 0
         host.isWALBlocked = true
@@ -84,21 +84,21 @@ import Testing
         #expect(jobs == ["abandon", "flush 1...2"])
     }
 
-    @Test func `a failed commit removes the partial snapshot and allows flushes`() throws {
+    @Test func `a failed commit of a received snapshot deletes its files and allows flushes again`() throws {
         try receiveSnapshot(20)
         try fail("commit 20", with: .diskFull)
         startFlush()
         #expect(jobs == ["abandon", "flush 1...10"])
     }
 
-    @Test func `an offer is ignored while a running flush leaves many entries in memory`() {
+    @Test func `a snapshot offer is ignored while a running flush leaves many entries in memory`() {
         startFlush()
         server.append(5)
         receiveOffer(20)
         #expect(log.incoming == nil)
     }
 
-    @Test func `the previous floor is not offered after an installation`() throws {
+    @Test func `an older snapshot is not offered after a received snapshot has been installed`() throws {
         try takeSnapshot(appending: 10)
         try receiveSnapshot(20)
         try settle()
@@ -107,7 +107,7 @@ import Testing
         #expect(host.messages.drain() == [])
     }
 
-    @Test func `a reset discards flushed entries after the snapshot`() throws {
+    @Test func `resetting the log for an installed snapshot discards the flushed entries after the snapshot`() throws {
         try writeSegment(committing: false)
         try receiveSnapshot(5)
         try settle()

@@ -9,7 +9,7 @@ import Testing
 
     private func offer() { store.offerSnapshot(of: server, to: memberA) }
 
-    @Test func `an offer waits for the flush of its live entries, even if a newer snapshot is taken`() throws {
+    @Test func `a snapshot offer waits for the flush of its entries, even if a newer snapshot is taken`() throws {
         try takeSnapshot(appending: 10, live: 1)
         offer()
         try takeSnapshot(appending: 10, live: 1)
@@ -20,7 +20,7 @@ import Testing
         #expect(host.messages.drain() == ["offer 10 to A"])
     }
 
-    @Test func `a snapshot without live entries replaces an offer that waits for a flush`() throws {
+    @Test func `a snapshot that refers to no entries replaces an offer that is waiting for a flush`() throws {
         try takeSnapshot(appending: 10, live: 1)
         offer()
         try takeSnapshot(appending: 10)
@@ -29,7 +29,7 @@ import Testing
         #expect(host.messages.drain() == ["offer 20 to A"])
     }
 
-    @Test func `the newest snapshot replaces an offer whose flush finds the disk full`() throws {
+    @Test func `the newest snapshot replaces an offer whose flush fails on a full disk`() throws {
         try takeSnapshot(appending: 10, live: 1)
         offer()
         try takeSnapshot(appending: 10, live: 1)
@@ -39,7 +39,7 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `an offer that is ignored or declined does not keep the log`(isDeclined: Bool) throws {
+    func `the log is not retained for a snapshot offer that is ignored or declined`(isDeclined: Bool) throws {
         try takeSnapshot(appending: 10)
         offer()
         if isDeclined {
@@ -53,7 +53,7 @@ import Testing
     }
 
     @Test(arguments: ["caught up", "down", "deposed", "timeout"])
-    func `the log is kept for a silent member while the member may be restoring`(end: String) throws {
+    func `the log is retained for a member that may still be restoring its snapshot`(end: String) throws {
         try takeSnapshot(appending: 10)
         receiveRequest(for: 10)
         try takeSnapshot(appending: 10)

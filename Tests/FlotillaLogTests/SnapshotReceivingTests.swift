@@ -9,7 +9,7 @@ import Testing
 @Suite struct SnapshotReceivingTests: LogScenario {
     let store = makeStore()
 
-    /// Leaves a transfer that awaits its first chunk.
+    /// Starts receiving a snapshot, so that each test begins with a transfer that is waiting for its first chunk.
     init() { receiveOffer(20) }
 
     @Test func `each chunk is requested after the previous chunk has been written`() throws {
@@ -22,13 +22,13 @@ import Testing
         #expect(host.events.drain() == ["receiving 20", "chunk written", "chunk written"])
     }
 
-    @Test func `early chunks are written in order and duplicates are dropped`() throws {
+    @Test func `chunks that arrive during a write are written in order, and duplicates are dropped`() throws {
         for offset: UInt64 in [0, 0, 100, 100, 200, 200] { receiveChunk(of: 20, at: offset) }
         for offset in [0, 100, 200] { try finish("write 20 at \(offset)") }
         #expect(jobs == ["commit 20"])
     }
 
-    @Test func `early chunks beyond the memory limit are dropped`() throws {
+    @Test func `chunks that arrive during a write are dropped when their buffer is full`() throws {
         let large = ByteBuffer(repeating: 0, count: ChunkStream.aheadBytes)
         receiveChunk(of: 20, at: 0)
         receiveChunk(of: 20, at: 0, content: .entries(large, more: true))
@@ -51,14 +51,14 @@ import Testing
         #expect(host.messages.drain() == ["ask A for 20 at 0"])
     }
 
-    @Test func `a new sender restarts the transfer`() throws {
+    @Test func `an offer of the same snapshot from a new sender restarts the transfer`() throws {
         receiveChunk(of: 20, at: 0)
         try settle()
         receiveOffer(20, from: memberB)
         #expect(host.messages.drain() == ["ask B for 20 at 0"])
     }
 
-    @Test func `a new sender during a write restarts the transfer without the early chunks`() throws {
+    @Test func `a change of sender during a write restarts the transfer and discards the buffered chunks`() throws {
         receiveChunk(of: 20, at: 0)
         receiveChunk(of: 20, at: 0)
         receiveOffer(20, from: memberB)
@@ -69,7 +69,7 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `a newer snapshot supersedes the transfer and ignores its job`(jobFails: Bool) throws {
+    func `a newer snapshot replaces the transfer, whose pending write result is ignored`(jobFails: Bool) throws {
         receiveChunk(of: 20, at: 0)
         receiveOffer(30)
         if jobFails { try fail("write 20 at 0", with: .diskFull) } else { try finish("write 20 at 0") }
@@ -77,7 +77,7 @@ import Testing
         #expect(log.incoming?.awaitedChunk == .file(offset: 0))
     }
 
-    @Test func `a job of an earlier transfer of the same snapshot is ignored`() throws {
+    @Test func `the write result of an earlier transfer of the same snapshot is ignored`() throws {
         receiveChunk(of: 20, at: 0)
         receiveOffer(30)
         receiveChunk(of: 30, at: 0, content: .gone)
@@ -87,7 +87,7 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `the number of receiving servers is limited`(firstSucceeds: Bool) throws {
+    func `only a limited number of members on a node receive snapshots at a time`(firstSucceeds: Bool) throws {
         let other = host.addServer()
         store.receiveOffer(of: snapshotName(5), from: memberA, for: other)
         #expect(other.log.incoming == nil)
@@ -97,7 +97,7 @@ import Testing
         #expect(other.log.incoming != nil)
     }
 
-    @Test func `a request is repeated after a second and abandoned after 30 seconds`() throws {
+    @Test func `a chunk request is repeated after a second, and the transfer is abandoned after 30 seconds`() throws {
         try settle()
         checkTransfers(after: 1)
         checkTransfers(after: 0)
@@ -108,7 +108,7 @@ import Testing
         #expect(host.events.drain() == ["transfer abandoned"])
     }
 
-    @Test func `a slow write does not count towards the timeout`() throws {
+    @Test func `a slow chunk write does not count towards the transfer's timeout`() throws {
         receiveChunk(of: 20, at: 0)
         checkTransfers(after: 60)
         try finish("write 20 at 0")
@@ -116,7 +116,7 @@ import Testing
         #expect(log.incoming != nil)
     }
 
-    @Test func `flushes wait until the transfer has ended`() {
+    @Test func `flushes wait until the incoming snapshot transfer has ended`() {
         server.append(10)
         closeWALFile(1)
         #expect(jobs == [])
@@ -124,14 +124,14 @@ import Testing
         #expect(jobs == ["abandon", "flush 1...10"])
     }
 
-    @Test func `a transfer is abandoned when the log has caught up`() throws {
+    @Test func `a snapshot transfer is abandoned when the member's log has caught up with the snapshot`() throws {
         receiveChunk(of: 20, at: 0)
         server.append(20)
         try finish("write 20 at 0")
         #expect(jobs == ["abandon"])
     }
 
-    @Test func `a full disk declines snapshots for five seconds`() throws {
+    @Test func `a member whose disk is full declines snapshots for five seconds`() throws {
         try settle()
         receiveChunk(of: 20, at: 0)
         try fail("write 20 at 0", with: .diskFull)
@@ -144,7 +144,7 @@ import Testing
         #expect(log.offersIgnoredUntil == nil && host.fatalErrors.isEmpty)
     }
 
-    @Test func `a corrupt chunk ends only the transfer, but a write error ends the node`() throws {
+    @Test func `a corrupted chunk aborts only the transfer, but a write error terminates the node`() throws {
         for error in [StorageError.invalidData, .writeFailed] {
             receiveOffer(20)
             receiveChunk(of: 20, at: 0)

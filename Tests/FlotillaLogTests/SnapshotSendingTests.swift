@@ -18,7 +18,7 @@ import Testing
         exchange(&host.queuedChunks, with: []).map { store.confirmSending($0, from: server, over: link) }
     }
 
-    @Test func `a request acknowledges the previous chunk`() throws {
+    @Test func `a request for a snapshot chunk acknowledges the previous chunk`() throws {
         receiveRequest(for: 10)
         try finish("read 10 at 0")
         #expect(confirmChunks() == [true])
@@ -28,7 +28,7 @@ import Testing
         #expect(log.outgoing[memberA]?.acknowledgedBytes == 100)
     }
 
-    @Test func `the file and the live entries are read ahead if the member accepts early chunks`() throws {
+    @Test func `a snapshot's file and entries are read ahead if the receiver accepts unrequested chunks`() throws {
         let chunks: [(String, SnapshotPart.Content)] = [
             ("at 0", fileChunk), ("at 100", fileChunk), ("at 200", fileChunk),
             ("after entry 0", .entries(entries([2, 4]), more: true)),
@@ -55,7 +55,7 @@ import Testing
         #expect(jobs == ["read 10 at \(half * 2)"])
     }
 
-    @Test func `a repeated request is served only after a later ping has been answered`() throws {
+    @Test func `a requested chunk is resent only once a later ping shows that it is no longer in flight`() throws {
         receiveRequest(for: 10)
         receiveRequest(for: 10, over: connection(acceptsEarlyChunks: true))
         try finish("read 10 at 0")
@@ -76,7 +76,7 @@ import Testing
         #expect(confirmChunks() == [false, true])
     }
 
-    @Test func `a snapshot is verified once if a member starts again`() throws {
+    @Test func `a snapshot file is verified once if the receiver restarts the transfer`() throws {
         for offset: UInt64 in [0, 100, 0, 100, 0, 100, 0] { receiveRequest(for: 10, at: .file(offset: offset)) }
         #expect(log.outgoing[memberA]?.isRepeating == true)
         try fail("verify 10", with: .corrupt(try #require(log.floor)))
@@ -88,7 +88,7 @@ import Testing
         #expect(jobs.isEmpty && !log.isTransferring)
     }
 
-    @Test func `a failed read is answered as gone and starts a repair`() throws {
+    @Test func `a failed chunk read reports the snapshot as gone and starts a repair`() throws {
         receiveRequest(for: 10, at: .entries(after: 0))
         try fail("read 10 after entry 0", with: .corrupt(segment: 1, of: server.uid))
         #expect(host.messages.drain() == ["gone"])
@@ -97,7 +97,7 @@ import Testing
         #expect(log.outgoing[memberA]?.file == nil)
     }
 
-    @Test func `missing entries are read again if the segments have changed, and fetched otherwise`() throws {
+    @Test func `a snapshot's missing entries are reread if the segments changed, and otherwise repaired`() throws {
         receiveRequest(for: 10, at: .entries(after: 0))
         startFlush()
         try finish("flush 11...20")

@@ -8,7 +8,7 @@ import Testing
 @Suite struct SnapshotWritingTests: LogScenario {
     let store = makeStore()
 
-    @Test func `a snapshot replaces the log and the previous snapshot only when its record is durable`() throws {
+    @Test func `a snapshot replaces the log and the previous snapshot only once its WAL record is durable`() throws {
         try takeSnapshot(appending: 10)
         server.append(10)
         startSnapshot()
@@ -20,7 +20,7 @@ import Testing
         #expect(jobs == ["remove snapshots [10]"])
     }
 
-    @Test func `the record of an older or unknown snapshot does not change the floor`() throws {
+    @Test func `the WAL record of an older or unknown snapshot does not change the current snapshot`() throws {
         try takeSnapshot(appending: 10)
         receiveRequest(for: 10)
         try takeSnapshot(appending: 10)
@@ -28,7 +28,7 @@ import Testing
         #expect(store.raiseFloor(of: server, to: 30) == nil)
     }
 
-    @Test func `a checkpoint is recorded in the WAL only after its promotion`() throws {
+    @Test func `a checkpoint is recorded in the WAL only after it has been promoted to a snapshot`() throws {
         server.append(10)
         startSnapshot(.checkpoint)
         try finish("write checkpoint 10")
@@ -39,7 +39,7 @@ import Testing
         #expect(log.snapshots.checkpoints.isEmpty && jobs.isEmpty)
     }
 
-    @Test func `a failed snapshot ends the node only after a write error`() throws {
+    @Test func `a failed snapshot terminates the node only after a write error`() throws {
         server.append(10)
         for error in [StorageError(.machine, "cannot encode"), .diskFull, .writeFailed] {
             startSnapshot()

@@ -8,7 +8,7 @@ import Testing
 @Suite struct StopAndRestartTests: LogScenario {
     let store = makeStore()
 
-    @Test func `a flush that is running at a stop ends in the succeeding log`() throws {
+    @Test func `a flush that is running when a member stops completes in the stopped member's log`() throws {
         try writeSegment()
         startFlush()
         replaceServer(isStarting: false)
@@ -16,7 +16,7 @@ import Testing
         #expect(log.flushed == 20 && log.segments.segments.count == 2)
     }
 
-    @Test func `transfers, holds, repairs and rounds end at a stop`() throws {
+    @Test func `stopping a member ends its snapshot transfers, readers, repairs and disk usage checks`() throws {
         try writeSegment()
         try takeSnapshot()
         receiveRequest(for: 10)
@@ -33,7 +33,7 @@ import Testing
         #expect(jobs == ["abandon"])
     }
 
-    @Test func `damaged snapshots, failed removals and the pause of offers survive a stop`() throws {
+    @Test func `a stopped member remembers corrupted snapshots, failed deletions and declined offers`() throws {
         try takeSnapshot(appending: 10)
         store.repair(server, after: .corrupt(try takeSnapshot(appending: 10)))
         try fail("remove snapshots [10]", with: .diskFull)
@@ -46,7 +46,7 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `only a start makes a major compaction due`(isStarting: Bool) throws {
+    func `starting a member requests a major compaction, but stopping it does not`(isStarting: Bool) throws {
         try writeSegment()
         try takeSnapshot()
         try settle()
@@ -55,7 +55,7 @@ import Testing
         #expect(jobs == (isStarting ? ["major compaction"] : []))
     }
 
-    @Test func `a replaced server starts no jobs`() throws {
+    @Test func `the replaced object of a stopped member starts no jobs`() throws {
         let old = server
         try writeSegment()
         store.holdLog(of: old, from: 1, for: 1) { _ in true }
@@ -68,7 +68,7 @@ import Testing
         #expect(jobs == [])
     }
 
-    @Test func `the failed job of a removed server is ignored`() throws {
+    @Test func `the failed job of a removed member is ignored`() throws {
         startFlush()
         host.servers = []
         try fail("flush 1...10", with: .writeFailed)
@@ -76,14 +76,14 @@ import Testing
         #expect(host.records.drain() == [])
     }
 
-    @Test func `a chunk write blocks a stop, but a flush does not`() {
+    @Test func `a chunk write delays stopping a member, but a flush does not`() {
         server.append(5)
         receiveOffer(20)
         receiveChunk(of: 20, at: 0)
         #expect(host.jobs.map(\.token.blocksStopping) == [false, true])
     }
 
-    @Test func `a stop without a transfer reports no failed transfer`() {
+    @Test func `stopping a member without a snapshot transfer reports no failed transfer`() {
         replaceServer(isStarting: false)
         #expect(host.events.drain() == [])
     }

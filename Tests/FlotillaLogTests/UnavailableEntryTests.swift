@@ -9,7 +9,7 @@ import Testing
 
     init() throws { try writeSegment() }
 
-    /// Makes all members lack an entry for ten seconds.
+    /// Starts a repair of the entry at `index`, and makes all members reply for ten seconds that they lack the entry.
     private func exhaustRepair(of index: LogIndex) throws {
         try findDamage(at: [index])
         try settle()
@@ -21,7 +21,7 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `an entry that no member has leads to a snapshot, or else to a replacement`(canSnapshot: Bool) throws {
+    func `an unrepairable entry leads to a snapshot, or else to replacing the member`(canSnapshot: Bool) throws {
         server.canSnapshot = canSnapshot
         try exhaustRepair(of: 3)
         #expect(host.events.drain() == [canSnapshot ? "abandoned damaged 3" : "abandoned damaged 3, needs replacement"])
@@ -29,13 +29,13 @@ import Testing
         #expect(!log.isRepairing)
     }
 
-    @Test func `a server that has not applied the entry needs a replacement`() throws {
+    @Test func `a member that has not applied an unrepairable entry must be replaced`() throws {
         server.applied = 2
         try exhaustRepair(of: 3)
         #expect(host.events.drain() == ["abandoned damaged 3, needs replacement"])
     }
 
-    @Test func `an entry in the tail is compacted and the repair starts again`() throws {
+    @Test func `an unrepairable entry that the snapshot covers is compacted, and the repair restarts`() throws {
         try takeSnapshot()
         try settle()
         try exhaustRepair(of: 9)
@@ -56,7 +56,7 @@ import Testing
         #expect(host.messages.drain() == ["ask B for [3]", "ask A for [3]"])
     }
 
-    @Test func `a live entry causes no snapshot of an unchanged state`() throws {
+    @Test func `an unrepairable entry triggers no snapshot if the state is unchanged since the last snapshot`() throws {
         try takeSnapshot(live: 1)
         try settle()
         try exhaustRepair(of: 3)
@@ -64,7 +64,7 @@ import Testing
         #expect(!server.wantsSnapshot)
     }
 
-    @Test func `a received entry restarts the timeout`() throws {
+    @Test func `receiving an entry restarts the timeout after which a repair is abandoned`() throws {
         try findDamage(at: [3, 4])
         receiveEmptyReplies(for: 3)
         checkRepairs(after: 10)
@@ -73,7 +73,7 @@ import Testing
         #expect(log.isRepairing)
     }
 
-    @Test func `a waiting repair starts only when the running repair has been abandoned`() throws {
+    @Test func `a queued repair starts only when the running repair has been abandoned`() throws {
         try writeSegment()
         try findDamage(at: [3])
         receiveEmptyReplies(for: 3)

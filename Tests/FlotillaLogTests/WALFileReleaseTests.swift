@@ -7,7 +7,7 @@ import Testing
 @Suite struct WALFileReleaseTests: LogScenario {
     var store = makeStore()
 
-    @Test func `a file is released when the last of its servers has been flushed`() throws {
+    @Test func `a WAL file is released once all members with entries in it have been flushed`() throws {
         server.append(10)
         host.addServer().append(12)
         closeWALFile(1)
@@ -18,14 +18,14 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `a snapshot releases a file only if the snapshot needs no entries`(needsEntries: Bool) throws {
+    func `a snapshot releases a WAL file only if the snapshot refers to no entries`(needsEntries: Bool) throws {
         server.append(5)
         closeWALFile(1)
         try takeSnapshot(live: needsEntries ? 1 : 0)
         #expect(store.closedFileCount == (needsEntries ? 1 : 0))
     }
 
-    @Test func `a few entries are carried when too many files wait`() {
+    @Test func `a member's few entries are appended to the WAL again when too many WAL files are retained`() {
         server.append(3)
         closeWALFile(1)
         closeWALFile(2)
@@ -35,7 +35,7 @@ import Testing
         #expect(jobs.isEmpty && server.sealCount == 1)
     }
 
-    @Test func `entries that exceed the budget for carrying are flushed`() {
+    @Test func `entries that exceed the budget for appending to the WAL again are flushed`() {
         server.append(3)
         host.addServer().append(3)
         host.isWALAtLimit = true
@@ -44,14 +44,14 @@ import Testing
         #expect(jobs == ["flush 1...3"])
     }
 
-    @Test func `the entries of a quiet server are carried immediately`() {
+    @Test func `the entries of a rarely written member are appended to the WAL again immediately`() {
         server.append(100)
         host.addServer().append(1)
         closeWALFile(1)
         #expect(host.records.drain() == ["entries 1...1"])
     }
 
-    @Test func `entries from the end of the cluster on are carried after the flush`() throws {
+    @Test func `the cluster's deletion entry and later entries are appended to the WAL again, not flushed`() throws {
         server.append(9)
         server.clusterEnd = 5
         host.isWALAtLimit = true
@@ -60,7 +60,7 @@ import Testing
         #expect(host.records.drain() == ["entries 5...9", "released before 2"])
     }
 
-    @Test func `no file is kept for truncated entries`() throws {
+    @Test func `no WAL file is retained for truncated entries`() throws {
         try writeSegment()
         server.append(5, committing: false)
         closeWALFile(1)
@@ -71,14 +71,14 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `a file is kept for a quarantined server only if the server may come back`(mayComeBack: Bool) {
+    func `a WAL file is retained for a quarantined member only if the member may recover`(mayComeBack: Bool) {
         let damage = Damage(file: "data", offset: 0, kind: .directory, isRefusal: mayComeBack)
         host.quarantined = [LostServer(uid: stranger, creation: nil, damage: damage)]
         store.logFilesClosed([WALFileContents(sequence: 1, shares: [.init(server: stranger, last: 1, bytes: 100)])])
         #expect(store.closedFileCount == (mayComeBack ? 1 : 0))
     }
 
-    @Test func `many servers are flushed in turns`() {
+    @Test func `on a node with many members, each closed WAL file flushes a different subset of them`() {
         let node = Self(store: makeStore(extraLogFiles: 1))
         node.server.append(5)
         node.host.addServer().append(6)
@@ -89,7 +89,7 @@ import Testing
         #expect(node.jobs == ["flush 1...5", "flush 1...6"])
     }
 
-    @Test func `no file is kept for entries that were truncated while the file was being closed`() throws {
+    @Test func `no WAL file is retained for entries that were truncated while the file was being closed`() throws {
         server.append(5)
         store.logFilesClosed([WALFileContents(sequence: 1, shares: [.init(server: server.uid, last: 8, bytes: 800)])])
         server.append(3)
@@ -98,7 +98,7 @@ import Testing
         #expect(host.records.drain() == ["released before 2"])
     }
 
-    @Test func `a flush releases its file while another flush waits for disk space`() throws {
+    @Test func `a flush releases its WAL file while another flush waits for disk space`() throws {
         server.append(10)
         closeWALFile(1)
         host.addServer().append(12)
@@ -108,7 +108,7 @@ import Testing
         #expect(host.records.drain() == ["released before 2"])
     }
 
-    @Test func `a file that is closed out of order ends the node with an error`() {
+    @Test func `a WAL file that is closed out of order terminates the node with an error`() {
         server.append(1)
         host.isWALAtLimit = true
         closeWALFile(2)

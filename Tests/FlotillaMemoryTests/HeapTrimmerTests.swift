@@ -2,15 +2,16 @@ import FlotillaMemory
 import Testing
 
 @Suite struct HeapTrimmerTests {
-    /// The seconds of a minute at which a process with 900 MiB is trimmed in vain.
+    /// Returns the seconds within one minute at which the heap is trimmed, for a process whose resident memory stays at
+    /// 900 MiB regardless of trimming.
     private func trims(limit: Int? = nil, needed: (Int) -> Int) -> [Int] {
         var trimmer = HeapTrimmer(limit: limit)
         return (0..<60).filter { trimmer.isDue(resident: 900 << 20, needed: needed($0) << 20, at: .seconds($0)) }
     }
 
-    @Test func `memory that is needed again and again stays`() { #expect(trims { $0 % 5 == 0 ? 800 : 0 } == []) }
+    @Test func `the heap is not trimmed if its memory is reused`() { #expect(trims { $0 % 5 == 0 ? 800 : 0 } == []) }
 
-    @Test func `memory goes back after a period without use, or every few seconds near the limit`() {
+    @Test func `the heap is trimmed after a period of low use, or every few seconds near the memory limit`() {
         #expect(trims { $0 < 15 ? 880 : 0 } == [30])
         #expect(trims(limit: 1 << 30) { $0 < 15 ? 880 : 0 } == Array(stride(from: 15, to: 60, by: 3)))
     }

@@ -3,7 +3,7 @@ import Testing
 @testable import FlotillaMemory
 
 @Suite struct MemoryRangeTests {
-    @Test func `a range has each line that its bytes touch, and may name freed memory`() {
+    @Test func `a range covers every cache line that its bytes touch, and prefetching an invalid range is safe`() {
         func range(_ address: UInt, _ bytes: Int) -> MemoryRange {
             MemoryRange(UnsafeRawPointer(bitPattern: address), bytes: bytes)
         }

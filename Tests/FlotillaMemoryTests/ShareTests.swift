@@ -2,7 +2,7 @@ import FlotillaMemory
 import Testing
 
 @Suite struct ShareTests {
-    @Test func `only small holders get the reserve, and nobody more than the limit`() {
+    @Test func `only small holders may use the reserved capacity, and the total never exceeds the limit`() {
         var share = Share(limit: 3_200)
         #expect(share.admits(3_100, for: 0) && !share.admits(3_101, for: 0))
         share.charge(2_400, to: 0)

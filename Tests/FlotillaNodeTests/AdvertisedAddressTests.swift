@@ -11,7 +11,7 @@ import Testing
     @Test(arguments: [("0.0.0.0", true), ("::", true), ("10.0.0.0", false)])
     func `a node that advertises a wildcard address starts with a warning`(host: String, warns: Bool) async throws {
         let path = NSTemporaryDirectory() + "flotilla-advertise-" + UUID().uuidString
-        // The test run fails if the directory is left behind.
+        // Remove the directory, because leftover temporary files fail the test run.
         defer { try? FileManager.default.removeItem(atPath: path) }
         var configuration = NodeConfiguration(
             name: try NodeName("n1"), listen: NodeAddress(host: "127.0.0.1", port: 0), dataDirectory: path)

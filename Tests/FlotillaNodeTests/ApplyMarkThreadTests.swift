@@ -8,11 +8,11 @@ import Synchronization
 import TestSupport
 import Testing
 
-/// The file that says which entries a node is applying, and the thread that writes it.
+/// Tests the file that records which entries a node is applying, and the thread that writes that file.
 @Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct ApplyMarkThreadTests {
     private let path = NSTemporaryDirectory() + "flotilla-mark-thread-" + UUID().uuidString
 
-    @Test func `a killed process leaves the entries that it was applying for long`() async throws {
+    @Test func `the apply mark of a killed process records the entries that it was applying`() async throws {
         let path = Killed.directory(of: getpid())
         try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
         defer { try? FileManager.default.removeItem(atPath: path) }
@@ -21,14 +21,14 @@ import Testing
             let (mark, file, _) = try ApplyMark.open(in: path)
             _ = ApplyMarkThread(file) { _ in }
             mark.begin(Killed.range.uid, from: 7, through: 20)
-            // This only waits between two checks. The test depends on the file, not on the time.
+            // Poll until the thread has written the mark. The test's result does not depend on the length of the sleep.
             while try Killed.suspect(in: path) == nil { try await Task.sleep(for: .milliseconds(5)) }
             kill(getpid(), SIGKILL)
         }
         #expect(try Killed.suspect(in: path) == Killed.range)
     }
 
-    @Test func `a full disk is reported once`() async throws {
+    @Test func `the apply mark thread reports a full disk only once`() async throws {
         try fill(path)
         defer { try? FileManager.default.removeItem(atPath: path) }
         let failures = Mutex<[FileSystemError]>([])
@@ -39,13 +39,13 @@ import Testing
             continuation.yield()
         }
         for await _ in failed { break }
-        // It tries once more before it ends.
+        // `stop` makes the thread attempt one more write, whose failure must not be reported again.
         thread.stop()
         #expect(failures.withLock { $0.map(\.isOutOfSpace) } == [true])
     }
 
-    /// Because its disk may hang.
-    @Test func `it stops without writing what the file says already`() async throws {
+    /// An unnecessary write could block the shutdown if the disk hangs.
+    @Test func `stopping the apply mark thread does not rewrite a file that is already up to date`() async throws {
         try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
         defer { try? FileManager.default.removeItem(atPath: path) }
         let (_, file, _) = try ApplyMark.open(in: path)
@@ -58,7 +58,7 @@ import Testing
         #expect(try Data(contentsOf: contents) == untouched)
     }
 
-    @Test(arguments: [true, false]) func `a node runs without the file`(isThere: Bool) async throws {
+    @Test(arguments: [true, false]) func `a node runs without its apply mark file`(isThere: Bool) async throws {
         defer { try? FileManager.default.removeItem(atPath: path) }
         if isThere {
             try fill(path)
@@ -71,7 +71,7 @@ import Testing
         try await node.ended()
     }
 
-    /// Creates a directory in which there is no room for the file.
+    /// Creates a directory in which every write to the apply mark's file fails as if the disk were full.
     private func fill(_ path: String) throws {
         try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
         try FileManager.default.createSymbolicLink(
@@ -79,14 +79,14 @@ import Testing
     }
 }
 
-/// What the test and the process that it kills both need.
+/// Values and helpers that the test shares with the child process that is killed.
 private enum Killed {
     static let range = ApplyMark.Range(uid: ServerUID(high: 1, low: 2), indexes: 7...20)
 
-    /// The directory of a test. Its process finds it by the process ID of its parent.
+    /// Returns the test's directory, which is derived from the test's process ID so that the child process can find it.
     static func directory(of process: pid_t) -> String { NSTemporaryDirectory() + "flotilla-killed-\(process)" }
 
-    /// The entries that the next start would suspect if the process were killed now.
+    /// Returns the entries that a restarted node would suspect of causing the crash if the process were killed now.
     static func suspect(in directory: String) throws -> ApplyMark.Range? {
         let (mark, file, _) = try ApplyMark.open(in: directory)
         file.close()

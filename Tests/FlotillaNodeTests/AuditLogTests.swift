@@ -10,12 +10,13 @@ import Testing
 
 @testable import FlotillaClient
 
-/// What a node logs about those who want to change something.
+/// Tests the audit messages that a node logs for requests that change something.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct AuditLogTests {
-    /// No right is needed for such a request, as nothing can come of it: so whoever may connect could send any number.
-    @Test func `a request to a server that is not here is no line in the log`() async throws {
+    /// Such a request has no effect and so needs no permission. If it were logged, any client could flood the node's
+    /// log output.
+    @Test func `a request for a member that the node does not host produces no audit message`() async throws {
         let path = NSTemporaryDirectory() + "flotilla-audit-" + UUID().uuidString
-        // The run of the tests fails where something is left behind.
+        // Remove the directory, because leftover temporary files fail the test run.
         defer { try? FileManager.default.removeItem(atPath: path) }
         let log = InMemoryLogHandler()
         let node = FlotillaNode(
@@ -33,7 +34,8 @@ import Testing
         }
         let meeting = ClientRequest.meetNode(node.configuration.name, address, timeoutMilliseconds: 1_000)
         #expect(try await client.send(meeting, to: address, deadline) == .done)
-        // A node logs after it has answered, and before it answers the next request.
+        // Send another request to wait for the log message. A node logs a request after responding to it, and before
+        // responding to the next request.
         _ = try await client.send(.listNodes(after: nil), to: address, deadline)
         let asked = log.entries.map(\.message.description).filter { $0.contains(" asks for ") }
         #expect(asked.count == 1 && asked[0].contains(" asks for meetNode"), "\(asked)")

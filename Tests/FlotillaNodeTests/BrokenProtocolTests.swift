@@ -7,9 +7,9 @@ import NIOCore
 import TestSupport
 import Testing
 
-/// A client that breaks the protocol.
+/// Tests a client that violates the protocol.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct BrokenProtocolTests {
-    /// Sends bytes to a port of this host, and returns everything that comes until the connection is closed.
+    /// Sends bytes to a local port, and returns everything that is received until the connection is closed.
     private func exchange(_ bytes: ByteBuffer, with port: UInt16) throws -> ByteBuffer {
         let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
         try #require(descriptor >= 0)
@@ -35,7 +35,7 @@ import Testing
         }
     }
 
-    @Test func `requests before a broken frame are answered`() async throws {
+    @Test func `requests that precede a malformed frame are answered before the connection is closed`() async throws {
         let path = NSTemporaryDirectory() + "flotilla-broken-" + UUID().uuidString
         defer { try? FileManager.default.removeItem(atPath: path) }
         let node = try await EmbeddedNode.start("n1", in: path, machines: MachineRegistry())
@@ -43,7 +43,7 @@ import Testing
         bytes.writeFrame(.hello) { Hello(role: .client(1)).encode(into: &$0) }
         let request = ClientRequest.listNodes(after: nil)
         bytes.writeFrame(request.frameType, correlation: 7) { request.encodeBody(into: &$0) }
-        // Commands without their beginning.
+        // Append a malformed `commands` frame, whose body is too short for its header.
         bytes.writeFrame(.commands) { $0.writeInteger(UInt8(1)) }
         var received = try exchange(bytes, with: node.address.port)
         var types: [UInt8] = []

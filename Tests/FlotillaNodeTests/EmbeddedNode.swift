@@ -5,7 +5,7 @@ import FlotillaWire
 import Foundation
 import Logging
 
-/// A node in the process of the test, on a port that the system chooses.
+/// A node that runs in the test's process, on a port that the system chooses.
 struct EmbeddedNode {
     let node: FlotillaNode
     let address: NodeAddress
@@ -13,7 +13,7 @@ struct EmbeddedNode {
 
     var name: NodeName { node.configuration.name }
 
-    /// Starts a node on a directory and waits until it serves.
+    /// Starts a node with the given data directory, and waits until it accepts connections.
     static func start(
         _ name: String, in directory: String, machines: MachineRegistry, handlers: [String: MachineHandler] = [:]
     ) async throws -> EmbeddedNode {
@@ -22,7 +22,7 @@ struct EmbeddedNode {
         return EmbeddedNode(node: node, address: try await node.address(), task: task)
     }
 
-    /// A node that is not running yet.
+    /// Creates a node without starting it.
     static func make(
         _ name: String, in directory: String, machines: MachineRegistry, handlers: [String: MachineHandler] = [:],
         _ configure: (inout NodeConfiguration) -> Void = { _ in }
@@ -38,6 +38,6 @@ struct EmbeddedNode {
     /// Stops the node without waiting for it.
     func askToStop() { task.cancel() }
 
-    /// Waits until the node has ended.
+    /// Waits until the node has stopped, and rethrows any error with which it failed.
     func ended() async throws { try await task.value }
 }

@@ -12,14 +12,14 @@ import Testing
 @Suite(.realTime) struct EmbeddedNodeTests {
     private let path = NSTemporaryDirectory() + "flotilla-embedded-" + UUID().uuidString
 
-    /// Blocks a snapshot until the test opens it.
+    /// Semaphores with which the test blocks the writing of a snapshot, and later lets it continue.
     private final class Gate: Sendable {
         static let shared = Gate()
         let began = DispatchSemaphore(value: 0)
         let go = DispatchSemaphore(value: 0)
     }
 
-    /// A counter whose snapshot is finished only when the gate opens.
+    /// A counter whose snapshot blocks until the test signals `Gate.go`.
     private struct Held: StateMachine {
         var sum: Int64 = 0
 
@@ -70,7 +70,7 @@ import Testing
         let cluster = client.cluster(try ClusterName("held"), of: Held.self)
         #expect(try await cluster.process(3).reply == 3)
         let snapshot = Task { try await cluster.takeSnapshot() }
-        // The test waits on a thread of its own, so that it blocks none that runs tasks.
+        // Wait on a dedicated thread, so that the semaphore does not block a thread of the cooperative pool.
         await withCheckedContinuation { continuation in
             Thread.detachNewThread {
                 Gate.shared.began.wait()
@@ -80,7 +80,8 @@ import Testing
         node.askToStop()
         await client.shutdown()
         _ = await snapshot.result
-        // Now only the job keeps the node. This gives a node that ends too early the time to do so.
+        // Only the blocked snapshot job now keeps the node running. Check repeatedly, so that a node that unlocks its
+        // directory too early is detected.
         for _ in 0..<20 {
             #expect(try await isLocked())
             try await Task.sleep(for: .milliseconds(10))

@@ -7,15 +7,15 @@ import Testing
 
 @testable import FlotillaNode
 
-/// Handlers of a node that stops.
+/// Tests what happens to handler calls when a node stops.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct HandlerStopTests {
-    @Test func `no waiting call begins when the node stops`() async throws {
+    @Test func `queued handler calls are discarded when the node stops`() async throws {
         let (calls, begun) = AsyncStream.makeStream(of: ByteBuffer.self)
         let runner = HandlerRunner(
             [
                 "slow": { call in
                     begun.yield(call.argument)
-                    // Until it is cancelled.
+                    // Block until the node cancels this call.
                     try await Task.sleep(for: .seconds(3_600))
                 }
             ], logger: Logger(label: "test", factory: { _ in SwiftLogNoOpLogHandler() }))

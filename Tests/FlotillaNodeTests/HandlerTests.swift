@@ -7,7 +7,7 @@ import NIOCore
 import TestSupport
 import Testing
 
-/// Calls handlers, and sends back what it gets.
+/// A state machine that passes each command to a handler, and also sends the command back to the client as a message.
 private struct Crier: StateMachine {
     init(configuration: MachineConfiguration) {}
 
@@ -22,7 +22,8 @@ private struct Crier: StateMachine {
     typealias Message = Int64
 }
 
-/// Handlers in the node's process that machines call, and messages to its clients.
+/// Tests the handlers that state machines call in the node's process, and the messages that state machines send to
+/// clients.
 @Suite(.realTime) struct HandlerTests {
     private struct Unlucky: Error {}
 

@@ -10,16 +10,16 @@ import NIOCore
 import TestSupport
 import Testing
 
-/// The disk begins to hang just before a node is stopped.
+/// Tests the shutdown of a node whose disk begins to hang just before the node is stopped.
 @Suite(.timeLimit(.minutes(2)), .realTime) struct HungDiskStopTests {
     private let path = NSTemporaryDirectory() + "flotilla-hung-" + UUID().uuidString
 
-    /// Holds up every thread that opens a file, as a disk that hangs would.
+    /// Simulates a hung disk by blocking every thread that opens a given file.
     ///
-    /// That is what Linux does with a file that has a lease: it first waits until the holder gives the lease back, for
-    /// up to 45 seconds.
+    /// The type takes a Linux file lease. Opening a leased file blocks until the holder releases the lease, for up to
+    /// 45 seconds.
     private struct Lease {
-        // From `fcntl.h`, which shows them to GNU sources only.
+        // These constants are copied from `fcntl.h`, which defines them only with `_GNU_SOURCE`.
         private static let setSignal: Int32 = 10
         private static let setLease: Int32 = 1_024
         private static let getLease: Int32 = 1_025
@@ -27,12 +27,13 @@ import Testing
 
         private let file: Int32
 
-        /// Takes the lease as soon as the file exists and nobody has it open.
+        /// Takes the lease as soon as the file exists and is not open elsewhere.
         init(on path: String) async throws {
             var file: Int32 = -1
             while file < 0 {
                 file = open(path, O_RDONLY | O_CLOEXEC)
-                // The system tells the holder by a signal that somebody waits. This one ends no process.
+                // Linux signals the lease holder when an open blocks. Use `SIGURG`, which does not terminate the
+                // process.
                 if file >= 0, fcntl(file, Self.setSignal, SIGURG) == 0,
                     fcntl(file, Self.setLease, Self.exclusive) == 0
                 {
@@ -47,7 +48,7 @@ import Testing
             self.file = file
         }
 
-        /// Waits until the lease holds somebody up.
+        /// Waits until the lease is blocking a thread that tries to open the file.
         func hasEffect() async throws {
             while fcntl(file, Self.getLease) == Self.exclusive { try await Task.sleep(for: .milliseconds(5)) }
         }
@@ -55,7 +56,7 @@ import Testing
         func end() { close(file) }
     }
 
-    /// A sum that has snapshots.
+    /// A state machine that adds up its commands and supports snapshots.
     private struct Sum: StateMachine {
         var sum: Int64 = 0
 
@@ -81,7 +82,8 @@ import Testing
         mutating func restore(_ piece: ByteBuffer) throws(WireError) { sum = try Int64(wholePiece: piece) }
     }
 
-    /// A node whose log's disk counts as hung after three seconds, and that of its jobs after nine.
+    /// Creates a node that considers its write-ahead log hung after three seconds, and its background jobs after nine
+    /// seconds.
     private func node() throws -> FlotillaNode {
         var machines = MachineRegistry()
         machines.register(Sum.self, as: "sum")
@@ -92,19 +94,19 @@ import Testing
         }
     }
 
-    /// Ends the node while the lease holds up one of its threads.
+    /// Stops the node while the lease blocks one of its threads, and expects a `hung` error that names `directory`.
     private func expectEnd(of running: Task<Void, any Error>, naming directory: String, _ lease: Lease) async throws {
         try await lease.hasEffect()
         running.cancel()
         let error = await #expect(throws: StorageError.self) { try await running.value }
         #expect(error?.code == .hung)
         #expect(error?.message.contains("\(directory):") == true, "\(error?.message ?? "it ended as if all was well")")
-        // First the files, since the thread that was held up goes on with them.
+        // Delete the files before releasing the lease, because the blocked thread would otherwise continue to use them.
         try FileManager.default.removeItem(atPath: path)
         lease.end()
     }
 
-    @Test func `a node ends although its log can't be written`() async throws {
+    @Test func `a node stops with an error even if opening a write-ahead log file hangs`() async throws {
         let node = try node()
         let running = Task { try await node.run() }
         let client = try await FlotillaClient.connect(to: [try await node.address()])
@@ -116,7 +118,7 @@ import Testing
         _ = await start.result
     }
 
-    @Test func `a node ends although a job can't read its file`() async throws {
+    @Test func `a node stops with an error even if a background job hangs while reading a file`() async throws {
         let node = try node()
         let running = Task { try await node.run() }
         let address = try await node.address()

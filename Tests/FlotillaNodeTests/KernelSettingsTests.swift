@@ -9,13 +9,13 @@ import Testing
 
 @testable import FlotillaNode
 
-/// Numbers that only a program which embeds a node can set.
+/// Tests the validation of kernel settings that only an application that embeds a node can set.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct KernelSettingsTests {
     private typealias Change = (inout KernelConfiguration) -> Void
 
-    /// Starts a node.
+    /// Starts a node with the changed settings, and stops it again.
     ///
-    /// - Returns: why it refuses these settings; `nil` if it serves.
+    /// - Returns: The error with which the node refuses to start, or `nil` if it starts.
     private func refusal(_ change: Change) async throws -> StorageError? {
         let path = NSTemporaryDirectory() + "flotilla-settings-" + UUID().uuidString
         defer { try? FileManager.default.removeItem(atPath: path) }
@@ -35,7 +35,7 @@ import Testing
         return nil
     }
 
-    @Test func `a number that makes no sense is refused with its name and value`() async throws {
+    @Test func `an invalid setting is rejected with its name and value`() async throws {
         let senseless: [(text: String, change: Change)] = [
             ("kernel.discardedDays is -1", { $0.discardedDays = -1 }),
             ("kernel.logTail is -1", { $0.logTail = -1 }),
@@ -59,7 +59,7 @@ import Testing
         }
     }
 
-    @Test func `nothing else is refused`() async throws {
+    @Test func `extreme but valid settings are accepted`() async throws {
         let refusal = try await refusal { kernel in
             kernel.discardedDays = .max
             kernel.logTail = 0
@@ -73,8 +73,8 @@ import Testing
         #expect(refusal == nil)
     }
 
-    /// A node closes the connection to one that sends longer frames, so a member that lags would never catch up.
-    @Test func `a message with entries fits into a frame, whatever the settings say`() throws {
+    /// A node closes the connection to a peer that sends an oversized frame, so a lagging member would never catch up.
+    @Test func `the size of an AppendEntries is capped to fit into a frame, regardless of the settings`() throws {
         let node = try EmbeddedNode.make("n1", in: "/none", machines: MachineRegistry()) { configuration in
             configuration.kernel.raft.appendBytes = .max
         }
@@ -83,7 +83,7 @@ import Testing
     }
 
     @Test(arguments: [(460, [0, 0, 2]), (3_072, [4, 2, 7]), (100_000, [4, 8, 7])])
-    func `a small disk limits the log files that wait and that are kept for reuse`(mebibytes: Int, files: [Int]) throws
+    func `a small disk limits the numbers of retained and preallocated WAL files`(mebibytes: Int, files: [Int]) throws
     {
         let configuration = try EmbeddedNode.make("n1", in: "/none", machines: MachineRegistry()) {
             $0.kernel = KernelConfiguration()

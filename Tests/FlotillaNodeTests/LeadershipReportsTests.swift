@@ -27,7 +27,7 @@ import Testing
         #expect(!reports.isDue(at: at(1_000)))
     }
 
-    @Test mutating func `a thousand new leaders are one line`() throws {
+    @Test mutating func `a thousand new leaders are summarised in one log line`() throws {
         for number in 1_000..<2_000 {
             reports.note(leader: try ServerID("c\(number)@n\(number % 2)"), term: Term(2), at: at(0))
         }

@@ -8,7 +8,7 @@ import Glibc
 import TestSupport
 import Testing
 
-/// The last writes of a node's log fail while it stops.
+/// Tests a node whose last writes to the write-ahead log fail during its shutdown.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct LogFailureAtStopTests {
     private let path = NSTemporaryDirectory() + "flotilla-late-failure-" + UUID().uuidString
 
@@ -25,7 +25,8 @@ import Testing
         func answer(_ query: Nothing, at context: QueryContext) -> Int64 { sum }
     }
 
-    /// Has all further writes to the open files of the log fail.
+    /// Makes all further writes to the open write-ahead log files fail, by replacing their descriptors with a read-only
+    /// descriptor.
     private func refuseWrites() throws {
         let names = try FileManager.default.contentsOfDirectory(atPath: "/proc/self/fd")
         let unwritable = open("/dev/null", O_RDONLY | O_CLOEXEC)
@@ -36,7 +37,7 @@ import Testing
         }
     }
 
-    @Test func `a node says that its log has failed, even if it was asked to stop before`() async throws {
+    @Test func `a node reports a write-ahead log failure that occurs during its shutdown`() async throws {
         defer { try? FileManager.default.removeItem(atPath: path) }
         var machines = MachineRegistry()
         machines.register(Sum.self, as: "sum")
@@ -45,7 +46,8 @@ import Testing
         let client = try await FlotillaClient.connect(to: [try await node.address()])
         let name = try ClusterName("c")
         _ = try await client.startCluster(name, machine: "sum", nodes: [node.configuration.name])
-        // The node notes how far it has applied its log once a second, and when it stops.
+        // Apply a command so that the shutdown has something to write. The node records its applied index once a
+        // second, and when it stops.
         _ = try await client.cluster(name, of: Sum.self).process(1)
         try refuseWrites()
         running.cancel()

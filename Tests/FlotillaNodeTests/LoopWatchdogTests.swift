@@ -6,7 +6,7 @@ import Testing
 @testable import FlotillaNode
 
 @Suite(.timeLimit(.minutes(1)), .realTime) struct LoopWatchdogTests {
-    @Test func `it notices a loop that stands still, and ends with its loop`() async throws {
+    @Test func `the watchdog detects a blocked event loop, and is released when the loop shuts down`() async throws {
         let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
         let (loop, isStuck) = (group.next(), Monitor(false))
         weak var held: Monitor<Bool>?

@@ -15,7 +15,7 @@ import Testing
         #expect(reports.refused("another name", at: start + .seconds(130)) == 0)
     }
 
-    @Test func `any number of reasons needs little memory and few lines, and none is left out of the number`() {
+    @Test func `refusals with many distinct reasons are rate-limited together, and all of them are counted`() {
         var reports = RefusalReports()
         let start = ContinuousClock.now
         for number in 0..<RefusalReports.limit { #expect(reports.refused("reason \(number)", at: start) == 0) }

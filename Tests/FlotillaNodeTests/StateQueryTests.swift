@@ -8,7 +8,7 @@ import NIOCore
 import TestSupport
 import Testing
 
-/// A counter.
+/// A state machine that adds up its commands.
 private struct Tally: StateMachine {
     var sum: Int64 = 0
     init(configuration: MachineConfiguration) {}
@@ -19,14 +19,14 @@ private struct Tally: StateMachine {
     func answer(_ query: Nothing, at context: QueryContext) -> Int64 { sum }
 }
 
-/// A machine of another type.
+/// A second state machine type, for queries that name the wrong type.
 private struct Other: StateMachine {
     init(configuration: MachineConfiguration) {}
     mutating func apply(_ command: Int64, at context: ApplyContext, effects: inout Effects) -> Int64 { command }
     func answer(_ query: Nothing, at context: QueryContext) -> Nothing { query }
 }
 
-/// Queries from the node's own process, without a client.
+/// Tests queries that run in the node's own process, without a client.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct StateQueryTests {
     private struct Refusal: Error {}
 
@@ -41,7 +41,7 @@ private struct Other: StateMachine {
         return nil
     }
 
-    @Test func `a closure is asked over the state of a machine`() async throws {
+    @Test func `an in-process query runs a closure on the state machine, or fails with the right error`() async throws {
         try await withDirectory { path in
             var machines = MachineRegistry()
             machines.register(Tally.self, as: "tally")
@@ -71,7 +71,7 @@ private struct Other: StateMachine {
         }
     }
 
-    @Test func `a request for the address waits until the node serves or has failed`() async throws {
+    @Test func `a request for the node's address waits until the node has started or failed`() async throws {
         try await withDirectory { path in
             let node = try EmbeddedNode.make("n1", in: path, machines: MachineRegistry())
             let impatient = Task { try await node.address() }
@@ -81,7 +81,7 @@ private struct Other: StateMachine {
             let running = Task { try await node.run() }
             let address = try await waiting.value
             #expect(try await node.address() == address && address.port > 0)
-            // A second node can't use the same directory.
+            // A second node on the same data directory fails to start, and so its `address()` must throw too.
             let second = try EmbeddedNode.make("n1", in: path, machines: MachineRegistry())
             let hopeful = Task { try await second.address() }
             await #expect(throws: StorageError.self) { try await second.run() }

@@ -5,7 +5,7 @@ import Testing
 @Suite struct UploadBudgetTests {
     private final class Holder {}
 
-    @Test func `frames get their room in order, also one above the limit`() {
+    @Test func `upload reservations are granted in order of arrival, even for a frame above the limit`() {
         let holders = (0..<4).map { _ in Holder() }
         var budget = UploadBudget<Holder>(limit: 100)
         func reserve(_ bytes: Int, _ number: Int) -> [Int] {

@@ -7,7 +7,7 @@ import Synchronization
 import TestSupport
 import Testing
 
-/// The write-ahead log on its own thread, with real files.
+/// Tests the write-ahead log on its dedicated thread, with real files.
 @Suite(.realTime) struct WALThreadTests {
     private let path = NSTemporaryDirectory() + "flotilla-wal-thread-" + UUID().uuidString
     private let nodeID = NodeID(high: 1, low: 2)

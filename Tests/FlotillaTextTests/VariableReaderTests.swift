@@ -2,12 +2,12 @@ import FlotillaText
 import Foundation
 import Testing
 
-/// Environment variables that have no effect.
+/// Tests the warnings about environment variables that have no effect.
 @Suite struct VariableReaderTests {
     private static let root = URL(filePath: #filePath)
         .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
 
-    @Test func `a misspelt variable, or one of another service, is named without its value`() {
+    @Test func `a misspelt variable, or a variable of another service, produces a warning without its value`() {
         let environment = [
             "FLOTILLA_CERT_DIR": "secret", "FLOTILLA_KEEP": "3", "FLOTILLA_PORT": "7401", "FLOTILLA_EMPTY": "",
             "FLOTILLA_NAME": "n1", "FLOTILLA_ENDPOINTS": "a:1", "flotilla_zone": "a", "HOME": "/",
@@ -23,7 +23,7 @@ import Testing
     }
 
     @Test(arguments: VariableReader.allCases)
-    func `the variables of Kubernetes are not named`(reader: VariableReader) {
+    func `the variables that Kubernetes sets for services produce no warning`(reader: VariableReader) {
         for service in ["FLOTILLA", "FLOTILLA_EXPORTER", "FLOTILLA_CLIENTS"] {
             let variables = [
                 "SERVICE_HOST": "10.0.0.1", "SERVICE_PORT": "7401", "SERVICE_PORT_RAFT": "7401",
@@ -34,14 +34,14 @@ import Testing
         }
     }
 
-    @Test func `no variable of the project's scripts and shipped files is unknown`() throws {
+    @Test func `every variable in the project's scripts and deployment files is known to VariableReader`() throws {
         let scripts = try ["ops", "Tests/scripts", "Benchmarks/scripts"].flatMap { folder in
             try FileManager.default.subpathsOfDirectory(atPath: Self.root.appending(path: folder).path)
                 .map { "\(folder)/\($0)" }
         }
         var variables: Set<String> = []
         for file in scripts + ["Makefile", "docker-compose.yml", "Package.swift"] {
-            // Folders and pictures have no text.
+            // Skip directories and images, which cannot be read as text.
             guard let text = try? String(contentsOf: Self.root.appending(path: file), encoding: .utf8) else { continue }
             for rest in text.components(separatedBy: "FLOTILLA_").dropFirst() {
                 variables.insert("FLOTILLA_" + rest.prefix { $0.isUppercase || $0.isNumber || $0 == "_" })
@@ -55,7 +55,7 @@ import Testing
     }
 
     @Test(arguments: [VariableReader.node, .archiver, .exporter, .gateway])
-    func `a service's variables are the settings in its section`(reader: VariableReader) throws {
+    func `a service's variables match its documented settings`(reader: VariableReader) throws {
         let text = try String(contentsOf: Self.root.appending(path: "docs/reference/settings.md"), encoding: .utf8)
         let sections = text.components(separatedBy: "\n## ")
         let section: String = sections.filter { $0.hasPrefix("\(reader.rawValue)\n") }.joined(separator: "\n")

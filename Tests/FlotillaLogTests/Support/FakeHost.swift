@@ -4,7 +4,8 @@ import FlotillaWire
 
 @testable import FlotillaLog
 
-/// A node without a disk, a network or a consensus. Tests set the facts, and read the store's actions as short texts.
+/// A `LogHost` without a disk, a network or a `RaftServer`. Tests set its state directly, and read the store's actions
+/// as short strings.
 final class FakeHost: LogHost {
     struct Job {
         let server: ServerUID
@@ -22,12 +23,12 @@ final class FakeHost: LogHost {
     var otherMembers = [memberA, memberB]
     var membersDown: Set<ServerUID> = []
     var followerMatch = LogIndex.zero
-    /// Called when the store asks the consensus to probe a member.
+    /// Called when the store reports `snapshotEnded`, which would make a real leader probe the member.
     var onProbe: (FakeServer, ServerUID) -> Void = { _, _ in }
 
     /// The jobs that have started and have not ended.
     var jobs: [Job] = []
-    /// The chunks that wait for `confirmSending`.
+    /// The snapshot chunks that the store has queued, and for which the test has not called `confirmSending` yet.
     var queuedChunks: [SnapshotPart] = []
     let records = Journal()
     let messages = Journal()
@@ -41,7 +42,7 @@ final class FakeHost: LogHost {
             appliedBytes: appliedBytes)
     }
 
-    /// This number gives every round of reclaiming its full length.
+    /// Returns a constant that gives every period between disk usage checks its maximum length.
     func nextRandom() -> UInt64 { 25 }
     func server(_ uid: ServerUID) -> FakeServer? { servers.first { $0.uid == uid } }
     func quarantinedServer(_ uid: ServerUID) -> LostServer? { quarantined.first { $0.uid == uid } }
@@ -88,7 +89,7 @@ final class FakeHost: LogHost {
     func endNode(because error: StorageError) { fatalErrors.append(error) }
 }
 
-/// The actions of one kind that a test has not checked yet.
+/// Records the store's actions of one kind until a test drains and checks them.
 final class Journal {
     private var lines: [String] = []
 

@@ -4,7 +4,7 @@ import FlotillaWire
 
 @testable import FlotillaLog
 
-/// The owner of a log. Tests set the state of the consensus and of the state machine directly.
+/// A fake member that owns a `ServerLog`. Tests set its Raft state and its state machine's status directly.
 final class FakeServer: LogOwner {
     let log: ServerLog
     var terms = LogTerms()

@@ -9,7 +9,7 @@ func connection(_ pings: PingExchange = PingExchange(), acceptsEarlyChunks: Bool
     ChunkConnection(node: NodeID(high: 1, low: 1), pings: pings, acceptsEarlyChunks: acceptsEarlyChunks)
 }
 
-/// Messages from other members, and their timeouts.
+/// Helpers that deliver messages from other members, and that trigger the related timeouts.
 extension LogScenario {
     func address(from member: ServerUID) -> ConsensusAddress {
         ConsensusAddress(cluster: cluster, sender: member, target: server.uid)
@@ -57,7 +57,7 @@ extension LogScenario {
         for member in members { receiveEntries(ByteBuffer(), first: index, from: member) }
     }
 
-    /// Starts to repair the first segment, and finds entries missing.
+    /// Starts a repair of the first segment, and completes its examination with the given entries reported as missing.
     func findDamage(at missing: [LogIndex]) throws {
         store.repair(server, segment: 1)
         try finish("examine 1...10", with: .examined(missing))

@@ -5,12 +5,13 @@ import Testing
 
 @testable import FlotillaLog
 
-/// A test with its own store. Unless a function is given a server, the function acts on the host's first server.
+/// A test suite with its own `LogStore`. Unless a helper is given a member, it acts on the host's first member.
 protocol LogScenario {
     var store: LogStore<FakeHost> { get }
 }
 
-/// Creates a store with one empty server. Ten entries are enough for a flush, and up to three entries are carried.
+/// Creates a store with one empty member. Ten entries are enough to trigger a flush, and up to three entries are
+/// appended to the WAL again instead of being flushed.
 func makeStore(extraLogFiles: Int = 0) -> LogStore<FakeHost> {
     let settings = LogSettings(
         flushBytes: 1_000, logFilesBehind: 2, extraLogFiles: extraLogFiles, serversPerExtraLogFile: 1, carryBytes: 300,
@@ -22,7 +23,7 @@ func makeStore(extraLogFiles: Int = 0) -> LogStore<FakeHost> {
 }
 
 extension FakeHost {
-    /// Adds a server whose log keeps a tail of two entries.
+    /// Adds a member whose log keeps the last two entries that a snapshot covers.
     @discardableResult
     func addServer(files: ServerFiles? = nil) -> FakeServer {
         let policy = StoragePolicy(
@@ -45,7 +46,7 @@ extension LogScenario {
 
     // MARK: Jobs
 
-    /// Requires that a job is running, and makes the job succeed.
+    /// Requires that the job described by `summary` is running, and completes it successfully.
     func finish(
         _ summary: String, with value: StorageOutcome.Value? = nil, at location: SourceLocation = #_sourceLocation
     ) throws {
@@ -53,7 +54,7 @@ extension LogScenario {
         store.jobEnded(job.token, of: job.server, .success(value ?? job.usualResult))
     }
 
-    /// Requires that a job is running, and makes the job fail.
+    /// Requires that the job described by `summary` is running, and fails it with `error`.
     func fail(_ summary: String, with error: StorageError, at location: SourceLocation = #_sourceLocation) throws {
         let job = try removeJob(summary, at: location)
         store.jobEnded(job.token, of: job.server, .failure(error))
@@ -91,7 +92,7 @@ extension LogScenario {
         store.flush(server, through: server.last)
     }
 
-    /// Appends and flushes ten entries. The first segment of a server has the number 1.
+    /// Appends and flushes ten entries. A member's first segment has the number 1.
     func writeSegment(committing: Bool = true) throws {
         startFlush(committing: committing)
         try settle()
@@ -104,7 +105,7 @@ extension LogScenario {
         store.truncate(server, from: index)
     }
 
-    /// Closes a WAL file that contains the entries that the servers have in memory.
+    /// Closes a WAL file that contains all entries that the members have in memory.
     func closeWALFile(_ sequence: UInt64) {
         let shares = host.servers.map {
             WALFileContents.Share(server: $0.uid, last: $0.last, bytes: $0.log.table.byteCount)
@@ -121,7 +122,7 @@ extension LogScenario {
         store.writeSnapshot(order, of: server)
     }
 
-    /// Appends entries, writes a snapshot at the last entry, and makes that snapshot the floor.
+    /// Appends `count` entries, writes a snapshot at the applied index, and makes it the current snapshot (`floor`).
     @discardableResult
     func takeSnapshot(appending count: Int = 0, live: Int = 0) throws -> SnapshotFile {
         if count > 0 { server.append(count) }
@@ -131,7 +132,7 @@ extension LogScenario {
         return try #require(store.raiseFloor(of: server, to: file.index))
     }
 
-    /// Installs the committed snapshot. As in Raft, a log that contains the snapshot's last entry is kept.
+    /// Installs the received snapshot. As in Raft, a log that contains the snapshot's last entry is kept.
     func installSnapshot() throws {
         let file = try #require(log.snapshots.newestSnapshot)
         store.install(file, for: server) {
@@ -148,7 +149,7 @@ extension LogScenario {
 
     // MARK: Stopping
 
-    /// Replaces the server by a new object, as a node does when the server stops or starts.
+    /// Replaces the member's object with a new object, as a node does when the member stops or starts.
     func replaceServer(isStarting: Bool) {
         let old = server
         store.close(old, because: stopError)
@@ -159,7 +160,7 @@ extension LogScenario {
         host.servers[0] = new
     }
 
-    /// Removes the server, and returns whether a final flush has started.
+    /// Quarantines the member, and returns whether a final flush of its entries has started.
     func quarantine() -> Bool {
         let isFlushing = store.startFinalFlush(of: server, because: stopError)
         server.isDeleted = true

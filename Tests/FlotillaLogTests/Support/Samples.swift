@@ -10,7 +10,7 @@ let memberB = ServerUID(high: 1, low: 0xB)
 let stranger = ServerUID(high: 1, low: 0xF)
 let stopError = FlotillaError(.unknownServer, "the server was stopped")
 
-/// One of the three chunks of every snapshot file.
+/// A 100-byte chunk. Every snapshot file in these tests consists of three such chunks.
 let fileChunk = SnapshotPart.Content.file(bytes: ByteBuffer(repeating: 0, count: 100), length: 300)
 
 /// Encodes entries of 100 bytes each.
@@ -61,7 +61,8 @@ extension StorageError {
 }
 
 extension FakeHost.Job {
-    /// The result of the job on a healthy disk. A compaction finds nothing to do, and an examination finds no damage.
+    /// The result of the job on a healthy disk. A compaction finds nothing to do, and an examination finds no
+    /// corruption.
     var usualResult: StorageOutcome.Value {
         switch work {
         case .flush(let order):

@@ -4,7 +4,8 @@ import NIOCore
 
 @testable import FlotillaLog
 
-// The texts with which tests compare the store's actions. A snapshot is named by its index.
+// Short descriptions of the store's actions, which tests compare with expected strings. A snapshot is identified by its
+// index.
 
 extension StorageJob.Work {
     var summary: String {
