@@ -8,7 +8,7 @@ import Testing
 
 @testable import FlotillaClient
 
-/// Calls that are given up while a cluster has no leader.
+/// Tests calls that time out or are cancelled while a cluster has no leader.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct AbandonedWorkTests {
     private func withoutLeader(_ body: (Bench) async throws -> Void) async throws {
         try await Bench.with(
@@ -24,7 +24,7 @@ import Testing
             }, body)
     }
 
-    @Test func `commands that failed unsent are freed, also behind one that still waits`() async throws {
+    @Test func `unsent commands that timed out are freed even if an earlier command is still queued`() async throws {
         try await withoutLeader { bench in
             let patient = Task { try await bench.adder.process(1) }
             try await bench.clientHas { core, _ in core.table.openCount == 1 }
@@ -37,7 +37,7 @@ import Testing
         }
     }
 
-    @Test func `the client stops asking for a cluster that no node has`() async throws {
+    @Test func `the client stops searching for a cluster that no node hosts`() async throws {
         try await Bench.with {
             [$0.leads(Adder())]
         } _: { bench in
@@ -48,7 +48,7 @@ import Testing
         }
     }
 
-    @Test func `every call ends when its task is cancelled`() async throws {
+    @Test func `calls that wait for a leader or a session throw when their task is cancelled`() async throws {
         try await withoutLeader { bench in
             let (adder, queue) = (bench.adder, bench.client.cluster(bench.cluster.name, of: Queue.self))
             let calls: [@Sendable () async throws -> Void] = [

@@ -6,10 +6,10 @@ import NIOCore
 import TestSupport
 import Testing
 
-/// A command was applied, but the call fails all the same. Its error must not say that the command changed nothing: the
-/// caller would send it again.
+/// Tests calls that fail although their command was applied. The error must not report the command as not applied,
+/// because the caller would then resend the command.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct AppliedCommandTests {
-    @Test func `a command whose reply can't be decoded was applied`() async throws {
+    @Test func `a command whose reply cannot be decoded fails with replyGone`() async throws {
         try await Bench.with { cluster in
             let leads = cluster.leads(Adder())
             return [
@@ -36,7 +36,7 @@ import Testing
         }
     }
 
-    @Test func `a command that the leader has applied does not count as cancelled`() async throws {
+    @Test func `cancelling a call after the leader has applied its command throws replyGone`() async throws {
         let isApplied = Counted(false)
         try await Bench.with { cluster in
             let leads = cluster.leads(Adder())
@@ -52,7 +52,7 @@ import Testing
         } _: { bench in
             let other = try NodeName("n2")
             let call = Task { try await bench.adder.process(1, replyFrom: .member(other), timeout: .seconds(30)) }
-            // Once the leader has replied, the client looks for the other member.
+            // Wait for the `locate` request with which the client looks for the other member after the leader's reply.
             await bench.nodes[0].wait { received in
                 guard let applied = received.firstIndex(where: { !$0.commands.isEmpty }) else { return false }
                 return received[applied...].contains {

@@ -4,9 +4,9 @@ import FlotillaWire
 import TestSupport
 import Testing
 
-/// A client waits until the leader has applied an entry.
+/// Tests `waitUntilApplied`, which waits until the leader has applied a log entry.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct AwaitedEntryTests {
-    @Test func `the call ends when the leader can't tell any more whether the entry was applied`() async throws {
+    @Test func `waitUntilApplied fails without retrying if the leader reports an unknown outcome`() async throws {
         try await Bench.with { cluster in
             let leads = cluster.leads(Adder())
             return [
@@ -23,7 +23,7 @@ import Testing
         }
     }
 
-    @Test func `the call asks again when the connection was lost`() async throws {
+    @Test func `waitUntilApplied repeats its request after a lost connection`() async throws {
         let losses = Counted(1)
         try await Bench.with { cluster in
             let leads = cluster.leads(Adder())

@@ -5,9 +5,10 @@ import NIOCore
 import TestSupport
 import Testing
 
-/// One address leads to three nodes in turn, and the addresses that they advertise lead nowhere.
+/// Tests a client whose only endpoint is a round-robin load balancer for three nodes, whose advertised addresses are
+/// unreachable.
 @Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct BalancerTests {
-    @Test(arguments: 0..<3, [false, true]) func `a command reaches the leader`(
+    @Test(arguments: 0..<3, [false, true]) func `a command reaches the leader through a load balancer`(
         leader: Int, areRefused: Bool
     ) async throws {
         let balancer = try await TestNode.start("balancer")

@@ -3,8 +3,8 @@ import FlotillaTestNode
 @testable import FlotillaClient
 
 extension Bench {
-    /// Waits until a condition holds for the client, checked on its event loop. The suite's time limit ends a wait in
-    /// vain.
+    /// Polls on the client's event loop until a condition on the client's internal state holds. If the condition never
+    /// holds, the suite's time limit stops the test.
     func clientHas(_ holds: @escaping @Sendable (ClientCore, ClusterRoute) -> Bool) async throws {
         let name = cluster.name
         var isSo = false

@@ -4,10 +4,10 @@ import FlotillaWire
 import TestSupport
 import Testing
 
-/// Calls that end after a node may have done a part of what they ask for. Their errors must not say that nothing was
+/// Tests calls that fail after a node may have executed part of their work. The errors must not claim that nothing was
 /// done.
 @Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct CancelledRequestTests {
-    @Test func `a cluster may be running if its start was not answered before the task was cancelled`() async throws {
+    @Test func `startCluster reports an unknown outcome if it is cancelled after an unanswered request`() async throws {
         try await Bench.with { cluster in
             let leads = cluster.leads(Adder())
             return [{ $0.isStart ? [.close] : leads($0) }]
@@ -23,7 +23,7 @@ import Testing
         }
     }
 
-    @Test func `a cluster may be running if its node went away while it was started`() async throws {
+    @Test func `startCluster reports an unknown outcome if the node stops after receiving the request`() async throws {
         try await Bench.with { cluster in
             let leads = cluster.leads(Adder())
             return [{ $0.isStart ? [.close] : leads($0) }]
@@ -50,9 +50,10 @@ import Testing
         }
     }
 
-    /// The store's other member is removed or not: its leader does not answer, or the node can't delete the data yet.
+    /// With `isRemoved`, the member is removed but its node is too busy to delete the data. Otherwise the leader never
+    /// responds to the removal.
     @Test(arguments: [false, true])
-    func `a store that was being left does not count as untouched`(isRemoved: Bool) async throws {
+    func `resetting a store reports an unknown outcome if it is cancelled halfway`(isRemoved: Bool) async throws {
         try await Bench.with(nodes: 2) { cluster in
             let leads = cluster.leads(Adder())
             return [

@@ -4,7 +4,7 @@ import FlotillaWire
 import TestSupport
 import Testing
 
-/// Lists of clusters name the nodes that did not answer.
+/// Tests that `clusterList` reports the nodes that did not respond.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct ClusterListTests {
     private static let empty = ClientResponse.clusters(ClusterPage(clusters: [], more: false))
 
@@ -23,7 +23,7 @@ import Testing
         received.contains { if case .request(.listClusters) = $0 { true } else { false } }
     }
 
-    @Test func `a node that comes back while others are asked is in the list or named`() async throws {
+    @Test func `a node that returns during a listing is either included or reported as unreachable`() async throws {
         let (first, second) = (try await TestNode.start("n1"), try await TestNode.start("n2"))
         await second.stop()
         first.follow(Self.tells([], list: .hold(Self.empty)))
@@ -42,7 +42,7 @@ import Testing
         await again.stop()
     }
 
-    @Test func `a node that goes away when it is asked is named once`() async throws {
+    @Test func `a node that disconnects during a listing is reported as unreachable exactly once`() async throws {
         let (first, second) = (try await TestNode.start("n1"), try await TestNode.start("n2"))
         first.follow(Self.tells([], list: .respond(Self.empty)))
         second.follow(Self.tells([], list: .close))
@@ -54,7 +54,7 @@ import Testing
         await second.stop()
     }
 
-    @Test func `the reason why a node is missing is kept while others are asked`() async throws {
+    @Test func `a node's connection error is preserved while the listing waits for other nodes`() async throws {
         let (first, second) = (try await TestNode.start("n1"), try await TestNode.start("n2"))
         await second.stop()
         first.follow(Self.tells([(second, second.address)], list: .hold(Self.empty)))
@@ -69,12 +69,12 @@ import Testing
         await first.stop()
     }
 
-    @Test func `a node that has answered is not missing because another names an old address of it`() async throws {
+    @Test func `a responding node is not reported as unreachable if another node lists its old address`() async throws {
         let (first, second) = (try await TestNode.start("n1"), try await TestNode.start("n2"))
         let third = try await TestNode.start("n3")
         third.follow(Self.tells([], list: .respond(Self.empty)))
         first.follow(Self.tells([(third, third.address)], list: .respond(Self.empty)))
-        // Nothing listens at this address any more.
+        // Start and stop a node, to get an address at which nothing listens.
         let gone = try await TestNode.start("gone")
         await gone.stop()
         let old = NodePage(nodes: [NodePage.Node(name: third.name, address: gone.address)], more: false)

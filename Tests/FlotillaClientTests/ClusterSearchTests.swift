@@ -5,7 +5,7 @@ import Testing
 
 @testable import FlotillaClient
 
-/// What a client asks before it starts a cluster.
+/// Tests the search for an existing cluster that a client performs before it starts a cluster.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct ClusterSearchTests {
     private func holder(of cluster: TestCluster, _ state: ServerSummary.State = .running) -> ServerSummary {
         ServerSummary(
@@ -29,7 +29,7 @@ import Testing
         node.received.compactMap { if case .request(let request) = $0 { request } else { nil } }
     }
 
-    @Test func `a cluster that exists takes one request`() async throws {
+    @Test func `finding an existing cluster takes a single request`() async throws {
         try await Bench.with { cluster in
             [answering({ ClusterSearch(holder: holder(of: cluster)) }, cluster)]
         } _: { bench throws in
@@ -38,9 +38,9 @@ import Testing
         }
     }
 
-    @Test func `a node that says nothing is passed over`() async throws {
+    @Test func `the search skips an unresponsive node, and later searches do not ask that node first`() async throws {
         try await Bench.with(nodes: 2) { cluster in
-            // A question that is held back is never answered.
+            // The first node holds every response and is never released, so it never responds.
             [
                 { if case .request = $0 { [.hold(.done)] } else { [] } },
                 answering({ ClusterSearch(holder: holder(of: cluster)) }, cluster),
@@ -52,7 +52,7 @@ import Testing
         }
     }
 
-    @Test func `a node that is up starts the proposed cluster, as chosen`() async throws {
+    @Test func `a new cluster's start request goes to a proposed node that is up, in mode chosen`() async throws {
         try await Bench.with(nodes: 3) { cluster in
             let search = ClusterSearch(proposal: [2, 0, 1].map { cluster.nodes[$0].name }, upCount: 1)
             return cluster.nodes.map { _ in answering({ search }, cluster) }
@@ -66,7 +66,7 @@ import Testing
         }
     }
 
-    @Test func `nothing is started while the name may be taken`() async throws {
+    @Test func `no cluster is started while its name may be in use`() async throws {
         let found = Counted(ClusterSearch())
         try await Bench.with { cluster in
             [answering({ found.value }, cluster)]
@@ -89,7 +89,7 @@ import Testing
         }
     }
 
-    @Test func `nodes of an earlier release are asked by the client`() async throws {
+    @Test func `the client locates the cluster itself if some nodes run an earlier release`() async throws {
         try await Bench.with { cluster in
             [answering({ ClusterSearch(proposal: [cluster.nodes[0].name], upCount: 1, hasOlderNodes: true) }, cluster)]
         } _: { bench throws in
@@ -98,7 +98,7 @@ import Testing
         }
     }
 
-    @Test func `an unknown cluster is unknown while an endpoint is down`() async throws {
+    @Test func `a nonexistent cluster fails with unknownCluster even while an endpoint is down`() async throws {
         try await Bench.with(nodes: 2) { cluster in
             cluster.nodes.map { _ in cluster.leads(Adder()) }
         } _: { bench throws in

@@ -8,7 +8,7 @@ import Testing
 
 @Suite("Commands and queries", .realTime, .serialized)
 struct CommandTests {
-    @Test("A command is applied once and comes back with index, term and leader")
+    @Test("A command is applied once, and its result has the index, the term and the leader")
     func simple() async throws {
         try await Bench.with { cluster in
             [cluster.leads(Adder())]
@@ -22,7 +22,7 @@ struct CommandTests {
         }
     }
 
-    @Test("Many commands at a time share few frames", .timeLimit(.minutes(1)))
+    @Test("Concurrent commands are batched into frames", .timeLimit(.minutes(1)))
     func batching() async throws {
         try await Bench.with { cluster in
             [cluster.leads(Adder())]
@@ -41,7 +41,7 @@ struct CommandTests {
         }
     }
 
-    @Test("Queries of every consistency are answered", arguments: QueryConsistency.allCases)
+    @Test("Queries return a result at every consistency level", arguments: QueryConsistency.allCases)
     func queries(_ consistency: QueryConsistency) async throws {
         try await Bench.with { cluster in
             [cluster.leads(Adder())]
@@ -56,7 +56,7 @@ struct CommandTests {
         }
     }
 
-    @Test("A local query is answered by a node that knows no leader")
+    @Test("A local query succeeds on a member that knows no leader")
     func localWithoutLeader() async throws {
         try await Bench.with { cluster in
             let node = cluster.nodes[0]
@@ -75,7 +75,7 @@ struct CommandTests {
         }
     }
 
-    @Test("A command that is longer than the limit is refused before it is sent")
+    @Test("A command that exceeds the size limit is rejected before it is sent")
     func tooLarge() async throws {
         try await Bench.with { cluster in
             [cluster.leads(Blob())]
@@ -87,7 +87,7 @@ struct CommandTests {
         }
     }
 
-    @Test("Commands and replies of several megabytes go through")
+    @Test("Commands and replies of several megabytes are transferred intact")
     func large() async throws {
         try await Bench.with { cluster in
             [cluster.leads(Blob())]
@@ -101,7 +101,7 @@ struct CommandTests {
         }
     }
 
-    @Test("A cluster that no node hosts is refused at once")
+    @Test("A command to a cluster that no node hosts fails with unknownCluster")
     func unknownCluster() async throws {
         try await Bench.with(nodes: 2) { cluster in
             cluster.nodes.map { cluster.leads(Adder(), on: $0) }

@@ -8,7 +8,7 @@ import Testing
 
 @testable import FlotillaClient
 
-/// A node welcomes a client, but is gone before the client has sent the waiting requests.
+/// Tests a node that completes the handshake, but disconnects before the client has sent the queued requests.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct ConnectionLostAtWelcomeTests {
     @Test func `all requests that waited for a connection end`() async throws {
         let (first, second) = (try await TestNode.start("n1"), try await TestNode.start("n2"))
@@ -17,7 +17,7 @@ import Testing
         let identity = Hello.Node(
             id: NodeID(high: 7, low: 2), name: second.name, incarnation: Incarnation(1), address: second.address)
         welcome.writeFrame(.welcome) { Hello(role: .server(identity)).encode(into: &$0) }
-        // An event loop of its own, since it is blocked below while the nodes go on.
+        // Give the client its own event loop, because the test blocks that loop while the nodes keep running.
         let threads = MultiThreadedEventLoopGroup(numberOfThreads: 1)
         var configuration = ClientConfiguration()
         configuration.eventLoopGroup = threads
@@ -35,14 +35,15 @@ import Testing
                         complete(.success(core.link(address, lane: 0).waiting.count))
                     }) ?? 8
             }
-            // So the client sees the welcome and the end of the connection at the same time.
+            // Block the client's event loop, so that the client sees the `welcome` frame and the disconnect at the same
+            // time.
             let isOver = DispatchSemaphore(value: 0)
             client.eventLoop.execute { isOver.wait() }
             await second.broadcast(welcome)
             await second.dropConnections()
             while second.connectionCount > 0 { await Task.yield() }
             isOver.signal()
-            // If a request never ends, the suite's time limit ends the test.
+            // If a request never completes, the suite's time limit fails the test.
             await group.waitForAll()
         }
         await client.shutdown()

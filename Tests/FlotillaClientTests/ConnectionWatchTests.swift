@@ -7,9 +7,10 @@ import Testing
 
 @testable import FlotillaClient
 
-/// A connection stays open, and carries nothing.
+/// Tests the client's handling of connections that stay open but deliver no data.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct ConnectionWatchTests {
-    /// A test node would answer some requests by itself.
+    /// A reaction that sends nothing. With an empty list of reactions, the test node would send a default response to
+    /// some requests.
     private static let silence: [Reaction] = [.bytes(ByteBuffer())]
 
     private func ticks(
@@ -18,14 +19,14 @@ import Testing
         (1...1_000).first { _ in watch.tick { isInUse } == wanted }
     }
 
-    @Test func `it pings after half a second, suspects after one, and replaces the connection before four`() {
+    @Test func `a silent connection is pinged after half a second, suspected after one, and replaced within four`() {
         var watch = ConnectionWatch()
         #expect([.ping, .suspect, .dial].map { ticks(until: $0, &watch) } == [4, 4, 16])
         watch.dialEnded(isWelcomed: true)
         #expect(ticks(until: .close, &watch) == 2)
     }
 
-    @Test func `it keeps a connection that is unused, carries a long frame, or speaks again`() {
+    @Test func `a connection is kept if it is idle, is sending a large frame, or receives data again`() {
         var watch = ConnectionWatch()
         #expect(ticks(until: .suspect, &watch, isInUse: false) == nil)
         watch.wrote(frameOf: 8 << 20)
@@ -35,7 +36,7 @@ import Testing
         #expect(ticks(until: .close, &watch) == nil)
     }
 
-    @Test func `only long answers that still arrive excuse a late one`() {
+    @Test func `isReceivingBulk is true only while large responses are arriving`() {
         var watch = ConnectionWatch()
         watch.heard(bytes: 100)
         #expect(!watch.isReceivingBulk)
@@ -45,14 +46,15 @@ import Testing
         #expect(!watch.isReceivingBulk)
     }
 
-    @Test func `a command goes on over a new connection`() async throws {
+    @Test func `a command is resent over a new connection if the old connection stops responding`() async throws {
         let isStuck = Counted(false)
         try await Bench.with({ $0.suspicionTimeout = .milliseconds(100) }) { cluster in
             let leads = cluster.leads(Adder())
             let hellos = Counted(1)
             return [
                 { received in
-                    // The first new connection is only a test.
+                    // Respond normally only from the second new connection on, because the client uses the first one
+                    // only as a probe.
                     if case .hello = received {
                         if isStuck.value, !hellos.countDown() { isStuck.change { $0 = false } }
                         return []
@@ -92,7 +94,7 @@ import Testing
         }
     }
 
-    @Test func `local queries go to the leader until a member that was behind has caught up`() async throws {
+    @Test func `local queries go to the leader until a lagging member has caught up`() async throws {
         let (isBehind, home) = (Counted(false), try NodeName("n2"))
         try await Bench.with(nodes: 2, { $0.home = home }) { cluster in
             let follows = cluster.leads(Adder(), on: cluster.nodes[1])

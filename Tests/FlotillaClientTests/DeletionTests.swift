@@ -10,7 +10,7 @@ struct DeletionTests {
         node.received.count { if case .request(.deleteCluster) = $0 { true } else { false } }
     }
 
-    @Test("The leader is asked, and redirects are followed within one deadline")
+    @Test("The deletion request goes to the leader, and follows redirects within one deadline")
     func redirect() async throws {
         let leader = Counted(0)
         try await Bench.with(nodes: 2) { cluster in
@@ -35,8 +35,8 @@ struct DeletionTests {
         }
     }
 
-    /// Its servers may only be stopped.
-    @Test("After an unanswered request, only a stored end counts as a deletion", arguments: [true, false])
+    /// `unknownCluster` alone does not prove the deletion, because the cluster's members may only be stopped.
+    @Test("After a lost response, deletion succeeds only if a node has recorded the deletion", arguments: [true, false])
     func goneAfterwards(isEndStored: Bool) async throws {
         let isAsked = Counted(false)
         try await Bench.with { cluster in
@@ -63,7 +63,7 @@ struct DeletionTests {
         }
     }
 
-    @Test("Another cluster of the same name is left alone")
+    @Test("A new cluster with the same name is not deleted by a retry")
     func another() async throws {
         let isAsked = Counted(false)
         try await Bench.with { cluster in
@@ -82,7 +82,8 @@ struct DeletionTests {
                 }
             ]
         } _: { bench in
-            // That the name has another cluster does not show that the first one was deleted.
+            // The outcome is unknown, because a new cluster with the same name does not prove that the first cluster
+            // was deleted.
             let error = await #expect(throws: FlotillaError.self) {
                 try await bench.client.deleteCluster(bench.cluster.name, timeout: .seconds(2))
             }
@@ -91,7 +92,7 @@ struct DeletionTests {
         }
     }
 
-    /// A node that hosts a member of this cluster only, and knows no leader.
+    /// Returns the script of a node that hosts a member of only this cluster, and knows no leader.
     private static func leaderless(_ cluster: TestCluster) -> TestNode.Script {
         { received in
             guard case .request(.locate(let name, _, _)) = received else { return [] }
@@ -101,7 +102,7 @@ struct DeletionTests {
         }
     }
 
-    @Test("A cluster that nobody knows is an error")
+    @Test("Deleting a nonexistent cluster fails with unknownCluster")
     func unknown() async throws {
         try await Bench.with {
             [Self.leaderless($0)]
@@ -111,7 +112,7 @@ struct DeletionTests {
         }
     }
 
-    @Test("Without a leader nobody is asked")
+    @Test("Deleting a cluster without a leader fails with noLeader")
     func noLeader() async throws {
         try await Bench.with {
             [Self.leaderless($0)]
@@ -123,7 +124,7 @@ struct DeletionTests {
         }
     }
 
-    @Test("A client that is shut down does not know what became of a request that it has sent")
+    @Test("Deletion fails with timeout if the client shuts down after sending the request")
     func shutDown() async throws {
         try await Bench.with { cluster in
             let leads = cluster.leads(Adder())
@@ -138,7 +139,7 @@ struct DeletionTests {
         }
     }
 
-    @Test("Without an answer in time, nobody knows", arguments: [true, false])
+    @Test("Deletion fails with timeout if the leader does not confirm it in time", arguments: [true, false])
     func timeout(_ answers: Bool) async throws {
         try await Bench.with { cluster in
             [
@@ -154,7 +155,7 @@ struct DeletionTests {
             ]
         } _: { bench in
             let code = await code {
-                // Long enough to find the leader, so that the time runs out during the deletion.
+                // The timeout is long enough to find the leader, so that it expires during the deletion itself.
                 try await bench.client.deleteCluster(bench.cluster.name, timeout: .seconds(2))
             }
             #expect(code == .timeout)

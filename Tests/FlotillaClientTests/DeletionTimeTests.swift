@@ -5,9 +5,9 @@ import Synchronization
 import TestSupport
 import Testing
 
-/// Nodes that are down or silent must not keep a cluster from being deleted.
+/// Tests that nodes that are down or unresponsive do not prevent the deletion of a cluster.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct DeletionTimeTests {
-    @Test func `a cluster is deleted once the endpoint that has it is back`() async throws {
+    @Test func `a deletion waits for the endpoint that hosts the cluster to restart`() async throws {
         let (first, second) = (try await TestNode.start("n1"), try await TestNode.start("n2"))
         first.follow { received in
             switch received {
@@ -51,12 +51,12 @@ import Testing
         await first.stop()
     }
 
-    @Test func `a cluster is deleted in time though another node says nothing`() async throws {
+    @Test func `a cluster is deleted in time although another node is unresponsive`() async throws {
         let (first, second) = (try await TestNode.start("n1"), try await TestNode.start("n2"))
         let cluster = try TestCluster(on: [first])
         let leads = cluster.leads(Adder())
         first.follow { received in
-            // A real node answers so too, since nothing can be committed without time.
+            // Fail a request whose timeout is almost used up, as a real node would, because a commit takes time.
             if case .request(.deleteCluster(_, let timeout)) = received, timeout < 10 {
                 [.respond(.error(FlotillaError(.timeout, "no time was left")))]
             } else {

@@ -7,20 +7,21 @@ import Testing
 
 @testable import FlotillaClient
 
-/// The member on the client's own node sends messages to the session, so it must know of the session.
+/// Tests the client's use of the member on its home node. That member can send messages to the session, so it must know
+/// the session's connection.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct HomeNodeTests {
     private func tellings(_ received: [Received]) -> Int {
         received.count { if case .request(.keepSessions) = $0 { true } else { false } }
     }
 
-    @Test func `the client's own node learns of the session as soon as it is connected again`() async throws {
+    @Test func `the client sends its home node a keep-alive as soon as the node reconnects`() async throws {
         let home = try NodeName("n2")
         try await Bench.with(nodes: 2, { $0.home = home }) { cluster in
             let leads = cluster.leads(Adder())
             return [
                 { received in
                     guard case .request(.openSession) = received else { return leads(received) }
-                    // The next keep-alive is due only after the end of this test.
+                    // Grant a one-hour lease, so that no periodic keep-alive is due during the test.
                     return [.respond(.sessionOpened(SessionOpened(id: 1, leaseMilliseconds: 3_600_000)))]
                 },
                 { received in
@@ -44,7 +45,7 @@ import Testing
         }
     }
 
-    @Test func `local queries move to the client's own node when that is connected later`() async throws {
+    @Test func `local queries move to the home node when that node connects later`() async throws {
         let (home, isUp) = (try NodeName("n2"), Counted(false))
         try await Bench.with(nodes: 2, { ($0.home, $0.connectTimeout) = (home, .milliseconds(500)) }) { cluster in
             let second = cluster.leads(Adder(), on: cluster.nodes[1])
@@ -56,7 +57,7 @@ import Testing
             #expect(try await answerer() == bench.nodes[0].name)
             isUp.change { $0 = true }
             await bench.nodes[1].dropConnections()
-            // The session makes the client connect to its own node.
+            // Send a command, because opening a session makes the client connect to its home node.
             _ = try await bench.adder.process(1)
             while try await answerer() != home { try Task.checkCancellation() }
         }

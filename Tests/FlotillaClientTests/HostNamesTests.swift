@@ -8,14 +8,15 @@ import Testing
 
 @testable import FlotillaDNS
 
-/// Host names, for some of which no name server answers.
+/// Tests host name resolution, including lookups to which no DNS server responds.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct HostNamesTests {
     private let loop = MultiThreadedEventLoopGroup.singleton.next()
-    /// Keeps a look-up waiting that no name server answers.
+    /// Blocks a simulated DNS lookup until the test signals the semaphore.
     private let silence = DispatchSemaphore(value: 0)
     private let lookUps = Counted<[String]>([])
 
-    /// Names that end in a digit have an address with that digit, as long as name servers answer.
+    /// Returns a fake resolver that maps a name ending in the digit N to 10.0.0.N. A lookup blocks for the name `gone`,
+    /// and for every name while `isSilent` is set.
     private func names(patience: TimeAmount, isSilent: Counted<Bool> = Counted(false)) -> HostNames {
         HostNames(patience: patience) { [silence, lookUps] place in
             lookUps.change { $0.append(place.host) }
@@ -31,7 +32,7 @@ import Testing
         try await names.addresses(of: HostNames.Place(host: host, port: 7401), on: loop).get().map(\.ipAddress)
     }
 
-    @Test func `a name that nobody answers for holds up no other`() async throws {
+    @Test func `a hanging DNS lookup does not delay the lookups of other names`() async throws {
         let names = names(patience: .hours(1))
         let gone = names.addresses(of: HostNames.Place(host: "gone", port: 7401), on: loop)
         #expect(try await find("n2", names) == ["10.0.0.2"])
@@ -40,7 +41,7 @@ import Testing
         await #expect(throws: HostNameError(host: "gone", reason: "unknown")) { try await gone.get() }
     }
 
-    @Test func `a name server that is silent is told, and its name is asked for once`() async throws {
+    @Test func `a hanging DNS lookup times out with an error, and is not started a second time`() async throws {
         let names = names(patience: .milliseconds(10))
         for _ in 0..<2 {
             let error = await #expect(throws: HostNameError.self) { try await find("gone", names) }
@@ -50,7 +51,7 @@ import Testing
         silence.signal()
     }
 
-    @Test func `the last address is used while name servers are silent`() async throws {
+    @Test func `the last known address is used while DNS does not respond`() async throws {
         let isSilent = Counted(false)
         let names = names(patience: .hours(1), isSilent: isSilent)
         #expect(try await find("n2", names) == ["10.0.0.2"])
@@ -59,7 +60,7 @@ import Testing
         silence.signal()
     }
 
-    @Test func `a numeric address is not looked up`() async throws {
+    @Test func `a numeric IP address is not looked up in DNS`() async throws {
         let node = try await TestNode.start("n1")
         let channel = try await ClientBootstrap(group: loop).connect(
             toHost: "127.0.0.1", port: Int(node.address.port), on: loop, names: names(patience: .hours(1))
@@ -69,7 +70,7 @@ import Testing
         await node.stop()
     }
 
-    @Test func `the system knows this host`() async throws {
+    @Test func `the system resolver resolves localhost to a loopback address`() async throws {
         #expect(try await find("localhost", .system).contains { $0 == "127.0.0.1" || $0 == "::1" })
     }
 }

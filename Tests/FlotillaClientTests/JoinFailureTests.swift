@@ -4,14 +4,16 @@ import FlotillaWire
 import TestSupport
 import Testing
 
-/// A node joins another store, and the answer to one of the steps is lost or out of date. It always keeps a store.
+/// Tests `Store.join` when the response to one of its steps is lost or outdated. The joining node must always end up
+/// with a store.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct JoinFailureTests {
-    /// Has node a join the store of node b. The answer to the deletion of a's own store is lost.
+    /// Makes node `a` join the store of node `b`, and drops the response to the deletion of `a`'s own store.
     ///
     /// - Parameters:
-    ///   - friends: the other nodes that have a member of a's store.
-    ///   - isDeleted: whether a's store was deleted all the same. Node b then has its new member started there at once.
-    /// - Returns: whether the node starts a new store after that.
+    ///   - friends: The other nodes that host a member of `a`'s store.
+    ///   - isDeleted: Whether the deletion took effect despite the lost response. If so, node `a` immediately hosts a
+    ///     member of `b`'s store.
+    /// - Returns: Whether node `a` starts a new store afterwards.
     private func startsAnew(friends: [TestNode], isDeleted: Bool) async throws -> Bool {
         let (own, other) = (try await TestNode.start("a"), try await TestNode.start("b"))
         let left = try TestCluster(on: [own] + friends)
@@ -48,13 +50,13 @@ import Testing
         #expect(isStarted, "the node has lost its store, and is no member of the other")
     }
 
-    @Test func `a node that has left its store does not stay without one`() async throws {
+    @Test func `a node that has left its store starts a new store if the join fails`() async throws {
         let friend = try await TestNode.start("c")
         let isStarted = try await startsAnew(friends: [friend], isDeleted: false)
         #expect(isStarted, "the node is a member of neither store")
     }
 
-    @Test func `a member keeps its server although the node that it asks does not know it yet`() async throws {
+    @Test func `joining again deletes no data even if the contacted node has an outdated member list`() async throws {
         let (own, other) = (try await TestNode.start("a"), try await TestNode.start("b"))
         let cluster = try TestCluster(on: [other, own])
         let before = try TestCluster(on: [other])
@@ -76,7 +78,7 @@ import Testing
         await other.stop()
     }
 
-    /// The other node discards the store that was to be joined, and is a member of this node's store from then on.
+    /// The other node discards its own store during the join, and becomes a member of this node's store.
     @Test func `a node does not leave the store that the other node has just joined`() async throws {
         let (own, other) = (try await TestNode.start("a"), try await TestNode.start("b"))
         let (before, shared) = (try TestCluster(on: [own]), try TestCluster(on: [own, other]))
@@ -104,7 +106,7 @@ import Testing
         await other.stop()
     }
 
-    @Test func `a member that may have been added without an answer is removed again`() async throws {
+    @Test func `a join removes the new member again if the response to adding it was lost`() async throws {
         let (own, other) = (try await TestNode.start("a"), try await TestNode.start("b"))
         let left = try TestCluster(on: [own])
         own.follow(left.leads(Adder()))

@@ -4,10 +4,10 @@ import FlotillaWire
 import TestSupport
 import Testing
 
-/// A node joins a store that still has it as a member from earlier, and that is electing a leader. The node's own store
-/// has the same name, and answers at once.
+/// Tests joining a store that still lists the joining node as a member, and that is electing a leader. The node's own
+/// store has the same name and responds immediately.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct JoinSameNameTests {
-    @Test func `the node's own store is not mistaken for the one that it joins`() async throws {
+    @Test func `a node's own store is not mistaken for the store that the node is joining`() async throws {
         let (own, other) = (try await TestNode.start("a"), try await TestNode.start("b"))
         let left = try TestCluster(on: [own])
         own.follow(left.leads(Adder()))
@@ -16,7 +16,7 @@ import Testing
         let isElecting = Counted(false)
         other.follow { [joined] received in
             switch received {
-            // The node waits for a leader before it answers.
+            // During the election, send no response, like a node that waits for a leader.
             case .request(.locate): return isElecting.value ? [] : [.respond(joined.located(at: other, leader: other))]
             case .request(.changeMembers):
                 isElecting.change { $0 = true }
@@ -25,7 +25,7 @@ import Testing
             }
         }
         let store = try await Store.connect(to: own.address, id: left.name)
-        // Joining must fail: there is no leader until the end.
+        // The join must fail, because the other store never elects a leader.
         #expect(await code { try await store.join(other.address, timeout: .seconds(2)) } != nil)
         let changes = own.received.filter { if case .request(.changeMembers) = $0 { true } else { false } }
         #expect(changes.isEmpty, "asked to change its own store: \(changes)")

@@ -3,9 +3,9 @@ import Testing
 
 @testable import FlotillaClient
 
-/// How far a client may count on its session, which is what its locks hang on.
+/// Tests how long a client relies on its session, on which the client's locks depend.
 @Suite struct KeptSessionTests {
-    @Test func `a session is sure to go on for less than a lease from when its client spoke`() {
+    @Test func `the client relies on a session for four fifths of the lease after sending a keep-alive`() {
         var session = SessionState()
         session.lease = .seconds(10)
         let spoke = NIODeadline.now()
@@ -13,7 +13,7 @@ import Testing
         #expect(session.life.end == spoke + .seconds(8))
     }
 
-    @Test func `one that may have ended in between is not the same any more`() {
+    @Test func `a session that may have expired between two keep-alives counts as interrupted`() {
         var session = SessionState()
         session.lease = .seconds(10)
         session.isKept(since: .now())

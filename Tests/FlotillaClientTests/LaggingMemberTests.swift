@@ -5,9 +5,9 @@ import FlotillaWire
 import TestSupport
 import Testing
 
-/// A member that lags behind says where the cluster is. It does not know yet that the leader is a member.
+/// Tests a `locate` response from a lagging member, whose member list does not contain the leader yet.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct LaggingMemberTests {
-    @Test func `a request reaches the leader although a member does not know it`() async throws {
+    @Test func `a request reaches the leader although a lagging member's list omits the leader`() async throws {
         let answers = Counted(1)
         try await Bench.with(nodes: 2) { cluster in
             let lagging = cluster.nodes[1]
@@ -17,7 +17,7 @@ import Testing
             return [
                 { received in
                     switch received {
-                    // The leader's node says once where the cluster is, and answers no local queries.
+                    // The leader's node responds to only one `locate` request, and to no local query.
                     case .request(.locate): answers.countDown() ? leads(received) : []
                     case .queries(_, .local, _): []
                     default: leads(received)
@@ -34,7 +34,7 @@ import Testing
             }
             _ = try await bench.adder.process(1)
             #expect(await code { try await query(.milliseconds(50)) } == .timeout)
-            // The other member answers now.
+            // After the timeout, the client sends the local query to the other member.
             try await query(.seconds(20))
             let members = try await bench.adder.members(timeout: .seconds(20))
             #expect(members.leader.description == "kv@n1")

@@ -8,7 +8,8 @@ import Testing
 
 @Suite("Finding the leader", .timeLimit(.minutes(1)), .realTime, .serialized)
 struct LeaderTests {
-    /// A follower that names a leader, or waits for one before it answers.
+    /// Returns the script of a follower that redirects to `leader()`. While that is `nil`, the follower holds `locate`
+    /// requests that wait for a leader.
     static func follows(
         _ cluster: TestCluster, on node: TestNode, leader: @escaping @Sendable () -> TestNode?
     )
@@ -27,7 +28,7 @@ struct LeaderTests {
         }
     }
 
-    @Test("A client that knows only a follower goes to the leader")
+    @Test("A client whose only endpoint is a follower sends its command to the leader")
     func redirected() async throws {
         try await Bench.with(nodes: 3, endpoints: 1) { cluster in
             let leader = cluster.nodes[2]
@@ -43,7 +44,7 @@ struct LeaderTests {
         }
     }
 
-    @Test("A former leader's hint sends the client to the next leader")
+    @Test("A former leader's hint redirects the client to the new leader")
     func hinted() async throws {
         let deposed = Counted(false)
         try await Bench.with(nodes: 2) { cluster in
@@ -53,7 +54,8 @@ struct LeaderTests {
             return [
                 { deposed.value ? follows($0) : leads($0) },
                 { received in
-                    // The second node does not say that it leads before the first has sent the client there.
+                    // The second node reports the first node as the leader until the first node has redirected the
+                    // client.
                     if case .request = received, cluster.nodes[0].commands.count < 2 {
                         return [.respond(cluster.located(at: cluster.nodes[1], leader: cluster.nodes[0]))]
                     }
@@ -68,7 +70,7 @@ struct LeaderTests {
             #expect(second.leader?.description == "kv@n2")
             #expect(bench.nodes[0].commands.count == 2)
             #expect(bench.nodes[1].commands.count == 1)
-            // Requests other than commands follow the hint too.
+            // Requests other than commands also follow the leader hint.
             let members = try await bench.adder.members(timeout: .seconds(20))
             #expect(members.leader.description == "kv@n2")
         }
@@ -85,7 +87,7 @@ struct LeaderTests {
             let reads = cluster.leads(Adder(), on: wrong)
             return [
                 { received in
-                    // The follower names no leader before the other node has.
+                    // The real leader reports no leader until the other node has sent its false term.
                     if case .request(.locate) = received, !isTold.value {
                         return [.respond(.error(FlotillaError(.noLeader, "nobody leads yet")))]
                     }
@@ -103,7 +105,8 @@ struct LeaderTests {
                 },
             ]
         } _: { bench in
-            // Any member answers local queries. That says nothing about the leader.
+            // Run local queries concurrently. Their results must not count as signs of a working leader, because any
+            // member can return them.
             let reader = Task {
                 while isReadLocally, !Task.isCancelled {
                     _ = try? await bench.adder.query(Nothing(), consistency: .local)
@@ -115,7 +118,7 @@ struct LeaderTests {
         }
     }
 
-    @Test("A command waits until a leader appears")
+    @Test("A command waits until a leader is elected")
     func parked() async throws {
         try await Bench.with(nodes: 2) { cluster in
             [Self.follows(cluster, on: cluster.nodes[0]) { nil }, cluster.leads(Adder(), on: cluster.nodes[1])]
@@ -140,7 +143,7 @@ struct LeaderTests {
         }
     }
 
-    @Test("Without a leader before the deadline, nothing was appended and the error says so")
+    @Test("A command fails with noLeader and is never sent if no leader is elected in time")
     func noLeader() async throws {
         try await Bench.with { cluster in
             [Self.follows(cluster, on: cluster.nodes[0]) { nil }]
@@ -150,7 +153,7 @@ struct LeaderTests {
         }
     }
 
-    @Test("After the leader's death the client goes to the one that follows it")
+    @Test("After the leader fails, the client sends commands to the new leader")
     func failover() async throws {
         let leader = Counted(0)
         try await Bench.with(nodes: 3) { cluster in
@@ -170,7 +173,7 @@ struct LeaderTests {
             #expect(first.leader?.description == "kv@n1")
             leader.change { $0 = 2 }
             await bench.nodes[0].stop()
-            // The first attempt may have been in flight when the connection was lost.
+            // Allow one unknown outcome, because the command may have been in flight when the connection was lost.
             var second = await code { _ = try await bench.adder.process(2) }
             if second == .outcomeUnknown { second = await code { _ = try await bench.adder.process(2) } }
             #expect(second == nil)
@@ -205,7 +208,7 @@ struct LeaderTests {
         }
     }
 
-    @Test("A connection that was lost is made again")
+    @Test("The client reconnects after a lost connection")
     func reconnects() async throws {
         try await Bench.with { cluster in
             [cluster.leads(Adder())]
@@ -220,7 +223,7 @@ struct LeaderTests {
         }
     }
 
-    @Test("Requests for a leader whose node is down wait for it, and go to no other node")
+    @Test("A request waits for the leader's node to reconnect, without needing to locate the leader again")
     func leaderIsBack() async throws {
         let isAway = Counted(false)
         let wasAway = Counted(false)
@@ -245,7 +248,7 @@ struct LeaderTests {
                     received.filter { if case .hello = $0 { true } else { false } }.count >= times
                 }
             }
-            // By then the client knows that the node is down.
+            // Wait for a failed reconnection attempt, after which the client knows that the node is down.
             await greeted(2)
             let waiting = Task { try await bench.adder.members(timeout: .seconds(20)) }
             await greeted(5)
@@ -255,7 +258,7 @@ struct LeaderTests {
         }
     }
 
-    @Test("Who asks for the members hears from the next leader if the first one hangs")
+    @Test("A request for the member list goes to the new leader if the old leader hangs")
     func membersOfHangingLeader() async throws {
         let leader = Counted(0)
         try await Bench.with(nodes: 2, { $0.suspicionTimeout = .milliseconds(100) }) { cluster in
@@ -279,7 +282,7 @@ struct LeaderTests {
         }
     }
 
-    @Test("The client connects at once to a node that is reported to lead again")
+    @Test("The client skips its reconnect backoff for a node that is reported as the new leader")
     func leadsAgain() async throws {
         let term = Counted(1)
         try await Bench.with(nodes: 2) { configuration in
@@ -309,7 +312,7 @@ struct LeaderTests {
         }
     }
 
-    @Test("No node at all is an error that says so")
+    @Test("Connecting fails with unreachable if no node is running")
     func unreachable() async throws {
         let node = try await TestNode.start("n1")
         await node.stop()
@@ -321,7 +324,7 @@ struct LeaderTests {
         #expect(error == .unreachable)
     }
 
-    @Test("Members, leader, transfer, election, clusters and overview are asked for")
+    @Test("Administrative requests reach the right nodes and return their responses")
     func administration() async throws {
         try await Bench.with(nodes: 2, endpoints: 1) { cluster in
             [cluster.leads(Adder()), cluster.leads(Adder(), on: cluster.nodes[1])]
@@ -346,7 +349,7 @@ struct LeaderTests {
         }
     }
 
-    @Test("A node that is silent hides no clusters of the others, and does not count as one that has answered")
+    @Test("A listing returns the clusters of responding nodes, and omits an unresponsive node as a source")
     func silentNode() async throws {
         try await Bench.with(nodes: 2) { cluster in
             [

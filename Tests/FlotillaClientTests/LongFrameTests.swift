@@ -5,9 +5,9 @@ import Testing
 
 @testable import FlotillaClient
 
-/// A long answer arrives over a slow connection, in thousands of small parts.
+/// Tests the reassembly of a large response that arrives in thousands of small reads, as over a slow connection.
 @Suite(.realTime) struct LongFrameTests {
-    @Test func `a part that arrives does not have all parts before it copied`() throws {
+    @Test func `receiving part of a large frame does not copy all earlier parts`() throws {
         let body = ByteBuffer(repeating: 7, count: 16 << 20)
         var sent = ByteBuffer()
         sent.writeFrame(.auxReply, correlation: 5) { $0.writeImmutableBuffer(body) }
@@ -20,7 +20,7 @@ import Testing
             }
         }
         #expect(received == [body])
-        // 4,096 copies of 8 MiB on average take many times as long.
+        // Copying the buffer on each of the 4,096 reads, 8 MiB on average, would far exceed this limit.
         #expect(time < .seconds(2))
     }
 }

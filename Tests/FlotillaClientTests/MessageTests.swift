@@ -7,7 +7,8 @@ import Testing
 
 @testable import FlotillaClient
 
-/// Adds numbers, and sends numbers to sessions.
+/// A test state machine that sums its commands, and declares `Int64` as the type of its session messages and auxiliary
+/// commands.
 private struct Teller: StateMachine {
     var sum: Int64 = 0
     init(configuration: MachineConfiguration) {}
@@ -22,7 +23,7 @@ private struct Teller: StateMachine {
     typealias AuxReply = Int64
 }
 
-@Suite("Messages of a cluster to its clients' sessions", .timeLimit(.minutes(1)), .realTime, .serialized)
+@Suite("Messages from a cluster to its clients' sessions", .timeLimit(.minutes(1)), .realTime, .serialized)
 struct MessageTests {
     private func message(_ number: Int64, mark: MessageMark = []) -> SessionEvents.Event {
         .message(ByteBuffer(integer: number, endianness: .little), mark)
@@ -39,7 +40,7 @@ struct MessageTests {
         return buffer
     }
 
-    /// A short text for the next message.
+    /// Waits for the next session message, and returns a short description of the message or the error.
     private func next(_ messages: inout SessionMessages<Teller>.Iterator) async -> String {
         do {
             switch try await messages.next() {
@@ -54,16 +55,17 @@ struct MessageTests {
         }
     }
 
-    /// Sends messages that no listener takes yet, and returns once the client has them.
+    /// Sends `count` messages to the session, and returns once the client has buffered them. No listener reads the
+    /// messages yet.
     private func send(_ count: Int, in bench: Bench) async {
         var frames = ByteBuffer()
         for _ in 0..<count { frames.writeImmutableBuffer(frame(message(5), from: bench.nodes[0], in: bench)) }
         await bench.nodes[0].broadcast(frames)
-        // The answer comes after the messages.
+        // The result of this query follows the messages on the connection, so it proves that they have arrived.
         #expect(await bench.sum() == 0)
     }
 
-    /// The last message before the end.
+    /// Reads all remaining messages, and returns the description of the last message.
     private func last(of messages: SessionMessages<Teller>) async -> String {
         var taken = messages.makeAsyncIterator()
         var last = ""
@@ -102,7 +104,7 @@ struct MessageTests {
     }
 
     @Test(arguments: [0, 8_192])
-    func `listeners learn that the cluster was deleted, however many messages they have not taken`(
+    func `listeners learn that the cluster was deleted, even if their buffer is full`(
         unread: Int
     ) async throws {
         let isGone = Counted(false)
@@ -126,7 +128,7 @@ struct MessageTests {
         }
     }
 
-    @Test func `the next leader learns the connection of the session's client`() async throws {
+    @Test func `the client sends a new leader a keep-alive, so that session messages resume`() async throws {
         let leads = Counted(0)
         try await Bench.with(nodes: 2) { cluster in
             let leader = TestLeader(Teller(), of: cluster, on: cluster.nodes[0])
@@ -151,14 +153,14 @@ struct MessageTests {
             var taken = messages.makeAsyncIterator()
             #expect(await next(&taken) == "a gap")
             #expect(await next(&taken) == "4")
-            // The same happens when the connection is lost.
+            // A lost connection also causes a keep-alive and an `interrupted` notification.
             await bench.nodes[1].dropConnections()
             await bench.nodes[1].wait { $0.count(where: \.isKeep) == 2 }
             #expect(await next(&taken) == "a gap")
         }
     }
 
-    @Test func `listening after a lost connection attaches the session at once and reports the gap`()
+    @Test func `listening after a lost connection sends a keep-alive immediately and reports an interruption`()
         async throws
     {
         try await Bench.with {
@@ -176,7 +178,7 @@ struct MessageTests {
     }
 
     @Test(arguments: [0, 8_192])
-    func `listeners learn of the new session after one has ended, however many messages they have not taken`(
+    func `listeners learn of the new session after an expiry, even if their buffer is full`(
         unread: Int
     ) async throws {
         let isOver = Counted(false)
@@ -203,7 +205,7 @@ struct MessageTests {
         }
     }
 
-    @Test func `a listener that is too slow finds a gap where messages are missing`() async throws {
+    @Test func `a slow listener receives an interruption in place of the dropped messages`() async throws {
         try await Bench.with {
             [$0.leads(Teller())]
         } _: { bench in
@@ -215,7 +217,7 @@ struct MessageTests {
         }
     }
 
-    @Test func `a client without sessions takes no messages`() async throws {
+    @Test func `a client with sessions disabled cannot listen for messages`() async throws {
         try await Bench.with({ $0.exactlyOnce = false }) {
             [$0.leads(Teller())]
         } _: { bench in
@@ -224,7 +226,7 @@ struct MessageTests {
         }
     }
 
-    @Test func `the auxiliary part of a member gets commands with and without a reply`() async throws {
+    @Test func `auxiliary commands can be sent to a member with and without a reply`() async throws {
         try await Bench.with {
             [$0.leads(Teller())]
         } _: { bench in
@@ -238,7 +240,7 @@ struct MessageTests {
         }
     }
 
-    @Test func `a command to the auxiliary part was carried out if only its reply can't be decoded`() async throws {
+    @Test func `an auxiliary command whose reply cannot be decoded fails with replyGone`() async throws {
         try await Bench.with { cluster in
             let leads = cluster.leads(Teller())
             return [
@@ -253,7 +255,7 @@ struct MessageTests {
         }
     }
 
-    @Test func `a command to the auxiliary part may have been carried out if no answer came`() async throws {
+    @Test func `an auxiliary command without a response fails with outcomeUnknown`() async throws {
         try await Bench.with { cluster in
             let leads = cluster.leads(Teller())
             return [{ received in if case .request(.auxCommand) = received { [] } else { leads(received) } }]
@@ -268,7 +270,7 @@ struct MessageTests {
 }
 
 extension Received {
-    /// Whether it is a keep-alive.
+    /// Whether the received request is a session keep-alive.
     fileprivate var isKeep: Bool {
         if case .request(.keepSessions) = self { true } else { false }
     }

@@ -7,7 +7,7 @@ import Testing
 
 @testable import FlotillaClient
 
-/// A node has no member of a cluster when it is first asked, and later has the only one.
+/// Tests a cluster that moves to a node that had earlier reported no member of the cluster.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct MovedClusterTests {
     private func questions(_ received: [Received]) -> Int {
         received.count { if case .request(.locate) = $0 { true } else { false } }
@@ -17,7 +17,7 @@ import Testing
         received.count { if case .hello = $0 { true } else { false } }
     }
 
-    @Test func `a cluster that has moved is not said to be unknown before its new node has answered`() async throws {
+    @Test func `a moved cluster is not reported as unknown before its new node has responded`() async throws {
         let hasMoved = Counted(false)
         let unknown = FlotillaError(.unknownCluster, "this node has no member")
         try await Bench.with(nodes: 2) { cluster in
@@ -27,7 +27,7 @@ import Testing
                 { received in
                     guard case .request(.locate) = received else { return hasMoved.value ? new(received) : [] }
                     guard hasMoved.value else { return [.respond(.error(unknown))] }
-                    // The node answers late.
+                    // Hold the new node's response until the test releases it.
                     return [.hold(cluster.located(at: cluster.nodes[0], leader: cluster.nodes[0], term: 2))]
                 },
                 { received in

@@ -6,14 +6,14 @@ import Testing
 
 @testable import FlotillaClient
 
-/// Two clusters of one name, each on a node of its own.
+/// Tests two clusters that have the same name and run on different nodes.
 @Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct NamesakeTests {
     private struct Pair {
         let nodes: [TestNode]
         let clusters: [TestCluster]
-        /// Whether the nodes know of each other's cluster.
+        /// Whether each node knows about the other node's cluster.
         let areConnected = Counted(true)
-        /// Whether the first node still has its cluster.
+        /// Whether the first node still hosts its cluster.
         let hasFirst = Counted(true)
 
         func client(
@@ -53,7 +53,7 @@ import Testing
         for node in nodes { await node.stop() }
     }
 
-    @Test func `a client that finds two fails, and names both`() async throws {
+    @Test func `a client that finds two clusters with one name fails with an error that lists both`() async throws {
         try await withPair(areSingle: true) { pair in
             let client = try await pair.client(of: [0, 1])
             let adder = client.cluster(pair.clusters[0].name, of: Adder.self)
@@ -94,7 +94,7 @@ import Testing
         }
     }
 
-    @Test func `a client in a node's process keeps the cluster of that node`() async throws {
+    @Test func `a client with a home node uses the cluster on that node`() async throws {
         try await withPair(areSingle: false) { pair in
             let client = try await pair.client(of: [1]) { $0.home = pair.nodes[1].name }
             #expect(try await client.cluster(pair.clusters[1].name, of: Adder.self).process(1).reply == 1)
@@ -102,12 +102,13 @@ import Testing
         }
     }
 
-    @Test func `a client keeps its cluster though only the other one's node is connected yet`() async throws {
+    @Test func `a client keeps its known cluster even if only the other cluster's node is connected`() async throws {
         try await withPair(areSingle: false) { pair in
             pair.areConnected.change { $0 = false }
             let client = try await pair.client(of: [1])
             let (name, node) = (pair.clusters[0].name, pair.nodes[0])
-            // The client knows the first node, and connects to it only when it asks all nodes.
+            // Make the first node's cluster known to the client without a connection. The client connects to that node
+            // only when it asks all nodes.
             try await client.onLoop { core, complete in
                 guard case .located(let located) = pair.clusters[0].located(at: node, leader: node) else { return }
                 core.cluster(name).located = located
@@ -120,12 +121,13 @@ import Testing
         }
     }
 
-    @Test func `a client keeps its cluster while a node answers for it`() async throws {
+    @Test func `a client keeps its known cluster for as long as a node hosts a member of it`() async throws {
         try await withPair(areSingle: false) { pair in
             pair.areConnected.change { $0 = false }
             let client = try await pair.client(of: [0, 1])
             let name = pair.clusters[0].name
-            /// Gives the client an answer of a node, and returns the cluster that it means then.
+            /// Passes a node's `locate` response to the client, and returns the ID of the cluster that the client uses
+            /// afterwards.
             func hear(_ number: Int, _ answer: Result<ClientResponse, FlotillaError>? = nil) async throws -> ClusterID?
             {
                 let node = pair.nodes[number]

@@ -7,13 +7,13 @@ import Testing
 
 @testable import FlotillaClient
 
-/// The client's own node gets its first member of the cluster, or another one, while the leader stays the same.
+/// Tests a member that is added on the client's home node while the leader stays the same.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct NewHomeMemberTests {
     private func tellings(_ received: [Received], to uid: ServerUID) -> Int {
         received.count { if case .request(.keepSessions(uid, _)) = $0 { true } else { false } }
     }
 
-    @Test func `a new member on the client's own node learns of the session`() async throws {
+    @Test func `the client sends a keep-alive to a new member on its home node`() async throws {
         let home = try NodeName("n2")
         let isThere = Counted(false)
         try await Bench.with(nodes: 2, { $0.home = home }) { cluster in
@@ -25,7 +25,7 @@ import Testing
                     guard case .request(.openSession) = received else {
                         return isThere.value ? after(received) : before(received)
                     }
-                    // Keep-alives are sent every 100 ms.
+                    // Grant a 300 ms lease, so that the client sends a keep-alive every 100 ms.
                     return [.respond(.sessionOpened(SessionOpened(id: 1, leaseMilliseconds: 300)))]
                 },
                 { received in
@@ -45,7 +45,7 @@ import Testing
             let (_, messages) = try await bench.adder.messages()
             isThere.change { $0 = true }
             let uid = bench.cluster.uid(bench.nodes[1])
-            // Otherwise the messages that this member sends to the session would be lost for ever.
+            // The new member must receive a keep-alive, or all its messages to the session would be lost.
             await bench.nodes[1].wait { tellings($0, to: uid) > 0 }
             #expect(tellings(bench.nodes[1].received, to: uid) > 0)
             let first = try await messages.first { _ in true }

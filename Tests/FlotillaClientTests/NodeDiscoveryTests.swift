@@ -4,9 +4,9 @@ import FlotillaWire
 import TestSupport
 import Testing
 
-/// A client's endpoints do not host the cluster that it looks for.
+/// Tests a client whose endpoints do not host the cluster that the client needs.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct NodeDiscoveryTests {
-    /// A node that hosts no cluster and knows some nodes.
+    /// Returns the script of a node that hosts no cluster, and lists the given nodes.
     private static func stranger(knowing nodes: [NodePage.Node]) -> TestNode.Script {
         { received in
             switch received {
@@ -49,7 +49,7 @@ import Testing
         await client.shutdown()
     }
 
-    @Test func `a cluster is found that only another node has`() async throws {
+    @Test func `the client finds a cluster on a node that is not an endpoint`() async throws {
         try await withFleet { first, _, cluster in
             try await withClient(of: first) { client in
                 let reply = try await client.cluster(cluster.name, of: Adder.self).process(5).reply
@@ -65,7 +65,7 @@ import Testing
         }
     }
 
-    @Test func `a cluster that nobody has is unknown at once, also where a node is down`() async throws {
+    @Test func `a nonexistent cluster fails with unknownCluster even if one node is down`() async throws {
         try await withFleet { first, second, _ in
             await second.stop()
             try await withClient(of: first) { client in
@@ -81,7 +81,7 @@ import Testing
         }
     }
 
-    @Test func `a list names the node that is missing in it`() async throws {
+    @Test func `a cluster listing reports a discovered node that is down`() async throws {
         try await withFleet { first, second, _ in
             await second.stop()
             try await withClient(of: first) { client in
@@ -92,7 +92,7 @@ import Testing
         }
     }
 
-    @Test func `a node of an older release lists no nodes, and its answer counts`() async throws {
+    @Test func `a cluster is reported as unknown if the only endpoint is too old to list other nodes`() async throws {
         try await withFleet { first, _, cluster in
             let stranger = Self.stranger(knowing: [])
             first.follow { received in
@@ -107,9 +107,9 @@ import Testing
         }
     }
 
-    @Test func `an endpoint is preferred to an advertised address that can't be reached`() async throws {
+    @Test func `the client prefers an endpoint to the same node's unreachable advertised address`() async throws {
         try await withFleet { first, second, cluster in
-            // The node advertises an address that this client can't reach.
+            // The first node lists the second node under an address that this client cannot reach.
             let elsewhere = try NodeAddress("n2.invalid:7401")
             first.follow(Self.stranger(knowing: [NodePage.Node(name: second.name, address: elsewhere)]))
             let client = try await FlotillaClient.connect(to: [first.address, second.address])
@@ -142,7 +142,7 @@ import Testing
         await node.stop()
     }
 
-    @Test func `an error at a deadline says what was asked for`() async throws {
+    @Test func `a timeout error names the node and the request`() async throws {
         let node = try await TestNode.start("n1")
         try await withClient(of: node, timeout: .milliseconds(300)) { client in
             let error = await #expect(throws: FlotillaError.self) { try await client.overview() }

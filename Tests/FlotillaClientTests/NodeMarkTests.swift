@@ -4,10 +4,10 @@ import FlotillaWire
 import TestSupport
 import Testing
 
-/// How a client has a node confirm that it is empty.
+/// Tests `markNodeAsEmpty`, which asks a node to confirm that it hosts no members.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct NodeMarkTests {
-    /// The node is busy twice, and then says that it has a server.
-    @Test func `a node that is still writing is asked until it has an answer`() async throws {
+    /// The node responds with `busy` twice, and then with `refused`, as if it still hosted a member.
+    @Test func `markNodeAsEmpty retries while the node is busy`() async throws {
         let busy = Counted(2)
         try await Bench.with { _ in
             [

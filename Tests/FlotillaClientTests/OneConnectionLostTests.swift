@@ -4,9 +4,9 @@ import FlotillaWire
 import TestSupport
 import Testing
 
-/// A client has two connections to a node, and the first is lost.
+/// Tests a client that has two connections to a node and loses the first connection.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct OneConnectionLostTests {
-    @Test func `a cluster is not unknown while the first of two connections is made again`() async throws {
+    @Test func `a cluster can be located while the first of two connections is being reopened`() async throws {
         let node = try await TestNode.start("n1")
         let cluster = try TestCluster(on: [node])
         let (leads, losses) = (cluster.leads(Adder()), Counted(1))
@@ -15,11 +15,12 @@ import Testing
         }
         var configuration = ClientConfiguration()
         configuration.connectionsPerNode = 2
-        // Long enough for the call below to come before the connection is made again.
+        // Use a long backoff, so that the `location` call below starts before the client has reconnected.
         configuration.minimumBackOff = .milliseconds(800)
         let client = try await FlotillaClient.connect(to: [node.address], configuration: configuration)
         let adder = client.cluster(cluster.name, of: Adder.self)
-        // Consecutive pipelines use the connections in turn, so two of these four use the second.
+        // Pipelines are assigned to the connections round-robin, so two of these four pipelines use the second
+        // connection.
         var pipelines: [Pipeline<Adder>] = []
         for number in 0..<4 {
             let pipeline = adder.pipeline { _ in }

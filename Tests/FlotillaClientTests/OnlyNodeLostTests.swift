@@ -6,7 +6,8 @@ import Testing
 
 @testable import FlotillaClient
 
-/// The only node closes the connection when it is asked for the other nodes.
+/// Tests a client with a single endpoint, mostly when that node closes the connection on a request for its list of
+/// nodes.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct OnlyNodeLostTests {
     private func node() async throws -> (TestNode, TestCluster) {
         let node = try await TestNode.start("n1")
@@ -19,16 +20,16 @@ import Testing
         return (node, cluster)
     }
 
-    @Test func `a list is not empty because the connection was lost`() async throws {
+    @Test func `a lost connection does not make the cluster listing return an empty list`() async throws {
         let (node, cluster) = try await node()
         let client = try await FlotillaClient.connect(to: [node.address])
-        // The call may also throw, since no node has answered.
+        // Throwing is also acceptable, because no node has responded.
         if let clusters = try? await client.clusters() { #expect(clusters.map(\.name) == [cluster.name]) }
         await client.shutdown()
         await node.stop()
     }
 
-    @Test func `starting a cluster outlives a lost connection`() async throws {
+    @Test func `startCluster succeeds despite a lost connection`() async throws {
         let (node, _) = try await node()
         let client = try await FlotillaClient.connect(to: [node.address])
         let started = try await client.startCluster(ClusterName("new"), machine: "kv", nodes: [node.name])
@@ -37,7 +38,7 @@ import Testing
         await node.stop()
     }
 
-    @Test func `a client with one endpoint learns of members that join under the same leader`() async throws {
+    @Test func `a client with one endpoint learns of members that are added without a leader change`() async throws {
         let hasGrown = Counted(false)
         try await Bench.with(nodes: 3, endpoints: 1) { cluster in
             var alone = cluster

@@ -6,23 +6,23 @@ import NIOCore
 import TestSupport
 import Testing
 
-@Suite("What a client repeats, and what it must not", .timeLimit(.minutes(1)), .realTime, .serialized)
+@Suite("Retries and unknown outcomes of commands and queries", .timeLimit(.minutes(1)), .realTime, .serialized)
 struct OutcomeTests {
-    @Test("A command without a session, written to a connection that is lost, has an unknown outcome")
+    @Test("A command without a session has an unknown outcome if its connection is lost after sending")
     func lostAfterWrite() async throws {
         try await Bench.with({ $0.exactlyOnce = false }) { cluster in
             let leads = cluster.leads(Adder())
             return [{ $0.commands.isEmpty ? leads($0) : [.close] }]
         } _: { bench in
             #expect(await code { _ = try await bench.adder.process(1) } == .outcomeUnknown)
-            // If the client had sent the command again, it would have done so before this query.
+            // Run a query as a barrier: any resend of the command would have been sent before this query.
             _ = try await bench.adder.query(Nothing())
             #expect(bench.nodes[0].commands.count == 1)
             #expect(await bench.client.counters().unknowns == 1)
         }
     }
 
-    @Test("A command that is never answered has an unknown outcome at its deadline, which says who was asked")
+    @Test("An unanswered command fails with outcomeUnknown at its deadline, and the error names the leader")
     func neverAnswered() async throws {
         try await Bench.with { cluster in
             let leads = cluster.leads(Adder())
@@ -44,7 +44,7 @@ struct OutcomeTests {
         }
     }
 
-    @Test("A query that is never answered ends at its deadline, which says who was asked")
+    @Test("An unanswered query fails with timeout at its deadline, and the error names the leader")
     func queryNeverAnswered() async throws {
         try await Bench.with { cluster in
             let leads = cluster.leads(Adder())
@@ -54,7 +54,7 @@ struct OutcomeTests {
                 }
             ]
         } _: { bench in
-            // Opens the session first, so that the deadline passes after the query was sent.
+            // Open the session first, so that the leader is known and the deadline passes after the query was sent.
             try await bench.adder.openSession()
             await #expect {
                 _ = try await bench.adder.query(Nothing(), timeout: .milliseconds(150))
@@ -67,7 +67,7 @@ struct OutcomeTests {
     }
 
     @Test(
-        "A command that was certainly not applied is sent again until it is",
+        "A command that was certainly not applied is resent until it is applied",
         arguments: [
             FlotillaError.Code.busy, .notLeader, .noLeader, .transferring, .unknownServer, .overwritten, .shuttingDown,
         ])
@@ -110,7 +110,7 @@ struct OutcomeTests {
         }
     }
 
-    @Test("A node without room until the deadline gives busy, and nothing was appended")
+    @Test("A command that the node rejects as busy until the deadline fails with busy")
     func busyUntilDeadline() async throws {
         try await Bench.with { cluster in
             let leads = cluster.leads(Adder())
@@ -121,13 +121,14 @@ struct OutcomeTests {
                 }
             ]
         } _: { bench in
-            // Opens the session first, so that the deadline passes after the rejections.
+            // Open the session first, so that the deadline passes after the rejections.
             try await bench.adder.openSession()
-            // If the deadline passes while the command is in flight again, its outcome is unknown. That is another
-            // case.
+            // Repeat the attempt if the deadline passes while a retry is in flight, because that correctly yields
+            // `outcomeUnknown` instead of `busy`.
             var found: FlotillaError.Code?
             var refusals: UInt64 = 0
-            // On a busy host a single rejection may take all of the time.
+            // Also repeat after fewer than two rejections, because a single rejection can use up the timeout on a
+            // loaded host.
             for _ in 0..<5 where found == nil || found == .outcomeUnknown || refusals < 2 {
                 let before = UInt64(await bench.client.counters().busyRejections)
                 found = await code { _ = try await bench.adder.process(1, timeout: .milliseconds(500)) }
@@ -138,7 +139,7 @@ struct OutcomeTests {
         }
     }
 
-    @Test("A query is asked again over a new connection")
+    @Test("A query is resent over a new connection after its connection is lost")
     func queryRepeated() async throws {
         let drops = Counted(1)
         try await Bench.with { cluster in
@@ -160,7 +161,7 @@ struct OutcomeTests {
         }
     }
 
-    @Test("A duplicate answer is counted and ignored")
+    @Test("A duplicate response is counted and ignored")
     func answeredTwice() async throws {
         try await Bench.with { cluster in
             let leads = cluster.leads(Adder())
@@ -179,7 +180,7 @@ struct OutcomeTests {
         }
     }
 
-    @Test("A rejection that names a command twice has it sent again once")
+    @Test("A command that appears twice in one rejection frame is resent only once")
     func rejectedTwice() async throws {
         let isFirst = Counted(true)
         try await Bench.with { cluster in
@@ -199,7 +200,7 @@ struct OutcomeTests {
         }
     }
 
-    @Test("A late answer is not given to a later command")
+    @Test("A late reply to a command that timed out is not delivered to a later command")
     func lateAnswer() async throws {
         let first = Counted<Received.Item?>(nil)
         try await Bench.with { cluster in
@@ -218,7 +219,7 @@ struct OutcomeTests {
                 }
             ]
         } _: { bench in
-            // Opens the session first, so that the deadline passes after the command was sent.
+            // Open the session first, so that the deadline passes after the command was sent.
             try await bench.adder.openSession()
             #expect(
                 await code { _ = try await bench.adder.process(1, timeout: .milliseconds(500)) } == .outcomeUnknown)
@@ -228,7 +229,7 @@ struct OutcomeTests {
         }
     }
 
-    @Test("Cancelling before a command is sent is clean; after that the outcome is unknown")
+    @Test("Cancellation throws CancellationError before a command is sent, and outcomeUnknown afterwards")
     func cancellation() async throws {
         let knowsLeader = Counted(false)
         try await Bench.with { cluster in
@@ -257,7 +258,7 @@ struct OutcomeTests {
         }
     }
 
-    @Test("Shutting down ends what was sent as unknown, and refuses what comes later")
+    @Test("A shutdown fails sent commands with outcomeUnknown, and later commands with shuttingDown")
     func shutdown() async throws {
         try await Bench.with { cluster in
             let leads = cluster.leads(Adder())

@@ -9,7 +9,7 @@ import Testing
 
 @Suite("Pipelines", .timeLimit(.minutes(1)), .realTime)
 struct PipelineTests {
-    @Test("Notifications come in batches and in the order of submission")
+    @Test("Results arrive in batches and in the order of submission")
     func order() async throws {
         try await Bench.with { cluster in
             [cluster.leads(Adder())]
@@ -20,7 +20,8 @@ struct PipelineTests {
         }
     }
 
-    /// Submits commands from the handler, a few at a time, and returns the correlations in the order of arrival.
+    /// Submits `count` commands, mostly from the pipeline's handler. Returns the correlation numbers in order of
+    /// arrival, and the number of batches.
     private func run(_ count: UInt64, on cluster: ClusterClient<Adder>) async throws -> ([UInt64], Int) {
         let state = Counted<(seen: [UInt64], batches: Int, next: UInt64)>(([], 0, 100))
         let pipeline = Counted<Pipeline<Adder>?>(nil)
@@ -38,14 +39,15 @@ struct PipelineTests {
                 if finished { done.resume() }
             }
             pipeline.change { $0 = made }
-            // The handler needs the lock too, so its commands come after the first hundred.
+            // Submit the first hundred commands while holding the lock. The handler also takes the lock, so its
+            // commands follow them.
             state.change { _ in for correlation in 0..<UInt64(100) { try? made.submit(1, correlation: correlation) } }
         }
         pipeline.change { $0 = nil }
         return (state.value.seen, state.value.batches)
     }
 
-    @Test("A full client refuses with busy, and takes again once answers have come")
+    @Test("A client at its limit of commands in flight rejects submissions until replies arrive")
     func bound() async throws {
         let open = Counted<[Received.Item]>([])
         try await Bench.with { configuration in
@@ -66,7 +68,7 @@ struct PipelineTests {
             let accepted = try pipeline.submit(contentsOf: commands)
             #expect(accepted == 10)
             #expect(await code { try pipeline.submit(1, correlation: 99) } == .busy)
-            // A caller waits in order until there is room.
+            // Unlike a pipeline submission, `process` waits until the client is below its limit.
             let waiting = Task { try await bench.adder.process(5) }
             await bench.nodes[0].wait { $0.flatMap(\.commands).count == 10 }
             let leader = TestLeader(Adder(), of: bench.cluster, on: bench.nodes[0])
@@ -79,7 +81,7 @@ struct PipelineTests {
         }
     }
 
-    @Test("Open commands are notified even if their pipeline is released")
+    @Test("The results of pending commands are delivered even if their pipeline is released")
     func releasedPipeline() async throws {
         let open = Counted<[Received.Item]>([])
         try await Bench.with { cluster in
@@ -102,7 +104,7 @@ struct PipelineTests {
                 #expect(accepted == 3)
             }
             await bench.nodes[0].wait { $0.flatMap(\.commands).count == 3 }
-            // When the event loop answers this, it has done all that it was asked before.
+            // Use `counters()` as a barrier, so that the event loop has processed the release of the pipeline.
             _ = await bench.client.counters()
             let leader = TestLeader(Adder(), of: bench.cluster, on: bench.nodes[0])
             let answers = bench.cluster.results(open.value.map { leader.apply($0) }, from: bench.nodes[0])
@@ -113,7 +115,7 @@ struct PipelineTests {
         }
     }
 
-    @Test("No more commands than the bound are ever open, however many tasks call")
+    @Test("The limit on commands in flight holds with many concurrent tasks")
     func processBound() async throws {
         let widest = Counted(0)
         try await Bench.with { configuration in
@@ -136,7 +138,7 @@ struct PipelineTests {
         }
     }
 
-    @Test("The asynchronous form suspends its submitter and ends after the last notification")
+    @Test("An AsyncPipeline suspends its submitter at the limit, and finishes after the last result")
     func asynchronous() async throws {
         try await Bench.with { cluster in
             [cluster.leads(Adder())]
@@ -158,7 +160,7 @@ struct PipelineTests {
         }
     }
 
-    @Test("The notifications end if the pipeline is released without being finished")
+    @Test("The results of an AsyncPipeline finish if the pipeline is released without a call to finish")
     func releasedUnfinished() async throws {
         try await Bench.with { cluster in
             [cluster.leads(Adder())]
@@ -170,13 +172,13 @@ struct PipelineTests {
             }
             let notifications = try await submit()
             var seen: [UInt64] = []
-            // If they do not end, the suite's time limit ends the wait.
+            // If the sequence does not finish, the suite's time limit fails the test.
             for await batch in notifications { seen += batch.commands.map(\.correlation) }
             #expect(seen == [0, 1, 2])
         }
     }
 
-    @Test("Every open command is notified once when the connection is lost")
+    @Test("Every pending command gets exactly one result when the connection is lost")
     func lost() async throws {
         try await Bench.with({ $0.exactlyOnce = false }) { cluster in
             let leads = cluster.leads(Adder())
@@ -201,7 +203,7 @@ struct PipelineTests {
         }
     }
 
-    @Test("Queries go through a pipeline too")
+    @Test("A pipeline also delivers the results of queries")
     func queries() async throws {
         try await Bench.with { cluster in
             [cluster.leads(Adder())]

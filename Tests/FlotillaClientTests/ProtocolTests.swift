@@ -6,7 +6,7 @@ import NIOCore
 import TestSupport
 import Testing
 
-@Suite("A node that does not keep to the protocol", .timeLimit(.minutes(1)), .realTime, .serialized)
+@Suite("A node that violates the protocol", .timeLimit(.minutes(1)), .realTime, .serialized)
 struct ProtocolTests {
     static func frame(type: UInt8, _ body: [UInt8] = []) -> ByteBuffer {
         var buffer = ByteBuffer()
@@ -36,7 +36,7 @@ struct ProtocolTests {
     }
 
     @Test(
-        "Garbage closes the connection, and the outcome of a command without a session is unknown",
+        "Invalid bytes close the connection, and a command without a session has an unknown outcome",
         arguments: [
             Array(repeating: UInt8(0xff), count: 64), Array(repeating: 0, count: 64), Array("HTTP/1.1 400".utf8),
             [20, 0, 0, 0, 65, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 2, 3, 4, 5, 6, 7, 8],
@@ -53,7 +53,7 @@ struct ProtocolTests {
         }
     }
 
-    @Test("A results frame whose lengths lie closes the connection")
+    @Test("A results frame with an invalid length field closes the connection")
     func lyingLengths() async throws {
         try await Bench.with({ $0.exactlyOnce = false }) { cluster in
             let leads = cluster.leads(Adder())
@@ -93,7 +93,7 @@ struct ProtocolTests {
         }
     }
 
-    @Test("The reason why a node refuses the hello is passed on")
+    @Test("The connection error includes the node's reason for rejecting the handshake")
     func refusedHello() async throws {
         let node = try await TestNode.start("n1")
         node.follow { received in
@@ -113,7 +113,7 @@ struct ProtocolTests {
         await node.stop()
     }
 
-    @Test("A welcome that is longer than allowed before the hello is done closes the connection")
+    @Test("A welcome frame that exceeds the handshake's size limit closes the connection")
     func longWelcome() async throws {
         let node = try await TestNode.start("n1")
         node.follow { received in

@@ -7,20 +7,20 @@ import Testing
 
 @testable import FlotillaClient
 
-/// Runs each step of a task at once, on the thread that resumes the task.
+/// A task executor that runs each job synchronously, on the thread that resumes the task.
 private final class ResumingThread: TaskExecutor {
     func enqueue(_ job: consuming ExecutorJob) { job.runSynchronously(on: asUnownedTaskExecutor()) }
 }
 
-/// Workers ask for the messages of a cluster that is no queue.
+/// Tests queue consumers on a cluster that does not run the queue state machine.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct QueueFailureTests {
-    @Test func `a worker that begins while another one learns of a failure learns of it too`() async throws {
+    @Test func `a consume call that starts while an earlier call is failing gets the error too`() async throws {
         try await Bench.with { cluster in
             let leads = cluster.leads(Adder())
             return [
                 { received in
                     guard !received.commands.isEmpty else { return leads(received) }
-                    // The replies of another state machine.
+                    // Return empty replies, which cannot be decoded as queue replies.
                     let replies = received.commands.map { item in
                         (correlation: item.correlation, index: LogIndex(1), reply: ByteBuffer())
                     }
@@ -29,13 +29,14 @@ private final class ResumingThread: TaskExecutor {
             ]
         } _: { bench in
             let jobs = bench.client.cluster(bench.cluster.name, of: Queue.self)
-            // A deadline: the end of the client ends a wait in vain, without an error.
+            // Shut the client down after 10 seconds, so that a hanging `consume` call returns and the test fails.
             let limit = Task {
                 try await Task.sleep(for: .seconds(10))
                 await bench.client.shutdown()
             }
             defer { limit.cancel() }
-            // The second call begins within the very step that tells the first one about the failure.
+            // With this executor, the second call starts synchronously while the first call is being resumed with its
+            // error.
             let executor = ResumingThread()
             let codes = await Task(executorPreference: executor) {
                 let first = await code { _ = try await jobs.consume(prefetch: 1) }

@@ -9,22 +9,23 @@ import Testing
 
 @testable import FlotillaClient
 
-/// A queue carries out a command about a client's consumers, but the answer does not arrive in time: its cluster had no
-/// majority for a while, and committed the command afterwards.
+/// Tests subscription commands that the queue applies without a timely reply, as when the cluster commits a command
+/// after a temporary loss of quorum.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct QueueLostAnswerTests {
-    // The first bytes of commands.
+    // The first byte of each encoded queue command, which identifies its kind.
     private static let subscribe: UInt8 = 2
     private static let unsubscribe: UInt8 = 3
     private static let giveBack: UInt8 = 5
     private static let giveBackLater: UInt8 = 12
 
-    /// Commands time out soon, and before the client looks for another leader.
+    /// Configures the client so that commands time out quickly, before the client looks for another leader.
     private static func isSoonGivenUp(_ configuration: inout ClientConfiguration) {
         configuration.timeout = .seconds(1)
         configuration.suspicionTimeout = .seconds(10)
     }
 
-    /// A queue that carries out all commands. `isLost` decides by a command's first byte whether its answer is lost.
+    /// Returns the script of a queue that applies all commands. `isLost` decides from a command's first byte whether
+    /// the reply is dropped.
     private func queue(
         of cluster: TestCluster, losing isLost: @escaping @Sendable (UInt8) -> Bool
     ) -> TestNode.Script {
@@ -42,7 +43,8 @@ import Testing
         return status
     }
 
-    /// A frame with deliveries, as a queue sends it to the client's session.
+    /// Returns a frame that delivers message 1 once for each delivery count in `counts`, followed by the message with
+    /// the ID `next`.
     private func deliveries(
         _ counts: UInt32..., next: UInt64? = nil, since: LogIndex = .zero, in bench: Bench
     ) -> ByteBuffer {
@@ -62,7 +64,7 @@ import Testing
         return buffer
     }
 
-    @Test func `a worker is subscribed even if the last one's unsubscribe was not answered`()
+    @Test func `a new consumer is subscribed even if the previous unsubscribe got no reply`()
         async throws
     {
         try await Bench.with(Self.isSoonGivenUp) { cluster in
@@ -71,7 +73,7 @@ import Testing
             let jobs = bench.client.cluster(bench.cluster.name, of: Queue.self)
             let first = try await jobs.consume(prefetch: 10)
             #expect(await code { try await first.stop() } == .outcomeUnknown)
-            // As a worker does that starts again after an error.
+            // Retry `consume` until it succeeds, like a worker that restarts after an error.
             var second: QueueConsumer?
             while second == nil { second = try? await jobs.consume(prefetch: 10) }
             let found = try await status(of: jobs)
@@ -80,7 +82,7 @@ import Testing
         }
     }
 
-    @Test func `a delivery from before a worker has left is not given to the next one`() async throws {
+    @Test func `a delivery from before the last unsubscribe is not passed to a new consumer`() async throws {
         try await Bench.with { cluster in
             [cluster.leads(Queue())]
         } _: { bench in
@@ -95,13 +97,13 @@ import Testing
         }
     }
 
-    @Test func `a queue gives nothing to a client whose only worker could not begin`() async throws {
+    @Test func `a queue assigns no messages to a client whose only consume call failed`() async throws {
         try await Bench.with(Self.isSoonGivenUp) { cluster in
             [queue(of: cluster) { $0 == Self.subscribe }]
         } _: { bench in
             let jobs = bench.client.cluster(bench.cluster.name, of: Queue.self)
             #expect(await code { _ = try await jobs.consume(prefetch: 10) } == .outcomeUnknown)
-            // The client has no consumers any more, and has nothing more to send to the queue.
+            // Wait until the client has removed the subscription, and has no more commands to send for it.
             let client = bench.client
             try await bench.clientHas { _, _ in client.queueSubscriptions.withLock { $0.isEmpty } }
             _ = try await jobs.process(.enqueue(ByteBuffer(string: "job")))
@@ -111,7 +113,8 @@ import Testing
         }
     }
 
-    /// Otherwise a message that kills its worker at once would never become a dead letter.
+    /// The queue must count the delivery first. Otherwise a message that crashes its worker immediately would never
+    /// become a dead letter.
     @Test func `a worker gets a second message once the queue knows that it counts`() async throws {
         let (first, losses) = (Counted(1), Counted(1))
         try await Bench.with(Self.isSoonGivenUp) { cluster in
@@ -130,7 +133,7 @@ import Testing
         }
     }
 
-    @Test func `what a worker gives back goes to another even if the answer was lost`() async throws {
+    @Test func `a message that is given back reaches another consumer even if the reply was lost`() async throws {
         let losses = Counted(1)
         try await Bench.with(Self.isSoonGivenUp) { cluster in
             [queue(of: cluster) { $0 == Self.giveBack && losses.countDown() }]
@@ -148,7 +151,7 @@ import Testing
         }
     }
 
-    /// A leader of an earlier release answers `malformed`, and a current leader answers `unsupported`.
+    /// A leader of an earlier release responds with `malformed`, and a current leader responds with `unsupported`.
     @Test(arguments: [FlotillaError.Code.malformed, .unsupported])
     func `a chosen delay is refused until the version is raised`(refusal: FlotillaError.Code) async throws {
         let refusals = Counted(1)
@@ -174,7 +177,7 @@ import Testing
         }
     }
 
-    @Test func `a message that is given back twice after a lost answer goes to one worker`() async throws {
+    @Test func `a message that is given back twice after a lost reply goes to only one consumer`() async throws {
         let losses = Counted(1)
         try await Bench.with(Self.isSoonGivenUp) { cluster in
             [queue(of: cluster) { $0 == Self.giveBack && losses.countDown() }]
@@ -188,8 +191,8 @@ import Testing
             await node.broadcast(deliveries(1, in: bench))
             #expect(try await next(first)?.count == 1)
             #expect(await code { try await first.stop() } == .outcomeUnknown)
-            // The client repeats `giveBack`, so the queue has done it twice, and has given the job to this client each
-            // time.
+            // Wait until the client has resent `giveBack`. The queue has then applied it twice, and has redelivered the
+            // job to this client each time.
             await node.wait { received in
                 received.flatMap(\.commands).count(where: { $0.kind == Self.giveBack }) == 2
             }

@@ -5,9 +5,10 @@ import FlotillaWire
 import TestSupport
 import Testing
 
-/// The client's endpoint has a server that was removed from the cluster. Its state never changes again.
+/// Tests a client whose endpoint hosts a member that was removed from its cluster. The state of such a member never
+/// changes again.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct RemovedMemberTests {
-    @Test func `local queries go to a member, and not to a server that was removed`() async throws {
+    @Test func `local queries go to a current member, and not to a removed member`() async throws {
         try await Bench.with(nodes: 2, endpoints: 1) { cluster in
             let removed = cluster.nodes[0]
             var smaller = cluster

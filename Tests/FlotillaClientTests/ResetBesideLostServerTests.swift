@@ -4,8 +4,8 @@ import FlotillaWire
 import TestSupport
 import Testing
 
-/// A node has lost a server of an earlier store with the same name. Such a node deletes the lost server first, and the
-/// one in use only when it is asked again.
+/// Tests `Store.reset` on a node that also has a member of an earlier store with the same name in the `lost` state. The
+/// first delete request removes only the lost member, and the second removes the running member.
 @Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct ResetBesideLostServerTests {
     @Test(arguments: [false, true])
     func `a store is deleted at the first attempt`(hasLostServer: Bool) async throws {

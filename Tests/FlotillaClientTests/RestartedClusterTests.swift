@@ -7,10 +7,11 @@ import Testing
 
 @testable import FlotillaClient
 
-/// A cluster is deleted and started again under its name. The first session has the same number in both.
+/// Tests a cluster that is deleted and recreated under the same name. The first session has the same ID in both
+/// clusters.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct RestartedClusterTests {
-    /// In a process of its own, so that a crash does not end the other tests.
-    @Test func `a command that the old cluster has not answered does not crash the client`() async {
+    /// Runs in a separate process, so that a crash does not abort the other tests.
+    @Test func `a command that got no reply from the deleted cluster does not crash the client`() async {
         await #expect(processExitsWith: .success) {
             let isSecond = Counted(false)
             let refusals = Counted(1)
@@ -22,7 +23,7 @@ import Testing
                 return [
                     { received in
                         if !isSecond.value {
-                            // The answers to commands are late or lost.
+                            // The old cluster never replies to commands.
                             return received.commands.isEmpty ? old(received) : []
                         }
                         if case .queries(_, _, let items) = received, refusals.countDown() {
@@ -55,7 +56,7 @@ import Testing
                     if !isSecond.value {
                         switch received {
                         case .request(.openSession):
-                            // Keep-alives are sent every 10 ms.
+                            // Grant a 30 ms lease, so that the client sends a keep-alive every 10 ms.
                             return [.respond(.sessionOpened(SessionOpened(id: 1, leaseMilliseconds: 30)))]
                         case .request(.keepSessions):
                             return [.hold(.error(FlotillaError(.sessionExpired, "the cluster was deleted")))]
@@ -74,12 +75,13 @@ import Testing
                 received.contains { if case .request(.keepSessions) = $0 { true } else { false } }
             }
             isSecond.change { $0 = true }
-            // The client learns of the new cluster, and opens a session with the same number there.
+            // The client learns of the new cluster, and opens a session there that has the same ID.
             #expect(await bench.sum() == 0)
             try await bench.adder.openSession()
             try await bench.clientHas { _, cluster in cluster.session.current?.id == 1 }
             bench.nodes[0].release()
-            // The answer comes after the one that was held.
+            // The result of this query follows the released response on the connection, so the client has processed
+            // that response.
             #expect(await bench.sum() == 0)
             #expect(await bench.sum(adding: 2) == 2)
             #expect(await bench.client.counters().sessionsOpened == 2)

@@ -5,7 +5,7 @@ import Testing
 
 @testable import FlotillaClient
 
-/// What a client concludes from the roster of a fleet.
+/// Tests the decisions that a client bases on the roster, which is the list of the fleet's nodes.
 @Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct RosterTests {
     private let roster = Counted(Roster())
 
@@ -17,7 +17,7 @@ import Testing
 
     private func show(_ rows: Roster.Node...) { roster.change { $0 = Roster(rows) } }
 
-    /// Nodes that show the roster, and would forget the last of them.
+    /// Runs a test with nodes that serve `roster`, and that accept requests to forget the last node.
     private func withNodes(_ count: Int, endpoints: Int, _ body: (Bench) async throws -> Void) async throws {
         let scripts = { (cluster: TestCluster) -> [TestNode.Script] in
             let last = cluster.nodes[count - 1].name
@@ -58,7 +58,7 @@ import Testing
     }
 
     @Test(arguments: [FlotillaError.Code.busy, .unsupported, .forbidden])
-    func `a new node at a known address is not used while it fails to show its roster`(
+    func `a new node at a known address is not used while its roster request fails temporarily`(
         answer: FlotillaError.Code
     ) async throws {
         try await withNodes(2, endpoints: 1) { bench in
@@ -89,7 +89,7 @@ import Testing
     }
 
     @Test(arguments: ["", "these nodes are silent"])
-    func `a client that may not read the roster asks a node whether a cluster may be hidden`(
+    func `a client that may not read the roster asks a node whether unreachable nodes may host a cluster`(
         obstacle: String
     ) async throws {
         try await withNodes(1, endpoints: 1) { bench in
@@ -106,7 +106,7 @@ import Testing
         }
     }
 
-    @Test func `the refusal to forget an empty node names its earlier disk`() async throws {
+    @Test func `the error for forgetting an empty node mentions its earlier data directory`() async throws {
         try await withNodes(2, endpoints: 1) { bench in
             let empty = bench.nodes[1]
             show(row(bench.nodes[0]), row(empty, .empty), row(empty, id: NodeID(high: 1, low: 1)))

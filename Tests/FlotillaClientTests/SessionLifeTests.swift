@@ -10,9 +10,9 @@ import Testing
 @Suite(
     "The client opens sessions, keeps them alive, and replaces them when they end", .timeLimit(.minutes(1)), .realTime)
 struct SessionLifeTests {
-    // MARK: The end of a session
+    // MARK: Session expiry
 
-    @Test("A command of a session that ended takes effect in the next, if it was sent once")
+    @Test("A command that an expired session rejected on its first attempt is resent in the next session")
     func expired() async throws {
         let expired = Counted(false)
         try await Bench.with { cluster in
@@ -34,7 +34,7 @@ struct SessionLifeTests {
         }
     }
 
-    @Test("A command that may have taken effect in a session that ended is not sent in another")
+    @Test("A command that may have been applied in an expired session is not resent in the next session")
     func expiredAfterLoss() async throws {
         let drops = Counted(1)
         try await Bench.with { cluster in
@@ -58,7 +58,7 @@ struct SessionLifeTests {
         }
     }
 
-    @Test("A cluster that was deleted and started again gets a new session")
+    @Test("The client opens a new session with a cluster that was deleted and recreated")
     func anotherCluster() async throws {
         let isSecond = Counted(false)
         try await Bench.with { cluster in
@@ -67,8 +67,8 @@ struct SessionLifeTests {
             return [
                 { received in
                     guard isSecond.value else { return first(received) }
-                    // The number of the first session means nothing in the new cluster, so no command of that session
-                    // may arrive.
+                    // Reject the old session's second command, as the new cluster's member would. The client must
+                    // resend it with serial number 1 in a new session.
                     if received.commands.contains(where: { $0.session?.serial != 1 }) {
                         return [other.rejections(received.commands, .unknownServer, from: other.nodes[0])]
                     }
@@ -83,7 +83,7 @@ struct SessionLifeTests {
         }
     }
 
-    @Test("A session of the old cluster is not used for a new one of the same name")
+    @Test("A session of a deleted cluster is not used with a new cluster of the same name")
     func openedInAnotherCluster() async throws {
         let isSecond = Counted(false)
         let refusals = Counted(1)
@@ -109,7 +109,8 @@ struct SessionLifeTests {
             await bench.nodes[0].wait { received in
                 received.contains { if case .request(.openSession) = $0 { true } else { false } }
             }
-            // The client learns of the new cluster before the old one has answered.
+            // The query makes the client learn of the new cluster before the old cluster's `sessionOpened` response
+            // arrives.
             #expect(await bench.sum() == 0)
             bench.nodes[0].release()
             #expect(await sum == 5)
@@ -119,7 +120,7 @@ struct SessionLifeTests {
 
     // MARK: Opening and keep-alive
 
-    @Test("Without a session before the deadline, no command is sent")
+    @Test("No command is sent if no session can be opened before the deadline")
     func noSession() async throws {
         try await Bench.with { cluster in
             let leads = cluster.leads(Adder())
@@ -130,7 +131,8 @@ struct SessionLifeTests {
                 }
             ]
         } _: { bench in
-            // The client knows the reason from the leader's first rejection on, however long that takes to arrive.
+            // Retry until the leader's first rejection has arrived. From then on, the client reports that rejection as
+            // the reason.
             while await code({ try await bench.adder.openSession(timeout: .milliseconds(100)) }) != .busy {}
             let error = await #expect(throws: FlotillaError.self) {
                 try await bench.adder.process(1, timeout: .milliseconds(300))
@@ -143,7 +145,7 @@ struct SessionLifeTests {
         }
     }
 
-    @Test("A cluster whose machine has failed opens no session, and the error says so")
+    @Test("Opening a session with a halted cluster fails with halted")
     func halted() async throws {
         try await Bench.with { cluster in
             let leads = cluster.leads(Adder())
@@ -159,7 +161,7 @@ struct SessionLifeTests {
         }
     }
 
-    @Test("Who waits for messages gets a session as soon as the cluster opens one again")
+    @Test("A message listener gets a new session as soon as the cluster can open sessions again")
     func openedForListeners() async throws {
         let isOver = Counted(false)
         let refusals = Counted(5)
@@ -180,10 +182,10 @@ struct SessionLifeTests {
             let (session, messages) = try await bench.adder.messages()
             #expect(session == SessionID(1))
             isOver.change { $0 = true }
-            // The client attaches its session again, and learns that it has ended.
+            // Dropping the connection triggers a keep-alive, from which the client learns that its session has expired.
             await bench.nodes[0].dropConnections()
             var taken = messages.makeAsyncIterator()
-            // If there is no new session, the suite's time limit ends the wait.
+            // If no new session is opened, the suite's time limit fails the test.
             let message = try await taken.next()
             guard case .sessionChanged(let next)? = message else {
                 Issue.record("there is no new session: \(String(describing: message))")
@@ -193,7 +195,7 @@ struct SessionLifeTests {
         }
     }
 
-    @Test("The leader opens one session for all commands, and the client keeps it alive")
+    @Test("The client opens one session for all commands, keeps it alive, and closes it at shutdown")
     func kept() async throws {
         let opened = Counted(0)
         try await Bench.with(nodes: 2) { cluster in
@@ -228,7 +230,7 @@ struct SessionLifeTests {
         }
     }
 
-    @Test("Commands wait while the session's window is full, and none is lost")
+    @Test("Commands wait while the session's window of serial numbers is full, and none is lost")
     func window() async throws {
         let held = Counted<Received.Item?>(nil)
         let leader = Counted<TestLeader<Adder>?>(nil)
@@ -246,7 +248,7 @@ struct SessionLifeTests {
         } _: { bench in
             let (notified, notify) = AsyncStream.makeStream(of: Int.self)
             let pipeline = bench.adder.pipeline(timeout: .seconds(50)) {
-                // A failed command is not counted, so the test would wait for it until its time limit.
+                // Count only successful commands, so that a failed command makes the test run into its time limit.
                 notify.yield($0.commands.count(where: { (try? $0.result.get()) != nil }))
             }
             var arrivals = notified.makeAsyncIterator()
@@ -260,10 +262,11 @@ struct SessionLifeTests {
                 if round < 3 { await wait(until: 1) }
             }
             #expect(open == 4_097)
-            // The client sends all that it can before this query.
+            // Run a query as a barrier, so that the client has sent every command that fits into the window.
             _ = try await bench.adder.query(Nothing())
             #expect(bench.nodes[0].commands.count == 8_192)
-            // A command that can't wait says what holds it up. The sum below shows that it is never applied.
+            // A command that times out while the window is full must report that reason. The final sum shows that the
+            // command is never applied.
             let error = await #expect(throws: FlotillaError.self) {
                 _ = try await bench.adder.process(1, timeout: .milliseconds(100))
             }
@@ -283,7 +286,7 @@ struct SessionLifeTests {
 }
 
 extension TestCluster {
-    /// The same cluster with another identity.
+    /// Returns a copy of this cluster with a different cluster ID.
     fileprivate func with(_ id: ClusterID) -> TestCluster {
         var other = self
         other.id = id
@@ -292,7 +295,7 @@ extension TestCluster {
 }
 
 extension Received {
-    /// Whether it is a keep-alive.
+    /// Whether the received request is a keep-alive for session 1.
     fileprivate var keepsSession: Bool {
         if case .request(.keepSessions(_, [1])) = self { true } else { false }
     }

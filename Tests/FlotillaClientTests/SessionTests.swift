@@ -11,9 +11,9 @@ import Testing
     "Commands of a session take effect once, however often they are sent", .timeLimit(.minutes(1)), .realTime,
     .serialized)
 struct SessionTests {
-    // MARK: Serials
+    // MARK: Serial numbers
 
-    @Test func `the lowest open serial follows the oldest command that is open`() {
+    @Test func `the lowest open serial number is that of the oldest pending command`() {
         var session = ClientSession(id: 7)
         #expect((1...3).map { _ in session.allocateSerial().serial } == [1, 2, 3])
         #expect(session.room == 8_189)
@@ -27,7 +27,7 @@ struct SessionTests {
         #expect(session.lowestOpen == 5 && session.room == 8_192)
     }
 
-    @Test func `serials are given out and closed in any order, over many windows`() {
+    @Test func `serial numbers can be allocated and closed in random order across many windows`() {
         var session = ClientSession(id: 1)
         var open: Set<UInt64> = []
         var draws = SystemRandomNumberGenerator()
@@ -46,7 +46,7 @@ struct SessionTests {
         #expect(isRight)
     }
 
-    // MARK: Sending again
+    // MARK: Resending
 
     @Test("A command that was applied before the connection was lost is not applied again")
     func appliedBeforeTheLoss() async throws {
@@ -77,7 +77,7 @@ struct SessionTests {
         }
     }
 
-    @Test("Commands are sent again in the order in which they were sent first")
+    @Test("Commands are resent in their original order after a lost connection")
     func order() async throws {
         let lost = Counted(false)
         try await Bench.with { cluster in
@@ -96,7 +96,7 @@ struct SessionTests {
             let (done, finished) = AsyncStream.makeStream(of: Void.self)
             let pipeline = bench.adder.pipeline { batch in
                 for command in batch.commands {
-                    // A failure shows as an impossible sum.
+                    // Record a failure as -1, which is never a valid sum.
                     results.change { $0.append((try? command.result.get().reply) ?? -1) }
                 }
                 if results.value.count == 1_000 { finished.finish() }
@@ -108,7 +108,7 @@ struct SessionTests {
         }
     }
 
-    @Test("Commands that a hanging leader does not answer go to the next leader", arguments: [false, true])
+    @Test("Commands that a hung leader does not reply to are resent to the new leader", arguments: [false, true])
     func silentLeader(isReadLocally: Bool) async throws {
         let leads = Counted(1)
         let patience = Duration.milliseconds(isReadLocally ? 500 : 100)
@@ -133,7 +133,8 @@ struct SessionTests {
                 }
             }
         } _: { bench in
-            // Any member answers local queries. That says nothing about the leader.
+            // Run local queries concurrently. Their results must not count as signs of a working leader, because any
+            // member can return them.
             let reader = Task {
                 while isReadLocally, !Task.isCancelled {
                     _ = try? await bench.adder.query(Nothing(), consistency: .local)
@@ -147,7 +148,7 @@ struct SessionTests {
         }
     }
 
-    @Test("A command is sent again after a rejection with an unknown outcome")
+    @Test("A session command is resent after a rejection with outcomeUnknown, and is applied once")
     func unknownOutcome() async throws {
         let refusals = Counted(2)
         try await Bench.with { cluster in
@@ -169,7 +170,7 @@ struct SessionTests {
         }
     }
 
-    @Test("A final rejection says nothing about an earlier copy of the command")
+    @Test("A permanent rejection yields outcomeUnknown if an earlier attempt may have been applied")
     func refusedAfterLoss() async throws {
         let drops = Counted(1)
         try await Bench.with { cluster in
@@ -189,7 +190,7 @@ struct SessionTests {
         }
     }
 
-    @Test("If the reply is lost, the error says that the command was applied")
+    @Test("A replyGone rejection is passed on to the caller")
     func replyGone() async throws {
         try await Bench.with { cluster in
             let leads = cluster.leads(Adder())

@@ -8,9 +8,9 @@ import Testing
 @testable import FlotillaClient
 @testable import FlotillaDNS
 
-/// The name of a node's host has several addresses, such as `localhost` with one for IPv6 and one for IPv4.
+/// Tests a host name that resolves to several addresses, as `localhost` does for IPv6 and IPv4.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct SeveralAddressesTests {
-    /// Notes what becomes of a connection.
+    /// A connection delegate that reports the handshake and the close of a connection as strings.
     private final class Owner: NodeConnectionDelegate {
         private let events: AsyncStream<String>.Continuation
 
@@ -33,11 +33,11 @@ import Testing
         }
     }
 
-    /// The system tries one address after the other, each over a channel of its own.
-    @Test func `a node is reached although nothing listens at the first address of its name`() async throws {
+    /// SwiftNIO tries the addresses in turn, each on a separate channel.
+    @Test func `a node is reached although nothing listens at the first address of its host name`() async throws {
         let node = try await TestNode.start("n1")
         let port = Int(node.address.port)
-        // Nothing listens on port 1.
+        // Put an unusable address first: nothing listens on port 1.
         let addresses = try [1, port].map { try SocketAddress(ipAddress: "127.0.0.1", port: $0) }
         let names = HostNames(lookUp: { _ in .success(addresses) })
         let loop = MultiThreadedEventLoopGroup.singleton.next()

@@ -5,9 +5,9 @@ import NIOCore
 import TestSupport
 import Testing
 
-/// A node accepts connections and says nothing, as one that hangs, or whose address leads elsewhere.
+/// Tests a node that accepts connections but never responds, like a hung node or another service at the node's address.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct SilentNodeTests {
-    @Test func `calls about a connected node do not wait for the others`() async throws {
+    @Test func `calls to a connected node do not wait for an unresponsive node`() async throws {
         let (first, second) = (try await TestNode.start("n1"), try await TestNode.start("n2"))
         let cluster = try TestCluster(on: [first])
         let leads = cluster.leads(Adder())
@@ -18,7 +18,7 @@ import Testing
         }
         second.follow { received in if case .hello = received { [.bytes(ByteBuffer())] } else { [] } }
         var configuration = ClientConfiguration()
-        // If a call waited for the silent node, the suite's time limit would end the test.
+        // Use very long timeouts, so that a call that waits for the unresponsive node exceeds the suite's time limit.
         (configuration.timeout, configuration.connectTimeout) = (.seconds(300), .seconds(300))
         let client = try await FlotillaClient.connect(to: [first.address], configuration: configuration)
         for _ in 0..<2 { try await client.stopServer(ServerID(cluster: cluster.name, node: first.name)) }

@@ -4,12 +4,13 @@ import Testing
 
 @testable import FlotillaClient
 
-/// Open operations, and the frames in which they are sent.
+/// Tests the table of operations in flight, and the frames in which the operations are sent.
 @Suite struct SlotTableTests {
     private let queue = SubmissionQueue(countLimit: 1_000, byteLimit: 1 << 30)
     private var table = SlotTable()
 
-    /// Submits commands of these lengths, with their positions as correlations.
+    /// Submits commands with the given payload sizes, and returns their frame. Each command's correlation number is its
+    /// index in `sizes`.
     private mutating func submit(_ sizes: [Int], route: Int = 0) throws -> OutFrame {
         let (accepted, _, _) = queue.submit(
             count: sizes.count, route: route, kind: .command, sink: .pipeline(5), deadline: .distantFuture
@@ -25,7 +26,7 @@ import Testing
         return frame
     }
 
-    /// The items of a frame as a node reads them.
+    /// Decodes the commands of a frame in the same way as a node.
     private func items(of frame: OutFrame) throws -> [(correlation: UInt64, checksum: UInt32, body: ByteBuffer)] {
         var reader = WireReader(frame.buffer)
         _ = try reader.slice(SubmittedFrame.headByteCount)
@@ -39,7 +40,7 @@ import Testing
         return items
     }
 
-    @Test mutating func `a search by routes looks at their open slots only`() throws {
+    @Test mutating func `a search by route examines only the occupied slots of those routes`() throws {
         let slots = try [2, 1, 0, 2, 1].map { try submit([1], route: $0).slots[0] }
         _ = table.remove(slots[3])
         _ = table.remove(slots[4])
@@ -56,7 +57,7 @@ import Testing
         #expect(table.open(ofRoutes: [0]) { _ in false }.isEmpty)
     }
 
-    @Test("A frame has the length, the checksum and the serial of each command")
+    @Test("A sent frame contains the length, the checksum and the serial number of each command")
     mutating func sent() throws {
         let sizes = [3, 0, 200]
         let frame = try submit(sizes)
@@ -79,7 +80,7 @@ import Testing
         #expect(table.openCount == 0)
     }
 
-    @Test("A command that is sent again keeps its serial, and a late answer to its first copy is ignored")
+    @Test("A resent command keeps its serial number, and a late reply to its first attempt is ignored")
     mutating func repeated() throws {
         let frame = try submit([10, 20])
         var session: ClientSession? = ClientSession(id: 9)
@@ -98,7 +99,7 @@ import Testing
         #expect(session?.allocateSerial().serial == 3)
     }
 
-    @Test("The memory of a finished frame is not used again while something refers to it")
+    @Test("The buffer of a completed frame is not reused while another reference to it exists")
     mutating func recycling() throws {
         func address(_ buffer: ByteBuffer) -> UnsafeRawPointer? { buffer.withUnsafeReadableBytes(\.baseAddress) }
         var held: ByteBuffer?

@@ -3,8 +3,9 @@ import Testing
 @testable import FlotillaClient
 
 @Suite struct SlotsByRouteTests {
-    /// Five moves of three slots among two routes take a slot from the start, the middle and the end of a list.
-    @Test func `each slot is in the list of its last route only`() {
+    /// Tries every sequence of five moves of three slots between two routes, which covers removal from the start, the
+    /// middle and the end of a list.
+    @Test func `each slot is listed only under the route to which it was last moved`() {
         for code in 0..<6 * 6 * 6 * 6 * 6 {
             var lists = SlotsByRoute()
             var routes: [Int: Int] = [:]

@@ -7,9 +7,9 @@ import Testing
 
 @testable import FlotillaClient
 
-/// The client's event loop stands still for longer than a command may take.
+/// Tests a client whose event loop is blocked for longer than a command's timeout.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct StalledLoopTests {
-    @Test func `a command of a new pipeline is notified even if it expires before the client knows the pipeline`()
+    @Test func `a command that times out before the event loop has registered its pipeline still gets a result`()
         async throws
     {
         try await Bench.with { configuration in
@@ -18,12 +18,12 @@ import Testing
             let leads = cluster.leads(Adder())
             return [{ $0.commands.isEmpty ? leads($0) : [] }]
         } _: { bench in
-            // Takes all the room.
+            // This command uses up the client's limit of one command in flight.
             let open = Task { try await bench.adder.process(1, timeout: .seconds(50)) }
             defer { open.cancel() }
             await bench.nodes[0].wait { $0.contains { !$0.commands.isEmpty } }
             let adder = bench.adder
-            // While this runs, the event loop takes nothing that is submitted.
+            // Submit on the event loop, which therefore cannot drain the submission queue before the command expires.
             let notified: [UInt64] = try await bench.client.onLoop { core, complete in
                 let seen = Counted<[UInt64]>([])
                 let pipeline = adder.pipeline(timeout: .zero) { batch in

@@ -4,7 +4,7 @@ import Testing
 
 @testable import FlotillaClient
 
-/// The frames that submitted operations are put into.
+/// Tests how the submission queue divides operations into frames.
 @Suite struct SubmissionQueueTests {
     private let queue = SubmissionQueue(countLimit: 1_000, byteLimit: 1 << 30)
 
@@ -18,7 +18,7 @@ import Testing
 
     @Test("No frame is longer than the limit, even if a long command follows a short one")
     func longCommands() throws {
-        // A little less than the longest command, with the fields before it.
+        // This payload size makes a command exactly as large as the limit, because its prefix takes 28 bytes.
         let longest = Limits.commandBytesMax - 28
         for bytes in [200_000, longest, 10, longest, longest] {
             guard case .accepted = submit(bytes) else {
@@ -47,7 +47,7 @@ import Testing
         }
     }
 
-    @Test("No frame has more items than a node takes")
+    @Test("No frame has more operations than a node accepts")
     func shortItems() {
         let queue = SubmissionQueue(countLimit: 20_000, byteLimit: 1 << 30)
         let (accepted, _, _) = queue.submit(
@@ -60,7 +60,7 @@ import Testing
         #expect(accepted == 20_000 && counts == [8_192, 8_192, 3_616])
     }
 
-    @Test("Commands that are submitted at once are split in the same way")
+    @Test("A batch of commands is split into frames that stay within the size limit")
     func batches() throws {
         let sizes = [100_000, Limits.commandBytesMax - 28, 100]
         let (accepted, _, refusal) = queue.submit(
@@ -75,7 +75,7 @@ import Testing
         #expect(frames.allSatisfy { $0.buffer.readableBytes <= Limits.frameBytes })
     }
 
-    @Test("Each route and kind keeps its own frame and its order, also when another frame is closed")
+    @Test("Each route and operation kind keeps its own frame and order, even when another frame is closed")
     func manyRoutes() {
         for round in 0..<3 {
             for route in 0..<50 {
@@ -98,7 +98,7 @@ import Testing
         }
     }
 
-    @Test func `a route that has all the room does not block another`() throws {
+    @Test func `a route that has used up the limit of operations in flight does not block another route`() throws {
         let routes = try ["busy", "quiet"].map { queue.route(RouteKey(cluster: try ClusterName($0), lane: 0)) }
         for _ in 0..<1_000 { _ = submit(10) }
         _ = queue.drain()

@@ -5,7 +5,7 @@ import FlotillaWire
 import NIOCore
 import Synchronization
 
-/// Adds the numbers that it is given.
+/// A test state machine that adds each command to a sum, and replies with the sum.
 struct Adder: StateMachine {
     var sum: Int64 = 0
     init(configuration: MachineConfiguration) {}
@@ -17,14 +17,15 @@ struct Adder: StateMachine {
     func answer(_ query: Nothing, at context: QueryContext) -> Int64 { sum }
 }
 
-/// Test nodes, the cluster that they pretend to host, and a client of it.
+/// A test fixture with scripted nodes, the cluster that they pretend to host, and a client of that cluster.
 struct Bench {
     var nodes: [TestNode]
     var cluster: TestCluster
     var client: FlotillaClient
     var adder: ClusterClient<Adder>
 
-    /// Starts nodes with scripts for the cluster, and a client that has the first `endpoints` of them as its endpoints.
+    /// Runs `body` with scripted nodes and a connected client, and stops them afterwards. The client's endpoints are
+    /// the first `endpoints` nodes, or all nodes by default.
     static func with(
         nodes count: Int = 1, endpoints: Int? = nil, _ configure: (inout ClientConfiguration) -> Void = { _ in },
         scripts: (TestCluster) -> [TestNode.Script], _ body: (Bench) async throws -> Void
@@ -71,7 +72,7 @@ extension Counted<Int> {
     }
 }
 
-/// The code of the `FlotillaError` that is thrown; `nil` if there is none.
+/// Runs `body`, and returns the code of the `FlotillaError` that it throws, or `nil` if it throws no such error.
 func code(_ body: () async throws -> Void) async -> FlotillaError.Code? {
     do {
         try await body()
@@ -81,7 +82,7 @@ func code(_ body: () async throws -> Void) async -> FlotillaError.Code? {
     }
 }
 
-/// Replies with the bytes that it is given.
+/// A test state machine that echoes each command's bytes as its reply.
 struct Blob: StateMachine {
     struct Bytes: WireCodable, Equatable {
         var buffer: ByteBuffer
@@ -98,9 +99,9 @@ struct Blob: StateMachine {
 }
 
 extension Bench {
-    /// The reply to a command; `nil` if it fails.
+    /// Adds a number to the `Adder` cluster and returns the new sum, or `nil` if the command fails.
     func sum(adding number: Int64) async -> Int64? { try? await adder.process(number).reply }
 
-    /// The sum so far; `nil` if the query fails.
+    /// Queries the `Adder` cluster's sum, and returns `nil` if the query fails.
     func sum() async -> Int64? { try? await adder.query(Nothing()) }
 }

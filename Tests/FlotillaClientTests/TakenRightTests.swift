@@ -4,7 +4,7 @@ import FlotillaWire
 import TestSupport
 import Testing
 
-/// Clients that lose a right while they are connected.
+/// Tests clients that lack a permission, or lose a permission while they are connected.
 @Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct TakenRightTests {
     private static let refusal = FlotillaError(.forbidden, "client/app may not write to cluster kv: it has read")
 
@@ -26,17 +26,17 @@ import Testing
         } _: { bench in
             let (_, messages) = try await bench.adder.messages()
             isTaken.change { $0 = true }
-            // The client attaches its session to the next connection.
+            // Drop the connection, so that the client sends a keep-alive over a new connection and gets the rejection.
             await bench.nodes[0].dropConnections()
             let end = await code { for try await _ in messages {} }
             #expect(end == .forbidden)
-            // What it may still do goes on.
+            // Queries still work, because the client has kept its read permission.
             let sum = await bench.sum()
             #expect(sum == 0)
         }
     }
 
-    @Test func `a node whose access file is older than that of the others keeps nobody from a cluster`() async throws {
+    @Test func `one node with an outdated access file does not block access to a cluster`() async throws {
         try await Bench.with(nodes: 2) { cluster in
             let leads = cluster.leads(Adder())
             return [
@@ -54,14 +54,14 @@ import Testing
             await bench.nodes[1].wait { received in
                 received.contains { if case .request(.locate) = $0 { true } else { false } }
             }
-            // It is refused first.
+            // Release the first node's response only now, so that the second node's `forbidden` arrives first.
             bench.nodes[0].release()
             let reply = try await sum
             #expect(reply == 5)
         }
     }
 
-    @Test func `whoever may not know where a cluster is hears it at once`() async throws {
+    @Test func `locating a cluster fails immediately with forbidden if all nodes deny access`() async throws {
         try await Bench.with(nodes: 2, { $0.timeout = .seconds(50) }) { cluster in
             let leads = cluster.leads(Adder())
             let refuses: TestNode.Script = { received in
@@ -77,7 +77,7 @@ import Testing
         }
     }
 
-    @Test func `a client that waits for its certificates says what is wrong with them`() async throws {
+    @Test func `a call's error explains why the client's certificates cannot be loaded`() async throws {
         var configuration = ClientConfiguration()
         configuration.certsDirectory = "/there/is/no/such/directory"
         configuration.timeout = .seconds(1)
@@ -91,7 +91,7 @@ import Testing
         await client.shutdown()
     }
 
-    @Test func `a start that may have worked before the right was taken has an unknown outcome`() async throws {
+    @Test func `startCluster reports an unknown outcome if a retry is forbidden after a lost response`() async throws {
         let lost = Counted(1)
         try await Bench.with { cluster in
             let leads = cluster.leads(Adder())

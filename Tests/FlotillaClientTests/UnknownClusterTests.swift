@@ -5,7 +5,7 @@ import NIOCore
 import TestSupport
 import Testing
 
-/// Nodes that the client knows only from another node, and that are slow or silent.
+/// Tests the search for a cluster when a discovered node, which is not an endpoint, is slow or unresponsive.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct UnknownClusterTests {
     private static func stranger(knowing nodes: [TestNode]) -> TestNode.Script {
         let page = NodePage(nodes: nodes.map { NodePage.Node(name: $0.name, address: $0.address) }, more: false)
@@ -19,7 +19,7 @@ import Testing
         }
     }
 
-    @Test func `a cluster is not unknown because a connection was lost once`() async throws {
+    @Test func `a cluster is not reported as unknown after a single lost connection to its node`() async throws {
         for _ in 0..<10 {
             let (first, second) = (try await TestNode.start("n1"), try await TestNode.start("n2"))
             let cluster = try TestCluster(on: [second])
@@ -49,7 +49,7 @@ import Testing
         await second.stop()
     }
 
-    /// The fleet goes on naming a node that was switched off for good.
+    /// The other nodes keep listing a node that was permanently switched off.
     @Test func `a cluster is unknown even if a node that is no endpoint sends no welcome`() async throws {
         let (first, second) = (try await TestNode.start("n1"), try await TestNode.start("n2"))
         first.follow(Self.stranger(knowing: [first, second]))

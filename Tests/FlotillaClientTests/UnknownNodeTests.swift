@@ -4,11 +4,13 @@ import FlotillaWire
 import TestSupport
 import Testing
 
-/// Members are added on a node that the leader has not heard of.
+/// Tests adding a member on a node that the leader does not know.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct UnknownNodeTests {
     private static let refusal = FlotillaError(.unreachable, "node n1 has never heard from a node named n9")
 
-    /// - Parameter refusals: how many times the leader says that it does not know the node.
+    /// Calls `addMember`, and returns its error and the number of requests that the leader received.
+    ///
+    /// - Parameter refusals: How many times the leader responds that it does not know the node.
     private func add(refusals: Int, timeout: Duration) async throws -> (failure: FlotillaError?, requests: Int) {
         let left = Counted(refusals)
         var result: (failure: FlotillaError?, requests: Int) = (nil, 0)
@@ -25,7 +27,7 @@ import Testing
         return result
     }
 
-    @Test func `who adds a member on an unknown node learns the reason, and does not keep the leader busy`()
+    @Test func `addMember on an unknown node retries with backoff, and reports the leader's reason`()
         async throws
     {
         let (failure, requests) = try await add(refusals: .max, timeout: .seconds(3))
@@ -33,7 +35,7 @@ import Testing
         #expect((2..<40).contains(requests), "\(requests)")
     }
 
-    @Test func `a member is added once the leader has heard of its node`() async throws {
+    @Test func `addMember succeeds once the leader knows the new member's node`() async throws {
         let (failure, requests) = try await add(refusals: 2, timeout: .seconds(30))
         #expect(failure == nil && requests == 3)
     }

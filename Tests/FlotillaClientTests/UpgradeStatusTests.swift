@@ -2,7 +2,7 @@ import FlotillaClient
 import FlotillaWire
 import Testing
 
-/// The upgrade status that is computed from the answers of nodes.
+/// Tests how `UpgradeStatus` is computed from the nodes' responses.
 @Suite struct UpgradeStatusTests {
     private let current = Release(major: 3, minor: 1)
 
@@ -25,7 +25,7 @@ import Testing
             version: version)
     }
 
-    @Test func `a machine's highest version is that of the node with the oldest code`() throws {
+    @Test func `a state machine's highest version is limited by the node with the oldest code`() throws {
         let status = UpgradeStatus(
             nodes: [
                 try node("n2", [("bank", highest: 3, approved: 2), ("kv", highest: 1, approved: 1)]),
@@ -45,7 +45,7 @@ import Testing
             ])
     }
 
-    @Test func `nodes of earlier releases are named`() throws {
+    @Test func `nodes that run earlier releases are listed as outdated`() throws {
         let first = UpgradeStatus.Node(
             name: try NodeName("n3"), address: NodeAddress(host: "host", port: 3), versions: nil)
         let status = UpgradeStatus(

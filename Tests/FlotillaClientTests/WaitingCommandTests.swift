@@ -8,10 +8,11 @@ import Testing
 
 @testable import FlotillaClient
 
-/// A long command waits for room, and a short one behind it. When the long one gives up, there is room for the short one,
-/// although no open command has ended.
+/// Tests a short command that is queued behind a large command at the client's byte limit. When the large command is
+/// cancelled, the short command must be admitted, although no command in flight has completed.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct WaitingCommandTests {
-    /// Whether a command waits for room in the client. Even an empty submission is refused then.
+    /// Returns whether a command is waiting at the client's limit of operations in flight. In that state, even an empty
+    /// submission is rejected.
     private func hasWaitingCommand(_ client: FlotillaClient) -> Bool {
         let (_, _, refusal) = client.submissions.submit(
             count: 0, route: 0, kind: .command, sink: .pipeline(0), deadline: .distantFuture
@@ -19,13 +20,13 @@ import Testing
         return refusal != nil
     }
 
-    @Test func `a caller that gives up lets the next command in`() async throws {
+    @Test func `cancelling a command that waits at the client's limit admits the next command`() async throws {
         try await Bench.with { configuration in
             configuration.exactlyOnce = false
             configuration.openCommandBytes = 1_000
         } scripts: { cluster in
             let leads = cluster.leads(Blob())
-            // Long commands are never answered.
+            // The node never replies to large commands.
             return [{ received in received.commands.contains { $0.body.readableBytes > 500 } ? [] : leads(received) }]
         } _: { bench in
             let blobs = bench.client.cluster(bench.cluster.name, of: Blob.self)
@@ -48,7 +49,7 @@ import Testing
         }
     }
 
-    /// Runs tasks one at a time, in the order in which they were made.
+    /// A task executor that runs jobs one at a time, in the order in which they were enqueued.
     private final class InOrder: TaskExecutor {
         private let queue = DispatchQueue(label: "in order")
 
@@ -58,17 +59,17 @@ import Testing
         }
     }
 
-    @Test func `a submitter of a pipeline that is cancelled lets the next one in`() async throws {
+    @Test func `cancelling a waiting submitter of an AsyncPipeline admits the next submitter`() async throws {
         let gate = PipelineGate<Adder>(countLimit: 10, byteLimit: 100, shutdownLimit: .seconds(5))
         try await gate.acquire(1, bytes: 60)
         let executor = InOrder()
         let long = Task(executorPreference: executor) { try await gate.acquire(2, bytes: 60) }
         let short = Task(executorPreference: executor) { try await gate.acquire(3, bytes: 10) }
-        // Each of these runs after the submitters have begun to wait.
+        // Run empty tasks on the serial executor, so that both submitters have started to wait.
         for _ in 1...10 { await Task(executorPreference: executor) {}.value }
         long.cancel()
         let limit = Task {
-            // The time limit: no state is waited for.
+            // This sleep is only a timeout, after which the test fails instead of hanging.
             try await Task.sleep(for: .seconds(10))
             short.cancel()
         }

@@ -5,7 +5,7 @@ import TestSupport
 import Testing
 
 @Suite(.timeLimit(.minutes(1)), .realTime) struct WaitingTests {
-    @Test func `signals that nobody has waited for wake the next task, once`() async {
+    @Test func `a signal that is raised twice without a waiter satisfies exactly one later wait`() async {
         let signal = Signal()
         signal.raise()
         signal.raise()
@@ -13,7 +13,7 @@ import Testing
         #expect(await ContinuousClock().measure { await signal.wait(atMost: .milliseconds(20)) } >= .milliseconds(20))
     }
 
-    @Test func `a signal still wakes a task after waits have run out`() async {
+    @Test func `a signal still wakes a task after earlier waits have timed out`() async {
         let signal = Signal()
         for _ in 0..<2_000 { await signal.wait(atMost: .zero) }
         async let isWoken = signal.wait()
@@ -21,13 +21,13 @@ import Testing
         #expect(await isWoken)
     }
 
-    @Test func `a cancelled task waits no longer`() async {
+    @Test func `waiting for a signal returns false if the task is cancelled`() async {
         let task = Task { await Signal().wait() }
         task.cancel()
         #expect(await !task.value)
     }
 
-    @Test func `a turn passes on when its work ends or takes too long`() async throws {
+    @Test func `a semaphore permit passes on when its work finishes or exceeds the time limit`() async throws {
         let semaphore = AsyncSemaphore(1, longest: .seconds(1))
         let start = ContinuousClock.now
         let second = try await semaphore.withPermit {
@@ -40,12 +40,12 @@ import Testing
         #expect(try await semaphore.withPermit(within: .zero) { 1 } == 1)
     }
 
-    @Test func `a wait for a turn has an end`() async {
+    @Test func `waiting for a semaphore permit throws at the timeout`() async {
         let semaphore = AsyncSemaphore(0)
         await #expect(throws: FlotillaError.self) { try await semaphore.withPermit(within: .zero) {} }
     }
 
-    @Test func `a key has its own limit, however many others come and go`() async throws {
+    @Test func `each key keeps its own semaphore while many other keys are used and released`() async throws {
         let semaphores = KeyedSemaphores<Int>(2)
         try await semaphores[0].withPermit {
             try await semaphores[0].withPermit {

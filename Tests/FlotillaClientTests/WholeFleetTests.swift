@@ -4,7 +4,7 @@ import FlotillaWire
 import TestSupport
 import Testing
 
-/// A client has just connected to the first of several nodes.
+/// Tests a client that has so far connected to only the first of several endpoints.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct WholeFleetTests {
     private func page(_ cluster: String, on node: TestNode) throws -> ClientResponse {
         let name = try ClusterName(cluster)
@@ -17,7 +17,7 @@ import Testing
                 ], more: false))
     }
 
-    @Test func `it lists the clusters of all nodes`() async throws {
+    @Test func `a newly connected client lists the clusters of all nodes`() async throws {
         var nodes: [TestNode] = []
         for number in 1...3 {
             let node = try await TestNode.start("n\(number)")

@@ -4,13 +4,14 @@ import FlotillaWire
 import TestSupport
 import Testing
 
-/// A node is gone, and another one has its address. The other nodes still give that address for the old node.
+/// Tests a node whose address has been taken over by a different node, while the other nodes still list that address
+/// for the old node.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct WrongNodeTests {
     private static func orders(_ node: TestNode) -> [Received] {
         node.received.filter { if case .request(.controlServer) = $0 { true } else { false } }
     }
 
-    @Test func `a server is not deleted on another node than the one that was named`() async throws {
+    @Test func `requests to delete or shrink a member are not sent to another node at its address`() async throws {
         let (first, heir) = (try await TestNode.start("n1"), try await TestNode.start("n7"))
         let cluster = try TestCluster(on: [heir])
         heir.follow(cluster.leads(Adder()))
