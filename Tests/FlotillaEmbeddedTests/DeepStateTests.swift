@@ -10,7 +10,7 @@ import Testing
         var replies: [Post] = []
     }
 
-    /// A command replaces the thread with a thread of the given depth.
+    /// A test state machine whose command replaces its forum thread with nested replies of the given depth.
     private struct Forum: CodableMachine {
         var thread = Post()
 

@@ -20,7 +20,7 @@ private struct Careless: CodableMachine {
 @Suite(.realTime, .timeLimit(.minutes(1))) struct MachineErrorLogTests {
     @Test func `a node runs a faulty state machine, and logs each mistake once for all clusters`() async throws {
         let directory = NSTemporaryDirectory() + UUID().uuidString
-        // A leftover temporary directory does not affect the result.
+        // Ignore a failure to clean up, because a leftover temporary directory does not affect the result.
         defer { try? FileManager.default.removeItem(atPath: directory) }
         let log = LoggedLines()
         let logger = Logger(label: "node") { _ in LoggedLinesHandler(lines: log, logLevel: .error) }

@@ -5,9 +5,9 @@ import Testing
 
 @testable import FlotillaEmbedded
 
-/// What a program's metrics system is told about its node.
+/// Tests the metrics that an embedded node publishes through swift-metrics.
 @Suite struct NodeMetricsTests {
-    @Test func `values have the names and units that the exporter gives them`() throws {
+    @Test func `an embedded node's metrics have the same names and units as the exporter's`() throws {
         let system = RecordedMetrics()
         var metrics = try #require(NodeMetrics(of: try ClusterName("settings"), factory: system))
         metrics.record(try overview(commands: 5))
@@ -22,16 +22,16 @@ import Testing
             ])
     }
 
-    @Test func `a counter grows by what was counted since the last report`() throws {
+    @Test func `a counter increases by the difference from the last report, and handles a restart`() throws {
         let system = RecordedMetrics()
         var metrics = try #require(NodeMetrics(of: try ClusterName("settings"), factory: system))
-        // The server was started again before the last report, and has counted 3 since.
+        // The last value, 3, simulates a member that has restarted and counts from zero again.
         for commands in [5, 7, 3] as [UInt64] { metrics.record(try overview(commands: commands)) }
         let counted = system.values.filter { $0.key.contains("commands_total") }.values
         #expect(Array(counted) == [10])
     }
 
-    @Test func `nothing is reported in a program without a metrics system`() throws {
+    @Test func `no metrics are published if the application has no metrics backend`() throws {
         #expect(NodeMetrics(of: try ClusterName("settings"), factory: NOOPMetricsHandler.instance) == nil)
     }
 
@@ -49,7 +49,7 @@ import Testing
     }
 }
 
-/// A metrics system that keeps the last value of each gauge and the sum of each counter.
+/// A metrics backend that records the last value of each gauge and the sum of each counter.
 private final class RecordedMetrics: MetricsFactory {
     private let recorded = Mutex<[String: Double]>([:])
 

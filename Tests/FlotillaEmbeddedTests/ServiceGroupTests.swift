@@ -14,7 +14,7 @@ import Testing
     import FoundationNetworking
 #endif
 
-/// A store in a program with other services.
+/// Tests a `StoreService` that runs in a `ServiceGroup` with other services.
 @Suite(.serialized, .timeLimit(.minutes(3)), .realTime) final class ServiceGroupTests {
     private let directory = NSTemporaryDirectory() + "flotilla-group-" + UUID().uuidString
     private let log = LoggedLines()
@@ -26,14 +26,15 @@ import Testing
 
     private var logger: Logger { Logger(label: "group") { [log] _ in LoggedLinesHandler(lines: log) } }
 
-    /// A store on the first address.
+    /// Creates the service of the first node of a store with `nodes` nodes.
     private func store(nodes: Int = 1, machine: String = "kv") throws -> StoreService {
         let addresses = ports.prefix(nodes).map { "127.0.0.1:\($0)" }
         return try StoreService(
             at: addresses[0], among: addresses, in: directory, id: "settings", machine: machine, logger: logger)
     }
 
-    /// An HTTP server that answers from the store, and the port on which it listens once it does.
+    /// Creates an HTTP server that serves a value from the store, and a stream that yields the server's port once it is
+    /// listening.
     private func makeServer(on store: StoreService) -> (service: some Service, port: AsyncStream<Int>) {
         let router = Router()
         router.get("greeting") { _, _ in try await store.get("greeting") ?? "nothing" }
@@ -46,7 +47,7 @@ import Testing
         return (app, port)
     }
 
-    @Test func `an HTTP server answers from the store, and ends before it`() async throws {
+    @Test func `an HTTP server serves values from the store, and both shut down gracefully`() async throws {
         let store = try store()
         let (server, listening) = makeServer(on: store)
         let group = ServiceGroup(services: [server], logger: logger)
@@ -60,8 +61,8 @@ import Testing
         try await running.value
     }
 
-    /// The server does not start before there is a store, and the group stops the server first.
-    @Test func `a program that waits for other machines can be stopped`() async throws {
+    /// The HTTP server does not start until the store exists, and the group stops the server before the store.
+    @Test func `an application can be shut down while it waits for the store's other nodes`() async throws {
         let (server, _) = makeServer(on: try store(nodes: 2))
         let group = ServiceGroup(services: [server], logger: logger)
         let running = Task { try await group.run() }
@@ -99,7 +100,7 @@ import Testing
         #expect(log.contain("stopped before ready"))
     }
 
-    @Test func `create reports its failure during a shutdown`() async throws {
+    @Test func `create throws if the store is still missing during a graceful shutdown`() async throws {
         let store = try store(nodes: 2)
         try await shutDown(store, after: "waiting for store") {
             try await store.waitForLeader()
@@ -109,7 +110,7 @@ import Testing
         }
     }
 
-    @Test func `a loop over messages ends at a graceful shutdown`() async throws {
+    @Test func `a loop over session messages finishes at a graceful shutdown`() async throws {
         let store = try store()
         try await shutDown(store, after: "reading messages") { [log] in
             #expect(try await store.waitUntilReady())
@@ -120,7 +121,7 @@ import Testing
         }
     }
 
-    @Test func `a start on a locked data directory is retryable`() async throws {
+    @Test func `starting a second node on a locked data directory fails with a retryable error`() async throws {
         let (first, second) = (try store(), try store())
         try await shutDown(first, after: "second start failed") { [log] in
             try await first.waitUntilReady()
@@ -131,8 +132,9 @@ import Testing
         }
     }
 
-    /// Otherwise the queue would keep the message for a minute, until the lease of the old session ends.
-    @Test func `what a stopped program has not settled is delivered after its restart`() async throws {
+    /// The shutdown must close the session. Otherwise the queue would hold the message for a minute, until the old
+    /// session's lease expires.
+    @Test func `an unsettled message is redelivered promptly after the application restarts`() async throws {
         for count in 1...2 as ClosedRange<UInt32> {
             let store = try store(machine: "queue")
             let group = ServiceGroup(services: [store], logger: logger)

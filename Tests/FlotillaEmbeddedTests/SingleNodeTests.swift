@@ -7,7 +7,7 @@ import Testing
 
 @testable import Hall
 
-/// Nodes that begin alone, on ports that the system chooses.
+/// Tests embedded nodes that start as single-node stores, on ports that the system chooses.
 @Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct SingleNodeTests {
     private let directory = NSTemporaryDirectory() + "flotilla-single-" + UUID().uuidString
     private let logger = Logger(label: "node") { _ in SwiftLogNoOpLogHandler() }
@@ -38,7 +38,7 @@ import Testing
         #expect(members.count == 1)
     }
 
-    @Test func `the client takes settings, and keeps its home`() async throws {
+    @Test func `the service's client uses the given configuration, with the embedded node as its home`() async throws {
         var settings = ClientConfiguration()
         settings.timeout = .seconds(42)
         let store = try StoreService(in: directory, of: Seats.self, logger: logger, client: settings)
@@ -48,7 +48,7 @@ import Testing
         await store.client.shutdown()
     }
 
-    /// A namesake of the hall, with fewer fields.
+    /// A namespace for a later version of the `Seats` state machine, which has the same name but fewer fields.
     private enum Next {
         struct Seats: CodableMachine {
             var sold: [String: String] = [:]
@@ -60,13 +60,13 @@ import Testing
 
     }
 
-    @Test func `no store starts with two machines of one name`() {
+    @Test func `a store cannot be created with two state machines of the same name`() {
         #expect(throws: FlotillaError.self) {
             try StoreService(in: directory, of: Seats.self, machines: .shipped(and: Next.Seats.self))
         }
     }
 
-    @Test func `a snapshot with an unknown field opens, and that is logged and counted`() async throws {
+    @Test func `a snapshot with an unknown field is loaded, and the field is logged and counted`() async throws {
         defer { try? FileManager.default.removeItem(atPath: directory) }
         let old = try StoreService(in: directory, of: Seats.self, logger: logger)
         try await running(old) { _ = try await old.cluster(of: Seats.self).takeSnapshot(timeout: .seconds(20)) }
@@ -80,7 +80,7 @@ import Testing
         }
     }
 
-    @Test func `a node joins another, leaves it by a reset, and joins again`() async throws {
+    @Test func `a node can join another node's store, leave it with reset, and join again`() async throws {
         defer { try? FileManager.default.removeItem(atPath: directory) }
         let first = try StoreService(in: "\(directory)/1", logger: logger)
         let second = try StoreService(in: "\(directory)/2", logger: logger)
@@ -98,7 +98,7 @@ import Testing
         }
     }
 
-    @Test func `port 0 is refused among several nodes`() {
+    @Test func `port 0 is rejected for a store with several nodes`() {
         #expect(throws: FlotillaError.self) {
             try StoreService(at: "127.0.0.1:0", among: ["127.0.0.1:0", "127.0.0.1:7401"], in: directory)
         }

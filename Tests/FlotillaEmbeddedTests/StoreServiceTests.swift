@@ -5,9 +5,9 @@ import FlotillaWire
 import TestSupport
 import Testing
 
-/// How nodes that run the same program come to one store, and keep it.
+/// Tests how several instances of an application form one store, and keep that store across failures.
 @Suite(.serialized, .timeLimit(.minutes(3)), .realTime) struct StoreServiceTests {
-    @Test func `three nodes make one store, and go on with it`() async throws {
+    @Test func `three nodes form one store, and keep its data after all of them restart`() async throws {
         try await Fleet.run(3) { fleet in
             for round in 1...2 {
                 try fleet.start(0, 1, 2)
@@ -21,7 +21,7 @@ import Testing
         }
     }
 
-    @Test func `a single node has a store of its own`() async throws {
+    @Test func `a single node creates its own store`() async throws {
         try await Fleet.run(1) { fleet in
             try fleet.start(0)
             try await fleet[0].waitForLeader()
@@ -30,7 +30,7 @@ import Testing
         }
     }
 
-    @Test func `nobody begins a store before the last node has answered`() async throws {
+    @Test func `no store is created until every listed node has responded`() async throws {
         try await Fleet.run(3) { fleet in
             try fleet.start(0, 1)
             try await eventually("the log names who is missing") {
@@ -44,12 +44,12 @@ import Testing
         }
     }
 
-    @Test func `a node that has lost its disk is brought up to date`() async throws {
+    @Test func `a node that has lost its data directory rejoins the store and catches up`() async throws {
         try await Fleet.run(3) { fleet in
             try fleet.start(0, 1, 2)
             for number in 0..<3 { try await fleet[number].waitForLeader() }
             try await fleet[0].put("a", "1")
-            // Also where it is the one that has begun the store.
+            // Lose the data of node 0, which may have created the store, and then of node 2.
             for lost in [0, 2] {
                 try await fleet.stop(lost)
                 try fleet.loseDisk(of: lost)
@@ -64,8 +64,8 @@ import Testing
         }
     }
 
-    /// They are a majority, and have nothing.
-    @Test func `two nodes that have lost their disks begin no other store`() async throws {
+    /// The two nodes form a majority of the listed nodes, and neither has any data of the store.
+    @Test func `two nodes that have lost their data directories do not create a second store`() async throws {
         try await Fleet.run(3) { fleet in
             try fleet.start(0, 1, 2)
             for number in 0..<3 { try await fleet[number].waitForLeader() }
@@ -82,7 +82,7 @@ import Testing
         }
     }
 
-    @Test func `what makes no sense is refused before anything runs`() {
+    @Test func `the initializer rejects invalid addresses and store names`() {
         func service(_ address: String, _ addresses: [String], id: String? = "settings") throws -> StoreService {
             try StoreService(at: address, among: addresses, in: "nowhere", id: id)
         }
@@ -94,7 +94,7 @@ import Testing
         #expect(throws: Never.self) { try service("a:1", ["a:1", "b:1"]) }
     }
 
-    @Test func `a store takes nothing that is meant for another machine`() async throws {
+    @Test func `a store rejects commands and restarts that specify a different state machine`() async throws {
         try await Fleet.run(1) { fleet in
             func service(_ machine: String) throws -> StoreService {
                 try StoreService(
@@ -117,7 +117,7 @@ import Testing
         }
     }
 
-    @Test func `a node that can't run says why`() async throws {
+    @Test func `a node whose address is in use fails with an error that names the address`() async throws {
         try await Fleet.run(1) { fleet in
             try fleet.start(0)
             _ = try await fleet[0].node.address()
@@ -132,7 +132,7 @@ import Testing
         }
     }
 
-    @Test func `a directory or an address that would be misread is refused`() {
+    @Test func `a directory with a tilde and an address with a comma are rejected`() {
         #expect(throws: FlotillaError.self) { try StoreService(in: "~/data") }
         #expect(throws: FlotillaError.self) { try StoreService(at: "a:1", among: ["a:1", "b:1,c:1"], in: "data") }
     }

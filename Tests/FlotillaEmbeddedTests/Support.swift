@@ -9,7 +9,7 @@ import Logging
 import NIOCore
 import Synchronization
 
-/// What services have logged.
+/// Collects the log messages of the services under test.
 final class LoggedLines: Sendable {
     private let lines = Mutex<[String]>([])
 
@@ -35,7 +35,7 @@ struct LoggedLinesHandler: LogHandler {
     func log(event: LogEvent) { lines.add("\(event.message)") }
 }
 
-/// The same program on several machines, all of which are this one.
+/// Simulates an application that runs on several hosts, with one `StoreService` for each host in the test process.
 final class Fleet {
     let addresses: [String]
     let log = LoggedLines()
@@ -44,7 +44,7 @@ final class Fleet {
 
     private init(_ count: Int) throws { addresses = try FreePorts.find(count).map { "127.0.0.1:\($0)" } }
 
-    /// Runs a test with so many machines, none of which runs the program yet.
+    /// Runs a test with `count` simulated hosts, whose services are not started yet, and cleans up afterwards.
     static func run(_ count: Int, _ test: (Fleet) async throws -> Void) async throws {
         let fleet = try Fleet(count)
         let result: Result<Void, any Error>
@@ -91,18 +91,18 @@ extension StoreService {
         return String(buffer: item.value)
     }
 
-    /// The members that vote.
+    /// Returns the store's voters, sorted by name.
     func voters() async throws -> [ServerID] {
         try await keyValue.members(timeout: .seconds(20)).configuration.members.filter(\.isVoter).map(\.id).sorted()
     }
 
-    /// Whether the node has anything of the store.
+    /// Returns whether the node hosts no member of any cluster.
     func isEmpty() async throws -> Bool {
         try await client.overview(at: try await node.address()).servers.isEmpty
     }
 }
 
-/// Waits until something holds.
+/// Polls until a condition holds, and throws after 40 seconds.
 func eventually(_ what: String, _ holds: () async throws -> Bool) async throws {
     let deadline = ContinuousClock.now + .seconds(40)
     while try await !holds() {

@@ -4,9 +4,9 @@ import FlotillaWire
 import TestSupport
 import Testing
 
-/// Clusters that a program creates beside its store.
+/// Tests clusters that an application creates in addition to its store.
 @Suite(.serialized, .timeLimit(.minutes(3)), .realTime) struct TenantTests {
-    @Test func `each host watches a tree that one of them writes`() async throws {
+    @Test func `every host can watch a tree that one host writes to`() async throws {
         try await Fleet.run(3) { fleet in
             try fleet.start(0, 1, 2)
             for host in 0..<3 { try await fleet[host].waitForLeader() }
@@ -44,7 +44,7 @@ import Testing
         }
     }
 
-    @Test func `a tenant is created while a host is down, and that host gets its member`() async throws {
+    @Test func `a cluster can be created while a host is down, and that host gets its member later`() async throws {
         try await Fleet.run(3) { fleet in
             try fleet.start(0, 1, 2)
             for number in 0..<3 { try await fleet[number].waitForLeader() }
@@ -74,12 +74,13 @@ import Testing
                 #expect(members.voters.count == 3 && members.voters.contains { $0.nodeID == own })
             }
             #expect(try await fleet[2].get("a") == "1")
-            // The three old disks are not silent nodes.
+            // Creating a cluster must still work, so the three lost data directories must not count as unreachable
+            // nodes.
             _ = try await fleet[1].client.createLocks("locks", timeout: .seconds(30))
         }
     }
 
-    @Test func `nothing is created before the store is there`() async throws {
+    @Test func `creating a cluster fails with busy until the node's store exists`() async throws {
         try await Fleet.run(3) { fleet in
             try fleet.start(0)
             await #expect {

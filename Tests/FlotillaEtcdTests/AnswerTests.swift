@@ -36,7 +36,7 @@ struct AnswerTests {
             .map { try WatchResponse(serializedBytes: $0) }
     }
 
-    @Test func `half a revision waits for its rest`() throws {
+    @Test func `watch events are held back until their revision is complete`() throws {
         var events = WatchMessageBuilder(id: 7, WatchCreateRequest(), compactedRevision: 0)
         #expect(try add([(2, 0), (3, 0)], next: (3, 1), to: &events).map { $0.events.map(\.kv.modRevision) } == [[2]])
         #expect(try add([(3, 1)], next: (3, 2), to: &events).isEmpty)
@@ -53,7 +53,7 @@ struct AnswerTests {
     }
 
     @Test(arguments: [0, 1, 127, 128, 16_383, 16_384, Int64.max, -1, .min])
-    func `answers have the bytes that the generated types write`(number: Int64) throws {
+    func `AnswerWriter produces the same bytes as the generated protobuf types`(number: Int64) throws {
         var stored = item("k", revision: number, bytes: Int(number & 0xffff))
         stored.lifetime = .lease(Tree.Lease(id: number))
         let pair = Pair.with {
@@ -113,7 +113,7 @@ struct AnswerTests {
         }
     }
 
-    @Test func `a sorted range with a limit keeps only the best of its pages`() throws {
+    @Test func `a sorted range with a limit keeps only the top items of its pages in memory`() throws {
         var read = Tree.Read(Tree.KeyRange(prefix: []), limit: 3)
         read.order = Tree.Order(by: .revision, isDescending: true)
         var pairs = RangePairs(for: read)

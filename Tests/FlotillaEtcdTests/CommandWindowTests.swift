@@ -24,7 +24,7 @@ struct CommandWindowTests {
     }
 
     @Test(arguments: [(1, 1_024), (4_096, 512), (1 << 20, 256)])
-    func `commands wait in order when their places are taken`(bytes: Int, fitting: Int) {
+    func `commands wait in order while the command window is full`(bytes: Int, fitting: Int) {
         let window = CommandWindow<Command>(on: EmbeddedEventLoop())
         let commands = (0..<fitting + 2).map { _ in Command(in: window, bytes: bytes) }
         #expect(commands.suffix(3).map(\.isOpen) == [true, false, false])
@@ -32,7 +32,7 @@ struct CommandWindowTests {
         #expect(commands.suffix(3).map(\.isOpen) == [true, true, false])
     }
 
-    @Test func `a command that is cancelled or has waited too long fails, and takes no place`() {
+    @Test func `a waiting command that is cancelled or times out fails without being sent`() {
         let loop = EmbeddedEventLoop()
         let window = CommandWindow<Command>(on: loop)
         let open = (0..<1_024).map { _ in Command(in: window) }

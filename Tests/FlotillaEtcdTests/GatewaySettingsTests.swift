@@ -13,7 +13,7 @@ struct GatewaySettingsTests {
         }
     }
 
-    @Test func `each store has its port and its URL`() throws {
+    @Test func `the options determine the port and the advertised URL of each store`() throws {
         #expect(try ports("") == ["etcd http://127.0.0.1:2379"])
         #expect(try ports("", ["FLOTILLA_STORE": "a=[::1]:1, b=h:2"]) == ["a http://[::1]:1", "b http://h:2"])
         #expect(
@@ -49,7 +49,7 @@ struct GatewaySettingsTests {
         ("--name a --members a=http://h:1 --advertise-client-url http://h:2", "advertise-client-url"),
         ("--store-by-certificate --certs-dir d --store a=h:1", "store-by-certificate"),
     ])
-    func `a bad setting is refused by its name`(line: String, name: String) {
+    func `an invalid setting is rejected with an error that names the setting`(line: String, name: String) {
         let error = #expect(throws: ServiceSettingError.self) { try ports(line) }
         #expect(error?.description.hasPrefix("\(name): ") == true)
     }

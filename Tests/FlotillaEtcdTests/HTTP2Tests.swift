@@ -10,7 +10,8 @@ struct HTTP2Tests {
         [0, UInt8(payload.count >> 8), UInt8(payload.count & 255), kind, flags, 0, 0, 0, stream] + payload
     }
 
-    /// Reads byte by byte.
+    /// Feeds the connection preface and the frames to an `HTTP2Reader` one byte at a time, and returns the parsed
+    /// frames.
     private func read(_ frames: [[UInt8]]) throws -> [HTTP2Frame] {
         var (reader, found) = (HTTP2Reader(), [HTTP2Frame]())
         for byte in Array("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".utf8) + frames.joined() {
@@ -20,7 +21,7 @@ struct HTTP2Tests {
         return found
     }
 
-    @Test func `padding, priority, continuation and unknown frames are read past`() throws {
+    @Test func `the reader skips padding, priority fields and unknown frames, and joins continuations`() throws {
         let found = try read([
             Self.frame(4, 0, 0, [0, 4, 0, 0, 1, 0, 0, 1, 0, 0, 0, 0, 0, 99, 1, 2, 3, 4]),
             Self.frame(1, 8 | 32, 3, [2, 0, 0, 0, 0, 9, 0x83, 0, 0]), Self.frame(9, 4, 3, [0x84]),
@@ -63,7 +64,7 @@ struct HTTP2Tests {
         streams.send(stream)
     }
 
-    /// The data of the next flush, by streams.
+    /// Flushes the streams' pending frames, and returns the DATA payloads by stream ID.
     private func flush(_ streams: inout GRPCStreams) -> [StreamID: Encoded] {
         streams.writeWaiting()
         var (all, data) = (ByteBuffer(), [StreamID: Encoded]())
@@ -77,7 +78,7 @@ struct HTTP2Tests {
         return data
     }
 
-    @Test func `an answer keeps to both windows, also to one that shrinks`() throws {
+    @Test func `a response respects the stream and connection windows, even if a window shrinks`() throws {
         var (streams, received) = (GRPCStreams(), Encoded())
         func total() -> Int {
             received += flush(&streams)[1] ?? []
@@ -99,7 +100,7 @@ struct HTTP2Tests {
     }
 
     @Test(arguments: [false, true])
-    func `only a watch whose own window stays closed is frozen`(isSocketFull: Bool) throws {
+    func `only a watch stream whose own send window stays exhausted counts as frozen`(isSocketFull: Bool) throws {
         var streams = GRPCStreams()
         try streams.setStreamWindow(to: 10)
         let head = try CallHead(
@@ -120,7 +121,7 @@ struct HTTP2Tests {
         #expect(streams.checkForFrozenStreams().map(\.id) == (isSocketFull ? [] : [frozen]))
     }
 
-    @Test func `behind a full socket a short answer passes a long one, and a cancelled one is not sent`() throws {
+    @Test func `after a full socket, a short response overtakes a long one, and a cancelled one is not sent`() throws {
         var streams = GRPCStreams()
         try streams.setStreamWindow(to: 1 << 30)
         try streams.widen(0, by: 1 << 30)

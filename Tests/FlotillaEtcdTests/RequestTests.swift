@@ -24,31 +24,31 @@ struct RequestTests {
         ("{]", "the body is not JSON"),
         (String(repeating: "[", count: 33), "the request has more than 32 levels"),
     ])
-    func `an error in JSON names its field`(json: String, start: String) {
+    func `the error for an invalid JSON request names the invalid field`(json: String, start: String) {
         let error = #expect(throws: EtcdError.self) { try Tree.Transaction(transaction(json), room: 128) }
         #expect(error?.code == .invalidArgument && error?.message.hasPrefix(start) == true, "\(error?.message ?? "")")
     }
 
-    @Test func `unknown fields and nulls are ignored, and the last of two wins`() throws {
+    @Test func `unknown JSON fields and nulls are ignored, and the last of two duplicate fields wins`() throws {
         let request = try transaction(
             #"{"x":{"y":[1]},"success":null,"compare":[{"key":"YQ==","key":"Yg==","z":true}]}"#)
         #expect(request == .with { $0.compare = [.with { $0.key = Data("b".utf8) }] })
     }
 
     @Test(arguments: ["+/8=", "-_8", #"\u002B\/8\u003d"#, #"+/\r\n8=\u000a"#])
-    func `base64 may have escapes and line breaks`(text: String) throws {
+    func `base64 in JSON may contain escapes and line breaks`(text: String) throws {
         let request = try transaction(#"{"x":"\\n\u0022\u005c\"\u20ac","compare":[{"k\u0065y":"\#(text)"}]}"#)
         #expect(request.compare.map(\.key) == [Data([0xfb, 0xff])])
     }
 
-    @Test func `a body is split between its objects, and not in a string`() throws {
+    @Test func `a JSON body is split between its top-level objects, and never inside a string`() throws {
         let objects = [#"{"a":"}\"{\\"}"#, #" {"b":[{}]}"#].map { Array($0.utf8) }
         #expect(try JSONRequest.split(objects[0] + objects[1] + [10]) == objects)
         #expect(throws: EtcdError.self) { try JSONRequest.split(Array(String(repeating: "{}", count: 10_001).utf8)) }
         #expect(try JSONRequest.split([]) == [Array("{}".utf8)])
     }
 
-    @Test func `protobuf that is too deep or too long is refused`() throws {
+    @Test func `a protobuf request that is too deeply nested or too large is rejected`() throws {
         let deep = (0..<20).reduce(TxnRequest()) { inner, _ in .with { $0.success = [.with { $0.requestTxn = inner }] }
         }
         #expect(throws: RequestLimits.tooDeep) { try TxnRequest(request: deep.encoded()) }
@@ -60,7 +60,7 @@ struct RequestTests {
         #expect(try TxnRequest(bounded: long.encoded()) == long)
     }
 
-    @Test func `gRPC messages may come byte by byte, and a long one is refused by its prefix`() throws {
+    @Test func `gRPC messages can arrive byte by byte, and an oversized one is rejected from its prefix`() throws {
         var (partial, messages) = (ByteBuffer(), [Encoded]())
         for byte in ByteBuffer(grpcMessages: [[1, 2], [], [3]]).readableBytesView {
             partial.writeInteger(byte)
@@ -82,7 +82,7 @@ struct RequestTests {
         #expect(try decoder.decodeHeaders(from: &block)["grpc-message"] == ["a%0D%0A%25%C3%BC" + more])
     }
 
-    @Test func `the calls of a store share a limit, and return their part`() throws {
+    @Test func `the calls of a store share one memory limit, and free their reservations when released`() throws {
         let meter = StoreMeter(bufferLimit: 10_000, in: GatewayMemory(limit: nil))
         let first = try Reservation(of: meter)
         try withExtendedLifetime(Reservation(of: meter)) {
@@ -92,7 +92,7 @@ struct RequestTests {
         try first.add(5_000)
     }
 
-    @Test func `all stores share the gateway's memory, and a busy one can't block a quiet one`() throws {
+    @Test func `all stores share the gateway's memory, and a busy store cannot block an idle store`() throws {
         let memory = GatewayMemory(limit: 96 << 20)
         let calls = try (0..<2).map { _ in try Reservation(of: StoreMeter(bufferLimit: 1 << 30, in: memory)) }
         try calls[0].add((15 << 20) - 2 * Reservation.callBytes)

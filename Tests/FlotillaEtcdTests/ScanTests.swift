@@ -5,7 +5,7 @@ import Testing
 @testable import FlotillaEtcd
 
 struct ScanTests {
-    @Test func `each query that may scan needs a turn`() {
+    @Test func `queries that may examine many keys are classified as scans`() {
         let (key, range) = (Tree.KeyRange(Tree.Key("a")), Tree.KeyRange(prefix: [1]))
         let queries: [Tree.Query] = [
             .revision, .page(Tree.Read(key)), .page(Tree.Read(range)),
@@ -15,7 +15,7 @@ struct ScanTests {
         #expect(queries.map(\.mayScan) == [false, false, true, true, true])
     }
 
-    @Test func `a write of Kubernetes is no scan, and a write with a range is one`() {
+    @Test func `a Kubernetes-style write is not a scan, but a write that reads a key range is`() {
         let key = Tree.KeyRange(Tree.Key("a"))
         let commands = [key, Tree.KeyRange(prefix: [1])].map { range in
             let reads: [Tree.Operation] = [.read(Tree.Read(range, .count)), .read(Tree.Read(range))]

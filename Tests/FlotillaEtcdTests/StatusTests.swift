@@ -9,7 +9,7 @@ import Testing
 struct StatusTests {
     private let start = NIODeadline.uptimeNanoseconds(1)
 
-    @Test func `a restored store lists no gateway of its source`() {
+    @Test func `a restored store's member list omits the gateways of the source store`() {
         let clusters: KeyValuePairs<String, UInt64> = ["old source": 0, "source": 1, "other": 2, "old other": 0]
         let announced: [AnnouncedGateway] = clusters.enumerated().map { number, entry in
             (SessionID(UInt64(number + 1)), .with { ($0.name, $0.clusterID) = entry })
@@ -19,7 +19,7 @@ struct StatusTests {
         #expect(list.gateways(announced: announced).map(\.name) == ["old other", "other", "own"])
     }
 
-    @Test func `a leader's answer counts for a second, and its silence until it answers`() {
+    @Test func `a successful leader probe is valid for one second, and a failed probe until the next success`() {
         var record = LeaderRecord()
         record.note(hasAnswered: true, at: start)
         #expect([0, 1].map { record.hasLeader(at: start + .seconds($0)) } == [true, nil])
@@ -30,7 +30,7 @@ struct StatusTests {
         #expect(record.hasLeader(at: start + .seconds(9)) == false)
     }
 
-    @Test func `a refusal of the nodes raises the alarm for a while`() {
+    @Test func `a write that a node rejects for lack of space raises NOSPACE for ten seconds`() {
         let alarm = SpaceAlarm()
         alarm.noteRefusalOfNodes(at: start)
         #expect([9, 10].map { alarm.isOn(treeIsFull: false, at: start + .seconds($0)) } == [true, false])
@@ -38,7 +38,7 @@ struct StatusTests {
         #expect([true, false].map { alarm.isOn(treeIsFull: $0, at: start) } == [true, false])
     }
 
-    @Test func `a call that its client gives up late counts as expired, unless it may wait`() throws {
+    @Test func `a call cancelled after a long wait counts as deadlineExceeded, unless it is a lock wait`() throws {
         func code(_ name: String, _ timeout: String?, after milliseconds: Int64) throws -> EtcdError.Code {
             try CallHead(
                 .at(grpcPath: name), timeout: timeout, needsLeader: false, authority: "",

@@ -6,7 +6,7 @@ import NIOCore
 import TestSupport
 import Testing
 
-/// One worker of a client has a long job while another one does thousands of short ones.
+/// Tests a client in which one worker holds a long job while another worker processes thousands of short jobs.
 @Suite(.serialized, .timeLimit(.minutes(4)), .realTime) struct BusyWorkerTests {
     private func add(_ count: Int, _ text: String, to jobs: ClusterClient<Queue>) async throws {
         try await withThrowingTaskGroup(of: Void.self) { group in
@@ -19,7 +19,7 @@ import Testing
         }
     }
 
-    @Test func `a worker with a long job gets what another has left to it`() async throws {
+    @Test func `a worker with a long job receives the remaining message after the other worker stops`() async throws {
         try await withNodes(1) { nodes in
             let client = try await FlotillaClient.connect(to: [nodes[0].store.node.address])
             let name = try ClusterName("jobs")

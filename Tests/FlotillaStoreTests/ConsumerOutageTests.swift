@@ -9,15 +9,15 @@ import Testing
 
 @testable import FlotillaClient
 
-/// The queue's only node is down for longer than a command may take, while a client and its workers go on.
+/// Tests queue consumers that keep running while the queue's only node is down for longer than the client's timeout.
 @Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct ConsumerOutageTests {
-    /// Keeps a worker and its task between the parts of a test.
+    /// Holds a consumer and its task across the phases of a test.
     private final class Kept: Sendable {
         let worker = Mutex<QueueConsumer?>(nil)
         let loop = Mutex<Task<Void, Never>?>(nil)
     }
 
-    /// Runs a queue on one node, which is down during `during`.
+    /// Starts a queue on one node, and runs the three closures in order. The node is stopped while `during` runs.
     private func withOutage(
         before: (FlotillaClient, ClusterClient<Queue>) async throws -> Void,
         during: (ClusterClient<Queue>) async throws -> Void, after: (ClusterClient<Queue>) async throws -> Void
@@ -37,21 +37,22 @@ import Testing
         try await node.stop()
         try await during(jobs)
         let again = try await startNode(1, in: directory, listen: address)
-        // The node leads again, and the client has found it.
+        // Wait until the restarted node is the leader again and the client has reconnected.
         _ = try await jobs.query(.status, timeout: .seconds(20))
         try await after(jobs)
         await client.shutdown()
         try await again.stop()
     }
 
-    /// Waits until earlier commands of the client have failed, since the queue is down.
+    /// Waits for `count` client timeouts while the queue is down, so that the client's earlier commands have failed.
     private func outlast(_ count: Int, commandsOf jobs: ClusterClient<Queue>) async {
         for _ in 0..<count {
             #expect(await code { _ = try await jobs.query(.status) } == .unreachable)
         }
     }
 
-    /// Settles all messages, and starts again after an error, as user code often does.
+    /// Starts a worker task that settles every message, and restarts its consumer after an error, as application code
+    /// often does.
     private func work(
         _ seen: AsyncStream<String>.Continuation, _ begin: @escaping @Sendable () async throws -> QueueConsumer
     ) -> Task<Void, Never> {
@@ -64,7 +65,7 @@ import Testing
                         try await consumer.settle([delivery.id])
                     }
                 } catch {}
-                // The worker's own back-off. If the task is cancelled, the pause just ends early.
+                // Back off before the restart. The error can be ignored, because cancellation only shortens the pause.
                 try? await Task.sleep(for: .milliseconds(100))
             }
         }
@@ -78,7 +79,7 @@ import Testing
         return worker
     }
 
-    @Test func `a job whose worker ended while the queue was away is given to the next`() async throws {
+    @Test func `a job whose consumer was released during an outage is delivered to the next consumer`() async throws {
         let kept = Kept()
         let (seen, noted) = AsyncStream<String>.makeStream()
         try await withOutage { _, jobs in
@@ -86,7 +87,7 @@ import Testing
             let taken = try await receiveJob(jobs)
             kept.worker.withLock { $0 = taken }
         } during: { jobs in
-            // The worker's task has ended with an error, and nothing refers to the worker any more.
+            // Release the consumer, as if the worker's task had failed with an error.
             kept.worker.withLock { $0 = nil }
             await outlast(2, commandsOf: jobs)
         } after: { jobs in
@@ -96,7 +97,7 @@ import Testing
         }
     }
 
-    @Test func `a worker that could not subscribe in its new session goes on when the queue is back`()
+    @Test func `a consumer that could not subscribe in its new session resumes after the outage`()
         async throws
     {
         let kept = Kept()
@@ -104,7 +105,7 @@ import Testing
         try await withOutage { client, jobs in
             let consumer = try await jobs.consume(prefetch: 10)
             kept.worker.withLock { $0 = consumer }
-            // As if the client was cut off for longer than the lease: its session ends, and it opens another.
+            // Replace the session, as if the client had been partitioned for longer than its lease.
             try await changeSession(of: client, with: jobs)
         } during: { jobs in
             guard let consumer = kept.worker.withLock({ $0 }) else { return }

@@ -8,7 +8,8 @@ import Testing
 
 @testable import FlotillaClient
 
-/// The session of a client with consumers ends, as when the client was cut off or suspended for longer than the lease.
+/// Tests queue consumers whose client's session expires, as when the client is partitioned or suspended for longer than
+/// the lease.
 @Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct ConsumerSessionTests {
     private func withQueue(_ body: (FlotillaClient, ClusterClient<Queue>) async throws -> Void) async throws {
         try await withNodes(1) { nodes in
@@ -20,7 +21,7 @@ import Testing
         }
     }
 
-    @Test func `a consumer that has stopped takes nothing in the next session either`() async throws {
+    @Test func `a stopped consumer is not subscribed again in the next session`() async throws {
         try await withQueue { client, jobs in
             let stopped = try await jobs.consume(prefetch: 10)
             let loop = Task { for try await _ in stopped {} }
@@ -46,7 +47,7 @@ import Testing
             _ = try await jobs.process(.enqueue(ByteBuffer(string: "job")))
             let taken = try await next(quick, within: .seconds(10))
             #expect(taken?.count == 1)
-            // The worker is still busy with the message, and has not settled it.
+            // The consumer `quick` has not settled the message, so `slow` must not receive it.
             let again = try await next(slow, within: .seconds(2))
             #expect(again == nil, "delivery \(again?.count ?? 0) of the same message is with two workers")
             try await quick.settle([taken?.id ?? 0])

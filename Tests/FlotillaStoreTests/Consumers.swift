@@ -5,14 +5,14 @@ import Testing
 
 @testable import FlotillaClient
 
-/// The next message of a consumer; `nil` if none comes in time.
+/// Waits for a consumer's next message, and returns `nil` if none arrives within `time`.
 func next(_ consumer: QueueConsumer, within time: Duration) async throws -> Queue.Delivery? {
     let taking = Task {
         var iterator = consumer.makeAsyncIterator()
         return try await iterator.next()
     }
     let limit = Task {
-        // The time limit: no state is waited for.
+        // This sleep is the timeout for the message.
         try await Task.sleep(for: time)
         taking.cancel()
     }
@@ -20,7 +20,7 @@ func next(_ consumer: QueueConsumer, within time: Duration) async throws -> Queu
     return try await taking.value
 }
 
-/// Has the cluster end the client's session, and the client open another.
+/// Closes the client's session on the cluster, as if it had expired, and makes the client open a new session.
 func changeSession(of client: FlotillaClient, with jobs: ClusterClient<Queue>) async throws {
     let name = jobs.name
     let response: ClientResponse = try await client.onLoop { core, complete in
@@ -33,6 +33,6 @@ func changeSession(of client: FlotillaClient, with jobs: ClusterClient<Queue>) a
             complete: complete)
     }
     #expect(response == .done)
-    // This command changes nothing, but its answer says that the session has ended.
+    // Send a command without effect. Its rejection tells the client that the session has expired.
     _ = try await jobs.process(.drop([]))
 }

@@ -7,9 +7,10 @@ import NIOCore
 import TestSupport
 import Testing
 
-/// A worker gives a message back, and another worker of the same client takes it before the first has its answer.
+/// Tests a message that one consumer gives back, and that another consumer of the same client receives before the first
+/// consumer gets its reply.
 @Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct GiveBackTests {
-    /// Runs tasks a moment late, as a busy host does.
+    /// A task executor that delays every job by 300 ms, to simulate an overloaded host.
     private final class LateExecutor: TaskExecutor {
         func enqueue(_ job: consuming ExecutorJob) {
             let job = UnownedJob(job)

@@ -7,23 +7,24 @@ import NIOCore
 import TestSupport
 import Testing
 
-/// Members that are added, removed and asked, on nodes in this process.
+/// Tests adding, removing and querying members, with real nodes in the test process.
 @Suite(.timeLimit(.minutes(2)), .realTime) struct MemberTests {
-    /// Has all nodes join the store of the first one.
+    /// Joins all other nodes to the store of the first node.
     private func join(_ nodes: [StoreNode]) async throws {
         for node in nodes[1...] { try await node.store.join(nodes[0].store.node.address, timeout: .seconds(30)) }
-        // A command after the last change of members: the next change is permitted once it is applied.
+        // Apply a command, which ensures that the last membership change is committed, so that the next change is
+        // permitted.
         let values = nodes[0].store.client.cluster(nodes[0].store.id, of: KeyValue.self)
         _ = try await values.process(put("joined"), timeout: .seconds(20))
     }
 
-    /// The state that a node reports for its server of a store; `nil` if it has none.
+    /// Returns the state that a node reports for its member of the store, or `nil` if the node has no such member.
     private func state(of node: StoreNode) async throws -> String? {
         try await node.store.client.overview(at: node.store.node.address).servers
             .first { $0.id == node.store.server }?.state
     }
 
-    /// Whether a new member has the entry that added it, as far as the leader knows.
+    /// Returns whether the leader has replicated to a new member the log entry that added the member.
     private func has(_ added: MemberChanged, _ values: ClusterClient<KeyValue>) async throws -> Bool {
         let list = try await values.members(timeout: .seconds(20))
         return zip(list.configuration.members, list.matched).contains { $0.uid == added.member && $1 >= added.index }
@@ -40,7 +41,7 @@ import Testing
             let absent = try await values.process(
                 put("b"), replyFrom: .member(other.node.name), timeout: .seconds(20))
             #expect(absent.server == leader.server && absent.reply == .stored)
-            // This client has no home node.
+            // This client has no home node, so `.local` falls back to the leader.
             #expect(try await values.process(put("c"), replyFrom: .local).server == leader.server)
             var configuration = ClientConfiguration()
             configuration.home = other.node.name
@@ -48,13 +49,13 @@ import Testing
             let atHome = client.cluster(node.id, of: KeyValue.self)
             #expect(
                 try await atHome.process(put("d"), replyFrom: .local, timeout: .seconds(20)).server == leader.server)
-            // A member without a vote answers if it is named, but not as the local member.
+            // A non-voter confirms a command if `.member` names it, but is not used for `.local`.
             try await other.stop()
             try await other.client.deleteServer(other.server)
             try await node.client.introduce(
                 node.node.name, to: other.node.name, at: other.node.address, timeout: .seconds(20))
             let added = try await values.addMember(on: other.node.name, role: .nonVoter, timeout: .seconds(20))
-            // The leader has its server made only after that.
+            // Wait for the new member to exist, because the leader creates it only after `addMember` has returned.
             while try await !has(added, values) { try await Task.sleep(for: .milliseconds(10)) }
             #expect(
                 try await atHome.process(put("e"), replyFrom: .local, timeout: .seconds(20)).server == leader.server)
@@ -65,7 +66,7 @@ import Testing
         }
     }
 
-    @Test func `members leave and are stopped or deleted, and again without harm`() async throws {
+    @Test func `leaveAndStop and leaveAndDelete remove a member, and are safe to repeat`() async throws {
         try await withNodes(3) { nodes in
             try await join(nodes)
             let client = nodes[0].store.client
@@ -85,7 +86,7 @@ import Testing
         }
     }
 
-    @Test func `a member that has left and whose node is gone may still run, and the caller is told`() async throws {
+    @Test func `leaveAndStop reports an unknown outcome if the removed member's node is down`() async throws {
         try await withNodes(3) { nodes in
             try await join(nodes)
             let client = nodes[0].store.client
@@ -100,7 +101,7 @@ import Testing
         }
     }
 
-    @Test func `a member shows its log and its machine`() async throws {
+    @Test func `a node's overview shows a member's log index and state machine metrics`() async throws {
         try await withNodes(1) { nodes in
             let store = nodes[0].store
             let values = store.client.cluster(store.id, of: KeyValue.self)
@@ -112,7 +113,7 @@ import Testing
         }
     }
 
-    @Test func `servers with identities of one's own make a cluster`() async throws {
+    @Test func `members that are started with chosen IDs form a cluster after an election is triggered`() async throws {
         try await withNodes(2) { nodes in
             let (client, names) = (nodes[0].store.client, nodes.map(\.store.node.name))
             try await client.introduce(names[0], to: names[1], at: nodes[1].store.node.address, timeout: .seconds(20))
@@ -125,7 +126,8 @@ import Testing
                     try await client.startServer(
                         on: node, of: cluster, named: name, machine: "counter", members: members, timeout: .seconds(20))
                 } catch let error as FlotillaError {
-                    // The others start a missing member too, and may have been faster.
+                    // `alreadyStarted` is acceptable, because a running member also starts missing members and may have
+                    // been faster.
                     #expect(error.code == .alreadyStarted && node != names[0])
                 }
             }

@@ -6,7 +6,7 @@ import FlotillaWire
 import TestSupport
 import Testing
 
-/// Calls that name the nodes of a cluster's members.
+/// Tests calls that select a cluster's members by node name.
 @Suite(.timeLimit(.minutes(2)), .realTime) struct NamedMemberTests {
     private static let patience = Duration.seconds(20)
 
@@ -18,7 +18,7 @@ import Testing
         }
     }
 
-    @Test func `servers are started from a plan, and each can be asked`() async throws {
+    @Test func `members can be started from a ClusterPlan, and each member can be queried by its node`() async throws {
         try await withFleet { client, names in
             let plan = ClusterPlan(try ClusterName("visits"), machine: "counter", nodes: Array(names[..<2]))
             for name in names[..<2] { try await client.startServer(on: name, of: plan, timeout: Self.patience) }
@@ -37,7 +37,7 @@ import Testing
         }
     }
 
-    @Test func `a list of members is set in one call`() async throws {
+    @Test func `setMembers replaces a cluster's members, even if it is repeated or called concurrently`() async throws {
         try await withFleet { client, names in
             let name = try ClusterName("visits")
             _ = try await client.startCluster(name, machine: "counter", nodes: [names[0]], timeout: Self.patience)

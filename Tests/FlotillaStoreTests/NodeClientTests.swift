@@ -11,11 +11,11 @@ import NIOCore
 import TestSupport
 import Testing
 
-/// A node and its client in one process.
+/// Tests `FlotillaNode.makeClient`, which connects a client to a node in the same process.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct NodeClientTests {
-    @Test func `a node gives its process a client, without anybody knowing a port`() async throws {
+    @Test func `makeClient returns a connected client without the caller knowing the node's port`() async throws {
         let directory = NSTemporaryDirectory() + "flotilla-own-" + UUID().uuidString
-        // The run of the tests fails where something is left behind.
+        // Remove the directory, because the test run fails if it leaves temporary files behind.
         defer { try? FileManager.default.removeItem(atPath: directory) }
         var logger = Logger(label: "n1")
         logger.logLevel = .error
@@ -23,7 +23,7 @@ import Testing
             configuration: NodeConfiguration(
                 name: try NodeName("n1"), listen: NodeAddress(host: "127.0.0.1", port: 0), dataDirectory: directory),
             machines: .shipped, logger: logger)
-        // The call waits for the node, which is not running yet.
+        // Call `makeClient` before the node runs, to check that the call waits for the node.
         let connecting = Task { try await node.makeClient() }
         let running = Task { try await node.run() }
         let client = try await connecting.value
@@ -50,8 +50,8 @@ import Testing
         return FlotillaNode(configuration: configuration, machines: .shipped, logger: logger)
     }
 
-    /// While a fleet changes to encrypted connections, its nodes get their certificates one after the other.
-    @Test func `with a node that takes both kinds of connections, its client reaches nodes without certificates`()
+    /// While a fleet migrates to TLS, its nodes get their certificates one at a time.
+    @Test func `the client of a node with optional TLS also reaches nodes without certificates`()
         async throws
     {
         let directory = NSTemporaryDirectory() + "flotilla-mixed-" + UUID().uuidString

@@ -6,7 +6,7 @@ import FlotillaWire
 import TestSupport
 import Testing
 
-/// Clusters that the client of a store creates beside it.
+/// Tests clusters that a store's client creates in addition to the store.
 @Suite(.timeLimit(.minutes(2)), .realTime) struct OtherClustersTests {
     @Test func `the nodes of a store share the clusters that their clients create`() async throws {
         try await withNodes(3) { nodes in

@@ -7,10 +7,11 @@ import Testing
 
 @testable import FlotillaClient
 
-/// A worker still has a message from a session that has ended, while another worker of the same client has it from the
-/// next session.
+/// Tests a consumer that still holds a message from an expired session, after another consumer of the same client has
+/// received the message again in the next session.
 @Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct QueueLateWorkerTests {
-    /// Runs a test in which the second worker has a message that the first has not released yet.
+    /// Runs a test in which the consumer `second` holds a redelivered message that `first` received in an earlier
+    /// session and has not released.
     private func withOvertaken(
         _ body: (
             _ first: QueueConsumer, _ second: QueueConsumer, _ third: QueueConsumer, _ job: UInt64,
@@ -27,7 +28,7 @@ import Testing
             let third = try await jobs.consume(prefetch: 10)
             _ = try await jobs.process(.enqueue(ByteBuffer(string: "job")))
             let taken = try #require(try await next(first, within: .seconds(10)))
-            // As if the client was cut off for longer than the lease.
+            // Replace the session, as if the client had been partitioned for longer than its lease.
             try await changeSession(of: client, with: jobs)
             #expect(try await next(second, within: .seconds(10))?.count == 2)
             try await body(first, second, third, taken.id, jobs)
@@ -36,7 +37,7 @@ import Testing
         }
     }
 
-    @Test func `a worker that gives a message back late does not take it from another`() async throws {
+    @Test func `a late giveBack does not take a message from the consumer that now holds it`() async throws {
         try await withOvertaken { first, second, third, job, _ in
             #expect(try await first.giveBack([job]) == 0)
             let again = try await next(third, within: .seconds(2))
@@ -45,7 +46,7 @@ import Testing
         }
     }
 
-    @Test func `a worker that rejects a message late makes no dead letter of what another has`() async throws {
+    @Test func `a late reject does not make a dead letter of a message that another consumer now holds`() async throws {
         try await withOvertaken { first, second, _, job, jobs in
             #expect(try await first.reject([job]) == 0)
             #expect(try await second.settle([job]) == 1, "it was done, and is a dead letter")

@@ -6,9 +6,10 @@ import NIOCore
 import TestSupport
 import Testing
 
-/// When a consumer is released without being stopped, its unsettled messages go to others.
+/// Tests that the unsettled messages of a consumer are redelivered if the consumer is released without a call to
+/// `stop`.
 @Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct ReleasedConsumerTests {
-    /// Takes a job and fails, as user code may.
+    /// Receives one job, and returns without settling the job or stopping the consumer, like failing application code.
     private func fail(_ jobs: ClusterClient<Queue>) async throws {
         let consumer = try await jobs.consume(prefetch: 10)
         for try await delivery in consumer {
@@ -17,7 +18,7 @@ import Testing
         }
     }
 
-    @Test func `a job goes to another process when its worker is released`() async throws {
+    @Test func `a job is redelivered to another client when its consumer is released`() async throws {
         try await withNodes(1) { nodes in
             let client = try await FlotillaClient.connect(to: [nodes[0].store.node.address])
             let other = try await FlotillaClient.connect(to: [nodes[0].store.node.address])
@@ -26,7 +27,7 @@ import Testing
             let jobs = client.cluster(name, of: Queue.self)
             _ = try await jobs.process(.enqueue(ByteBuffer(string: "job")))
             try await fail(jobs)
-            // The first process goes on without a worker.
+            // The first client stays connected, but has no consumer any more.
             let elsewhere = try await other.cluster(name, of: Queue.self).consume(prefetch: 10)
             let job = try await next(elsewhere, within: .seconds(5))
             let answer = try await jobs.query(.status)

@@ -9,7 +9,7 @@ import NIOCore
 import TestSupport
 import Testing
 
-/// Other calls about single servers and members, over a socket.
+/// Tests calls that read from or control individual members, against a real node.
 @Suite(.timeLimit(.minutes(2)), .realTime) struct ServerControlTests {
     private func withNode(_ body: (StoreNode, ClusterClient<Counter>) async throws -> Void) async throws {
         let directory = NSTemporaryDirectory() + "flotilla-control-" + UUID().uuidString
@@ -29,7 +29,7 @@ import Testing
         try result.get()
     }
 
-    @Test func `answers have their index, and wait for a given entry`() async throws {
+    @Test func `query results include their log index, and calls can wait for a given log entry`() async throws {
         try await withNode { _, counter in
             let added = try await counter.process(Counter.Command(amount: 5))
             let read = try await counter.ask(Nothing(), consistency: .local, after: AppliedEntry(index: added.index))
@@ -47,7 +47,7 @@ import Testing
         }
     }
 
-    @Test func `entries of the log are read`() async throws {
+    @Test func `a client can read entries from a member's Raft log`() async throws {
         try await withNode { _, counter in
             let added = try await counter.process(Counter.Command(amount: 5))
             let entry = try #require(try await counter.entry(at: added.index))
@@ -56,7 +56,7 @@ import Testing
         }
     }
 
-    @Test func `low priority goes through a pipeline like any other`() async throws {
+    @Test func `low-priority commands in a pipeline are all applied, in their order of submission`() async throws {
         try await withNode { _, counter in
             let (notified, continuation) = AsyncStream.makeStream(of: UInt64.self)
             let pipeline = counter.pipeline { batch in

@@ -7,7 +7,7 @@ import Synchronization
 import TestSupport
 import Testing
 
-/// Several consumers of one client, some of which stop or are released.
+/// Tests several queue consumers of one client, some of which are stopped or released.
 @Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct SharedConsumerTests {
     private final class Seen: Sendable {
         private let value = Mutex<[Queue.Delivery]>([])
@@ -28,7 +28,7 @@ import Testing
         }
     }
 
-    /// Settles the messages of a consumer until the queue has only dead letters left.
+    /// Settles a consumer's messages until the queue has no ready or held messages, and returns the deliveries.
     private func work(_ consumer: QueueConsumer, _ jobs: ClusterClient<Queue>) async throws -> [Queue.Delivery] {
         let seen = Seen()
         let loop = Task {
@@ -40,15 +40,16 @@ import Testing
         while true {
             guard case .status(let status) = try await jobs.query(.status) else { break }
             if status.ready == 0, status.held == 0 { break }
-            // A queue does not report that it is empty, so the test asks it again.
+            // Poll, because a queue sends no event when it becomes empty.
             try await Task.sleep(for: .milliseconds(10))
         }
         loop.cancel()
         return seen.all
     }
 
-    /// If the worker's task is cancelled instead, its messages are given back when it is released.
-    @Test(arguments: [false, true]) func `what a worker has not done is done once by another`(
+    /// With `isCancelled`, `stop` runs in a cancelled task and throws, but the consumer's message must still be given
+    /// back.
+    @Test(arguments: [false, true]) func `a stopped consumer's unsettled message is delivered once to another consumer`(
         isCancelled: Bool
     ) async throws {
         try await withQueue { _, jobs, _ in
@@ -74,7 +75,7 @@ import Testing
         }
     }
 
-    @Test func `two workers do each message once`() async throws {
+    @Test func `two consumers together process each message exactly once`() async throws {
         try await withQueue { _, jobs, _ in
             let (one, other) = (try await jobs.consume(prefetch: 4), try await jobs.consume(prefetch: 4))
             for number in 1...50 { _ = try await jobs.process(.enqueue(ByteBuffer(string: "job \(number)"))) }
@@ -84,7 +85,7 @@ import Testing
         }
     }
 
-    @Test func `a dead letter is given to nobody`() async throws {
+    @Test func `a dead letter is not delivered to any consumer`() async throws {
         try await withQueue { _, jobs, _ in
             let busy = try await jobs.consume(prefetch: 10)
             func refuse() async throws {
@@ -100,7 +101,7 @@ import Testing
         }
     }
 
-    @Test func `a queue that was deleted and made again delivers its messages`() async throws {
+    @Test func `a queue that was deleted and recreated delivers its new messages`() async throws {
         try await withQueue { client, jobs, start in
             for round in 1...3 {
                 if round > 1 {

@@ -10,7 +10,8 @@ import Testing
 
 @testable import FlotillaStore
 
-/// Starts with the number in its configuration, adds numbers, and has a handler called with each sum.
+/// A test state machine that adds each command to a sum, and calls the handler `ring` with the new sum. Its settings
+/// contain the initial sum.
 private struct Bell: StateMachine {
     var sum: Int64
 
@@ -25,7 +26,7 @@ private struct Bell: StateMachine {
     func answer(_ query: Nothing, at context: QueryContext) -> Int64 { sum }
 }
 
-/// The settings that a store starts with.
+/// Tests the default settings with which a `StoreNode` starts.
 @Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct StoreDefaultsTests {
     private func configuration(
         _ environment: [String: String], name: NodeName? = nil, listen: NodeAddress? = nil, directory: String? = nil
@@ -33,7 +34,7 @@ private struct Bell: StateMachine {
         try StoreDefaults(environment: environment).configuration(name: name, listen: listen, directory: directory)
     }
 
-    @Test func `defaults come from the environment, or else are fixed`() throws {
+    @Test func `a node's settings come from the arguments, then the environment, then fixed defaults`() throws {
         let plain = try configuration(["FLOTILLA_DATA_DIR": ""])
         #expect("\(plain.listen)" == "127.0.0.1:7401" && "\(plain.name)" == "127.0.0.1-7401")
         #expect(plain.dataDirectory == "flotilla-127.0.0.1-7401")
@@ -47,7 +48,7 @@ private struct Bell: StateMachine {
         #expect("\(given.listen)" == "[::1]:1" && "\(given.name)" == "n6" && given.dataDirectory == "six")
     }
 
-    @Test func `certificates come from the environment too`() throws {
+    @Test func `the TLS and access file settings are read from the environment`() throws {
         let told = try configuration([
             "FLOTILLA_CERTS_DIR": "/certs", "FLOTILLA_TLS": "accept", "FLOTILLA_ACCESS_FILE": "/access",
         ])
@@ -57,7 +58,7 @@ private struct Bell: StateMachine {
     }
 
     @Test(arguments: ["FLOTILLA_LISTEN", "FLOTILLA_NAME", "FLOTILLA_TLS"])
-    func `an invalid variable is named in the error`(
+    func `the error for an invalid environment variable names the variable`(
         _ key: String
     ) {
         #expect { try configuration([key: "a/b"]) } throws: { error in
@@ -65,7 +66,7 @@ private struct Bell: StateMachine {
         }
     }
 
-    @Test func `variables are read as flotilla-node reads them, and those without an effect are named`() throws {
+    @Test func `environment variables are parsed as in flotilla-node, and unused ones cause a warning`() throws {
         let told = try configuration(["FLOTILLA_TLS": "Accept\r", "FLOTILLA_NAME": "n5 ", "FLOTILLA_LISTEN": "a:1\r"])
         #expect(told.tls == .accept && "\(told.name)" == "n5" && "\(told.listen)" == "a:1")
         #expect(throws: FlotillaError.self) { try configuration(["FLOTILLA_DATA_DIR": "~/data"]) }
@@ -75,7 +76,7 @@ private struct Bell: StateMachine {
                 == ["FLOTILLA_ADVERTISE is set, but StoreNode does not read it"])
     }
 
-    @Test func `a directory has one canonical path`() {
+    @Test func `different spellings of a directory have the same canonical path`() {
         let root = NSTemporaryDirectory() + UUID().uuidString
         let place = RunningStores.place(of: root)
         #expect(place.hasPrefix("/") && place.hasSuffix(String(root.suffix(36))))
@@ -86,7 +87,7 @@ private struct Bell: StateMachine {
         #expect(RunningStores.place(of: "not-there").hasPrefix("/"))
     }
 
-    @Test func `its machine has settings and handlers`() async throws {
+    @Test func `a store's state machine receives its settings, and can call the registered handlers`() async throws {
         let directory = NSTemporaryDirectory() + "flotilla-bell-" + UUID().uuidString
         defer { try? FileManager.default.removeItem(atPath: directory) }
         var machines = MachineRegistry()

@@ -5,9 +5,9 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Three nodes with one store are started again after all of them were down.
+/// Tests restarting the three nodes of a store after all of them were down.
 @Suite(.timeLimit(.minutes(2)), .realTime, .serialized) struct StoreOrderTests {
-    /// Starts three nodes with one store, and stops them.
+    /// Creates a store on three nodes, writes a key, stops all nodes, and then runs `body`.
     private func withStopped(
         _ body: (_ directory: String, _ addresses: [NodeAddress]) async throws -> Void
     ) async throws {
@@ -28,7 +28,8 @@ import Testing
     func `they start in any order, and go on as soon as two run`(order: [Int]) async throws {
         try await withStopped { directory, addresses in
             func start(_ number: Int) async throws -> StoreNode {
-                // The first node finds no other member, and starts all the same.
+                // Give the first node a short timeout. It cannot elect a leader alone, but its start must still
+                // succeed.
                 let patience = Duration.milliseconds(number == order[0] ? 500 : 20_000)
                 return try await startNode(number, in: directory, listen: addresses[number - 1], timeout: patience)
             }
@@ -43,7 +44,7 @@ import Testing
         }
     }
 
-    @Test func `nobody joins the empty store of a member that has lost its disk`() async throws {
+    @Test func `members cannot join the empty store of a member that has lost its data directory`() async throws {
         try await withStopped { directory, addresses in
             try FileManager.default.removeItem(atPath: "\(directory)/n1")
             var nodes: [StoreNode] = []
@@ -53,7 +54,7 @@ import Testing
                         number, in: directory, listen: addresses[number - 1],
                         timeout: .milliseconds(number == 2 ? 500 : 20_000)))
             }
-            // As a program does that joins the first node whenever it starts.
+            // Simulate an application that joins the first node at every start.
             for node in nodes.prefix(2) {
                 #expect(
                     await code { try await node.store.join(addresses[0], timeout: .seconds(20)) }

@@ -9,9 +9,9 @@ import NIOCore
 import TestSupport
 import Testing
 
-/// Stores on nodes in this process, which don't know each other at first.
+/// Tests stores on nodes in the test process, which do not know each other at first.
 @Suite(.timeLimit(.minutes(2)), .realTime, .serialized) struct StoreTests {
-    @Test func `nodes that were started alone become one store, which any of them may leave`() async throws {
+    @Test func `separately started nodes can join into one store, and any of them can leave it`() async throws {
         try await withNodes(3) { nodes in
             try await put("a", "of the first", nodes[0])
             try await put("a", "of the second", nodes[1])
@@ -24,7 +24,7 @@ import Testing
             }
             #expect(try await nodes[1].store.locallyKnownNodes().count == 3)
             try await replies(of: nodes)
-            // Joining again, or joining itself, changes nothing.
+            // Joining the same store again, or joining the node's own address, changes nothing.
             try await nodes[2].store.join(nodes[0].store.node.address, timeout: .seconds(30))
             try await nodes[2].store.join(nodes[2].store.node.address, timeout: .seconds(30))
             #expect(try await nodes[2].store.nodes().count == 3)
@@ -32,7 +32,7 @@ import Testing
             #expect(try await nodes[1].store.nodes().map(\.description) == ["n2", "n3"])
             #expect(try await get("a", nodes[2]) == "of the first")
             #expect(try await nodes[0].store.isRunning() == false)
-            // It starts a new store, and joins again under its old name.
+            // The node that left starts a new store, and then rejoins under its old name.
             try await nodes[0].store.start(timeout: .seconds(20))
             #expect(try await get("a", nodes[0]) == nil)
             try await nodes[0].store.join(nodes[1].store.node.address, timeout: .seconds(30))
@@ -40,7 +40,7 @@ import Testing
         }
     }
 
-    /// Code that got the name of a member finds the member under it.
+    /// Checks for each node that a local query sees a write after `replyFrom` has waited for that node's member.
     private func replies(of nodes: [StoreNode]) async throws {
         for (number, node) in nodes.enumerated() {
             let key = KeyValue.Key("reply \(number)")
@@ -86,7 +86,7 @@ import Testing
         }
     }
 
-    @Test func `who can't join keeps what it has`() async throws {
+    @Test func `a node keeps its data if the store that it tries to join is unavailable`() async throws {
         try await withNodes(2) { nodes in
             try await put("a", "mine", nodes[0])
             let nowhere = NodeAddress(host: "127.0.0.1", port: 1)
@@ -99,11 +99,11 @@ import Testing
         }
     }
 
-    @Test func `a node that was removed from a store joins it again`() async throws {
+    @Test func `a node that was removed from a store can join the store again`() async throws {
         try await withNodes(2) { nodes in
             try await put("a", "kept", nodes[0])
             try await nodes[1].store.join(nodes[0].store.node.address, timeout: .seconds(30))
-            // As an operator does it: the removed server stays on its node.
+            // Remove the member as an operator would, which leaves the member's data on its node.
             try await values(of: nodes[0]).removeMember(nodes[1].store.server, timeout: .seconds(20))
             try await nodes[1].store.join(nodes[0].store.node.address, timeout: .seconds(30))
             #expect(try await nodes[0].store.nodes().map(\.description) == ["n1", "n2"])
@@ -111,12 +111,13 @@ import Testing
         }
     }
 
-    @Test func `a leader leaves, and what was acknowledged stays with the others`() async throws {
+    @Test func `acknowledged writes remain in the store after a follower or the leader leaves`() async throws {
         try await withNodes(3) { nodes in
             for node in nodes[1...] { try await node.store.join(nodes[0].store.node.address, timeout: .seconds(30)) }
             let leader = try await nodes[0].store.waitForLeader()
             try await put("a", "1", nodes[0])
-            // A follower leaves whose client has talked to the leader on another node, and starts a new store.
+            // First a follower leaves and starts a new store. Its client has used the old store's leader on another
+            // node, and must now use the new store.
             let follower = try #require(nodes.first { $0.store.server != leader })
             try await put("b", "2", follower)
             try await follower.store.reset(timeout: .seconds(30))
@@ -136,7 +137,7 @@ import Testing
         }
     }
 
-    @Test func `a node that is started again goes on with its store`() async throws {
+    @Test func `a restarted node keeps the data of its store`() async throws {
         let directory = NSTemporaryDirectory() + "flotilla-stores-" + UUID().uuidString
         defer { try? FileManager.default.removeItem(atPath: directory) }
         for round in 1...2 {
@@ -147,7 +148,7 @@ import Testing
         }
     }
 
-    @Test func `the default name comes from the environment, and must be a name`() throws {
+    @Test func `the default store name comes from FLOTILLA_STORE_ID, which must be a valid name`() throws {
         #expect(try Store.defaultID().description == "store")
         setenv("FLOTILLA_STORE_ID", "mine", 1)
         #expect(try Store.defaultID().description == "mine")
@@ -158,7 +159,7 @@ import Testing
         unsetenv("FLOTILLA_STORE_ID")
     }
 
-    @Test func `a node that can't be started says why`() async throws {
+    @Test func `a node whose address is in use fails with an error that names the address`() async throws {
         let directory = NSTemporaryDirectory() + "flotilla-stores-" + UUID().uuidString
         defer { try? FileManager.default.removeItem(atPath: directory) }
         let node = try await startNode(1, in: directory)
@@ -171,7 +172,7 @@ import Testing
         try await node.stop()
     }
 
-    @Test func `a store that this process runs already is given to whoever starts it again`() async throws {
+    @Test func `starting a store that this process already runs returns the same instance`() async throws {
         let directory = NSTemporaryDirectory() + "flotilla-stores-" + UUID().uuidString
         defer { try? FileManager.default.removeItem(atPath: directory) }
         async let first = startNode(1, in: directory)
@@ -180,7 +181,7 @@ import Testing
         #expect(one === other)
         try await put("a", "1", one)
         try await one.store.stop()
-        // The same directory, written in another way.
+        // Use a different spelling of the same directory.
         let again = try await startNode(1, in: "\(directory)/../\(directory.split(separator: "/").last ?? "")/.")
         #expect(again === one)
         #expect(try await get("a", again) == "1", "it runs again")
@@ -192,7 +193,7 @@ import Testing
         try await next.stop()
     }
 
-    /// Each node discards its own store to join the other's. At most one of them may do so.
+    /// Joining discards the node's own store, so at most one of the two concurrent joins may proceed.
     @Test(arguments: 1...5) func `two nodes that join each other lose the store of one at most`(round: Int) async throws
     {
         try await withNodes(2) { nodes in
@@ -214,7 +215,7 @@ import Testing
                 for key in ["n1", "n2"] where try await get(key, node) == "precious" { left.insert(key) }
             }
             #expect(!left.isEmpty, "\(joins)")
-            // A node that has not joined has all its data.
+            // A node whose join failed must still have all its data.
             for number in joins.keys { #expect(left.contains("n\(number + 1)"), "\(joins)") }
         }
     }

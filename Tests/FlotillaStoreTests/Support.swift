@@ -6,7 +6,7 @@ import Foundation
 import Logging
 import NIOCore
 
-/// Runs a test with some nodes that have an empty store each, and stops them.
+/// Runs a test with `count` nodes, each with its own empty store, and stops the nodes afterwards.
 func withNodes(_ count: Int, _ body: ([StoreNode]) async throws -> Void) async throws {
     let directory = NSTemporaryDirectory() + "flotilla-stores-" + UUID().uuidString
     defer { try? FileManager.default.removeItem(atPath: directory) }
@@ -30,7 +30,7 @@ func startNode(
         timeout: timeout, logger: logger)
 }
 
-/// The code of the `FlotillaError` that is thrown; `nil` if there is none.
+/// Runs `body`, and returns the code of the `FlotillaError` that it throws, or `nil` if it throws no such error.
 func code(_ body: () async throws -> Void) async -> FlotillaError.Code? {
     do { try await body() } catch { return (error as? FlotillaError)?.code }
     return nil

@@ -1,19 +1,19 @@
 import Foundation
 import Synchronization
 
-/// Ports for nodes that must know each other's before they start.
+/// Finds free TCP ports for test nodes that must know each other's addresses before they start.
 public enum FreePorts {
-    /// Why there are none.
+    /// The error that is thrown if not enough free ports can be found.
     public struct Failure: Error, CustomStringConvertible {
         public var description: String
     }
 
-    /// Tests run beside each other, and a port is free until its process has started: none is given twice, or the nodes
-    /// of two tests would take each other for their own.
+    /// The ports that have been handed out or tried. A port stays free until its node starts, so a concurrent test must
+    /// not get the same port, or the nodes of the two tests would connect to each other.
     private static let given = Mutex<Set<UInt16>>([])
 
-    /// Different ports that nobody uses now. They are below those that the system gives to connections, so that none of
-    /// these takes one before its process does.
+    /// Returns `count` distinct ports that are currently unused. The ports are below the system's ephemeral range, so
+    /// that no outgoing connection takes a port before its node starts.
     public static func find(_ count: Int) throws -> [UInt16] {
         var held: [Int32] = []
         defer { for descriptor in held { close(descriptor) } }
@@ -31,8 +31,8 @@ public enum FreePorts {
     }
 
     private static func isFree(_ port: UInt16, _ descriptor: Int32) -> Bool {
-        // A process that another test starts now has a copy of this socket until it executes its program. With this
-        // option, the copy does not keep a server from listening on the port.
+        // Set `SO_REUSEADDR`, because a process that another test forks now inherits this socket until it calls `exec`.
+        // With the option, the inherited socket does not prevent a server from listening on the port.
         var on: Int32 = 1
         guard setsockopt(descriptor, SOL_SOCKET, SO_REUSEADDR, &on, socklen_t(MemoryLayout<Int32>.size)) == 0 else {
             return false

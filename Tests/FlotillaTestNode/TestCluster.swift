@@ -3,21 +3,23 @@ import FlotillaWire
 import NIOCore
 import Synchronization
 
-/// The identity and the members of a cluster that test nodes pretend to host, and the frames that they answer with.
+/// A fake cluster that test nodes pretend to host. Provides the cluster's ID and members, and builds the response
+/// frames.
 public struct TestCluster: Sendable {
     public var id = ClusterID(high: 3, low: 3)
     public var name: ClusterName
     public var machine: String
     public var nodes: [TestNode]
 
-    /// A cluster with a member on each of these nodes.
+    /// Creates a cluster with a member on each of the given nodes.
     public init(_ name: String = "kv", machine: String = "kv", on nodes: [TestNode]) throws {
         self.name = try ClusterName(name)
         self.machine = machine
         self.nodes = nodes
     }
 
-    /// The identity of a node's member, another one for each name; a cluster that is made again has the same.
+    /// Returns the ID of a node's member. The ID depends only on the cluster's name and the node's port, so a recreated
+    /// cluster has the same member IDs.
     public func uid(_ node: TestNode) -> ServerUID {
         let name = name.description.utf8.reduce(5) { $0 &* 31 &+ UInt64($1) }
         return ServerUID(high: name, low: UInt64(node.address.port))
@@ -26,7 +28,7 @@ public struct TestCluster: Sendable {
     /// The name of a node's member.
     public func server(_ node: TestNode) -> ServerID { ServerID(cluster: name, node: node.name) }
 
-    /// The members.
+    /// The cluster's configuration, with one member for each node.
     public var configuration: ClusterConfiguration {
         ClusterConfiguration(
             members: nodes.map { node in
@@ -36,7 +38,7 @@ public struct TestCluster: Sendable {
             })
     }
 
-    /// What a node answers to the question where the cluster is.
+    /// Returns the response of `node` to a `locate` request.
     public func located(at node: TestNode, leader: TestNode?, term: Term = 1) -> ClientResponse {
         .located(
             Located(
@@ -44,7 +46,7 @@ public struct TestCluster: Sendable {
                 configuration: configuration))
     }
 
-    /// A `results` or `answers` frame.
+    /// Returns a reaction that sends a `results` or `answers` frame with the given replies.
     public func results(
         _ items: [(correlation: UInt64, index: LogIndex, reply: ByteBuffer)], from node: TestNode, term: Term = 1,
         as type: FrameType = .results
@@ -63,13 +65,13 @@ public struct TestCluster: Sendable {
         return .bytes(buffer)
     }
 
-    /// The script of a leader on a node, by default the first.
+    /// Returns a script that makes a node act as the cluster's leader. The default is the first node.
     public func leads(_ machine: some StateMachine, on node: TestNode? = nil) -> TestNode.Script {
         let leader = TestLeader(machine, of: self, on: node ?? nodes[0])
         return { leader.react(to: $0) }
     }
 
-    /// A `rejections` frame.
+    /// Returns a reaction that rejects the given commands or queries with an error code.
     public func rejections(
         _ items: [Received.Item], _ code: FlotillaError.Code, from node: TestNode, leader: TestNode? = nil
     ) -> Reaction {
@@ -82,13 +84,13 @@ public struct TestCluster: Sendable {
     }
 }
 
-/// A leader that applies commands to a state machine at once, as if each were committed when it arrives. Sessions begin
-/// at once and end never.
+/// A fake leader that applies each command to a state machine immediately, as if the command were committed on arrival.
+/// Sessions open immediately and never expire.
 public final class TestLeader<Machine: StateMachine>: Sendable {
     private struct State: Sendable {
         var machine: Machine
         var sessions = SessionTable()
-        /// The commands, the first at index 1.
+        /// The payloads of the applied commands. The first element has log index 1.
         var log: [ByteBuffer] = []
         var index: LogIndex { LogIndex(UInt64(log.count)) }
 
@@ -105,17 +107,17 @@ public final class TestLeader<Machine: StateMachine>: Sendable {
     private let cluster: TestCluster
     private let node: TestNode
 
-    /// A leader of a cluster on a node.
+    /// Creates a leader of `cluster` on `node`, with `machine` as its initial state.
     public init(_ machine: Machine, of cluster: TestCluster, on node: TestNode) {
         state = Mutex(State(machine: machine))
         self.cluster = cluster
         self.node = node
     }
 
-    /// The index of the last command.
+    /// The log index of the last applied command.
     public var lastIndex: LogIndex { state.withLock { $0.index } }
 
-    /// What a leader does about something that it receives.
+    /// Returns the leader's reactions to a frame from a client.
     public func react(to received: Received) -> [Reaction] {
         switch received {
         case .hello: []
@@ -128,7 +130,7 @@ public final class TestLeader<Machine: StateMachine>: Sendable {
     /// Applies a command.
     public func apply(_ item: Received.Item) -> (correlation: UInt64, index: LogIndex, reply: ByteBuffer) {
         state.withLock { state in
-            // One that is not known was begun at the leader before.
+            // Register an unknown session, assuming that a previous leader opened it.
             if let place = item.session, !state.sessions.contains(place.id) { state.sessions.register(place.id) }
             if let place = item.session, case .repeated(let reply, let index) = state.sessions.admit(place) {
                 return (item.correlation, index, reply)

@@ -3,10 +3,10 @@ import NIOCore
 import NIOPosix
 import Synchronization
 
-/// What a client sent.
+/// A frame that a test node has received from a client.
 public enum Received: Sendable {
     case hello
-    /// The bodies with their prefixes.
+    /// A batch of commands. Each item's body still includes its `CommandPrefix`.
     case commands(target: ServerUID, items: [Item])
     case queries(target: ServerUID, consistency: QueryConsistency, items: [Item])
     case request(ClientRequest)
@@ -16,38 +16,38 @@ public enum Received: Sendable {
         public var correlation: UInt64
         public var body: ByteBuffer
 
-        /// The machine's own bytes of a command.
+        /// The encoded command without its `CommandPrefix`.
         public var payload: ByteBuffer {
             var payload = body
             payload.moveReaderIndex(forwardBy: body.withUnsafeReadableBytes { CommandPrefix.length(in: $0) } ?? 0)
             return payload
         }
 
-        /// The place of a command in a session.
+        /// The command's session ID and serial number, or `nil` if the command has no session.
         public var session: CommandPrefix.Session? { CommandPrefix.session(in: body) }
     }
 
-    /// The commands in it.
+    /// The commands in this frame, or an empty array for any other kind of frame.
     public var commands: [Item] {
         if case .commands(_, let items) = self { items } else { [] }
     }
 }
 
-/// What the node does about something that it received.
+/// An action that a test node performs in response to a received frame.
 public enum Reaction: Sendable {
-    /// Bytes as they are.
+    /// Sends the given bytes unchanged.
     case bytes(ByteBuffer)
-    /// An answer to the request at hand.
+    /// Sends a response to the received request.
     case respond(ClientResponse)
-    /// An answer to the request at hand, that the test lets go later by `TestNode.release()`.
+    /// Holds back a response to the received request until the test calls `TestNode.release()`.
     case hold(ClientResponse)
     /// Closes the connection.
     case close
 }
 
-/// A node that speaks the protocol and does what a test's script says.
+/// A fake node that speaks Flotilla's wire protocol, and responds as a test's script specifies.
 public final class TestNode: Sendable {
-    /// Decides on the reactions; runs on the node's event loop, one call at a time.
+    /// Returns the reactions to a received frame. Called on the event loop of the connection that received the frame.
     public typealias Script = @Sendable (Received) -> [Reaction]
 
     struct State: Sendable {
@@ -56,14 +56,14 @@ public final class TestNode: Sendable {
         var connections: [ObjectIdentifier: any Channel] = [:]
         var held: [@Sendable () -> Void] = []
         var isReleased = false
-        /// How often it has become another node.
+        /// The number of calls to `replace()`, each of which gives the node a new ID.
         var replacements: UInt64 = 0
         var waiters: [(condition: @Sendable ([Received]) -> Bool, continuation: CheckedContinuation<Void, Never>)] = []
     }
 
-    /// Its name.
+    /// The node's name.
     public let name: NodeName
-    /// Where it listens.
+    /// The address on which the node listens.
     public let address: NodeAddress
     let state: Mutex<State>
     private let server: any Channel
@@ -76,7 +76,7 @@ public final class TestNode: Sendable {
         box.node.withLock { $0 = self }
     }
 
-    /// The way from a connection's handler to the node, which is made after the port is known.
+    /// Gives connection handlers access to the node, which can be created only after the server socket has its port.
     final class StateBox: Sendable {
         let node = Mutex<TestNode?>(nil)
     }
@@ -98,28 +98,28 @@ public final class TestNode: Sendable {
         return node
     }
 
-    /// Follows another script from now on.
+    /// Replaces the node's script.
     public func follow(_ script: @escaping Script) { state.withLock { $0.script = script } }
 
-    /// Everything that was received so far.
+    /// All frames that the node has received so far.
     public var received: [Received] { state.withLock { $0.received } }
 
     /// All commands that were received so far, in order.
     public var commands: [Received.Item] { received.flatMap(\.commands) }
 
-    /// The identity that it shows to new connections.
+    /// The node ID that the node reports in the handshake of new connections.
     public var id: NodeID { NodeID(high: 7 + state.withLock { $0.replacements }, low: UInt64(address.port)) }
 
-    /// Becomes another node of the same name at the same address.
+    /// Changes the node's ID and closes its connections, to simulate a new node with the same name and address.
     public func replace() async {
         state.withLock { $0.replacements += 1 }
         await dropConnections()
     }
 
-    /// How many connections are open.
+    /// The number of open client connections.
     public var connectionCount: Int { state.withLock { $0.connections.count } }
 
-    /// Waits until what was received fulfils a condition.
+    /// Waits until the frames received so far satisfy a condition.
     public func wait(until condition: @escaping @Sendable ([Received]) -> Bool) async {
         await withCheckedContinuation { continuation in
             let done = state.withLock { state in
@@ -131,7 +131,7 @@ public final class TestNode: Sendable {
         }
     }
 
-    /// Lets go of the answers that were held, and holds none from now on.
+    /// Sends all responses that `Reaction.hold` has held back, and sends later held responses immediately.
     public func release() {
         let held = state.withLock { state in
             state.isReleased = true
@@ -141,19 +141,20 @@ public final class TestNode: Sendable {
         for action in held { action() }
     }
 
-    /// Sends bytes over every connection. They come before the answer to any later request.
+    /// Sends bytes over every connection. The bytes precede the response to any later request.
     public func broadcast(_ bytes: ByteBuffer) async {
         await onEachConnection { $0.writeAndFlush(bytes, promise: nil) }
     }
 
-    /// Closes every connection; new ones are still accepted. No later request is answered over a closed one.
+    /// Closes every connection, and keeps accepting new connections. No later request gets a response over a closed
+    /// connection.
     public func dropConnections() async { await onEachConnection { $0.close(promise: nil) } }
 
-    /// Returns once the event loops have run an action. A loop reads its sockets before it runs its tasks, so an action
-    /// that is only queued could come after a later request.
+    /// Runs an action on each connection's event loop, and waits for it. An event loop reads its sockets before it runs
+    /// queued tasks, so without the wait, a later request could be handled before the action.
     private func onEachConnection(_ action: @escaping @Sendable (any Channel) -> Void) async {
         for channel in state.withLock({ Array($0.connections.values) }) {
-            // This fails only if the loop has ended, and its connections with it.
+            // The error can be ignored, because it only means that the event loop and its connections have shut down.
             try? await channel.eventLoop.submit { action(channel) }.get()
         }
     }
@@ -164,7 +165,7 @@ public final class TestNode: Sendable {
         await dropConnections()
     }
 
-    /// Keeps an answer until it is let go.
+    /// Defers an action that sends a response until `release()` is called.
     func hold(_ action: @escaping @Sendable () -> Void) {
         let now = state.withLock { state in
             if !state.isReleased { state.held.append(action) }
@@ -173,7 +174,7 @@ public final class TestNode: Sendable {
         if now { action() }
     }
 
-    /// Notes what was received and asks the script.
+    /// Records a received frame, resumes the waiters whose condition now holds, and returns the script's reactions.
     func react(to received: Received) -> [Reaction] {
         let (script, ready) = state.withLock { state in
             state.received.append(received)

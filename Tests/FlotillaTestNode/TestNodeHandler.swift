@@ -2,7 +2,7 @@ import FlotillaWire
 import NIOCore
 import Synchronization
 
-/// One connection of a `TestNode`.
+/// The channel handler for one client connection of a `TestNode`.
 final class TestNodeHandler: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
@@ -34,7 +34,8 @@ final class TestNodeHandler: ChannelInboundHandler {
                 return
             }
         }
-        // What was handed out shares the memory: what is left moves to memory of its own before more is added.
+        // Copy the unread bytes into a new buffer before more are appended, because the frames returned so far share
+        // the old storage.
         rest = ByteBuffer(bytes: rest.readableBytesView)
     }
 
@@ -49,7 +50,7 @@ final class TestNodeHandler: ChannelInboundHandler {
 
     private func receive(_ header: FrameHeader, _ body: ByteBuffer, _ context: ChannelHandlerContext) throws {
         guard let node else { return }
-        // As a node does that is too old to know the question.
+        // Respond with `unsupported`, like a node whose release is too old to know the request.
         let unsupported = Reaction.respond(.error(FlotillaError(.unsupported, "frames of type \(header.type)")))
         guard let type = FrameType(rawValue: header.type) else { return perform([unsupported], header, context) }
         switch type {
@@ -122,7 +123,7 @@ final class TestNodeHandler: ChannelInboundHandler {
 }
 
 extension ClientResponse {
-    /// The response as a frame.
+    /// Encodes the response as a frame with the given correlation number.
     public func frame(_ correlation: UInt64) -> ByteBuffer {
         var buffer = ByteBuffer()
         buffer.writeFrame(frameType, correlation: correlation) { encodeBody(into: &$0) }
@@ -131,7 +132,7 @@ extension ClientResponse {
 }
 
 extension ClientRequest {
-    /// Whether a client expects that some nodes don't know the request.
+    /// Whether the request was added after the first release, so that a client tolerates `unsupported` as its response.
     fileprivate var isNewerThanFirstRelease: Bool {
         switch self {
         case .listNodes, .fleet: true

@@ -3,7 +3,7 @@ import Flotilla
 import TestSupport
 import Testing
 
-/// Closures that run under a lock, a lease or a projection use the caller's actor.
+/// Tests that closures passed to the lock, lease and projection calls run on the caller's actor.
 @Suite(.serialized, .timeLimit(.minutes(1)), .realTime) struct CallerActorTests {
     /// Gives an actor a thread that a test can block without starving other tasks.
     private final class QueueExecutor: SerialExecutor {

@@ -5,9 +5,9 @@ import Testing
 @testable import Flotilla
 @testable import FlotillaClient
 
-/// Clusters that applications start by themselves.
+/// Tests `create`, with which applications start their own clusters.
 @Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct CreationTests {
-    @Test func `a client that knows a deleted cluster can delete the next one of its name`() async throws {
+    @Test func `a client that has deleted a cluster can delete a new cluster with the same name`() async throws {
         try await withNode { node, client in
             let other = try await anotherClient(of: node)
             for _ in 0..<2 {
@@ -18,7 +18,7 @@ import Testing
             await other.shutdown()
         }
     }
-    @Test func `a cluster is started once, whoever asks for it`() async throws {
+    @Test func `concurrent create calls from several clients start the cluster only once`() async throws {
         try await withNode { node, client in
             let others = [try await anotherClient(of: node), try await anotherClient(of: node)]
             try await withThrowingTaskGroup(of: Void.self) { group in
@@ -38,8 +38,9 @@ import Testing
         }
     }
 
-    /// What a node of release 0.2 answers to an application that the access file lets write to its own cluster, and nothing else.
-    @Test func `an application that may only write to its cluster takes it`() async throws {
+    /// The script simulates a node of release 0.2, whose access file lets the application write to one cluster and do
+    /// nothing else.
+    @Test func `create returns an existing cluster to an application that has only write permission`() async throws {
         let node = try await TestNode.start("n1")
         let cluster = try TestCluster(on: [node])
         let script = cluster.leads(KeyValue(configuration: MachineConfiguration(cluster: cluster.name)))

@@ -6,11 +6,12 @@ import Testing
 
 @testable import Flotilla
 
-/// What an error says about the command that it ended.
+/// Tests `fate`, which tells whether a failed command was applied.
 @Suite(.serialized, .timeLimit(.minutes(1)), .realTime) struct FateTests {
-    @Test func `every error says what has become of the command`() {
+    @Test func `every error code has the expected fate`() {
         func fate(_ code: FlotillaError.Code) -> FlotillaError.Fate { FlotillaError(code, "").fate }
-        // Those that have a name. One that is added is missing here, or in `fate`.
+        // Enumerate all codes that have a name, so that the test fails if a new code is missing from `fate` or from the
+        // set below.
         let codes = (1...UInt16.max).lazy.map { FlotillaError.Code(rawValue: $0) }
             .prefix { !$0.description.hasPrefix("error_") }
         let unknown: Set<FlotillaError.Code> = [.outcomeUnknown, .halted, .sessionExpired, .internalError]
@@ -47,7 +48,7 @@ import Testing
         }
     }
 
-    /// A node that answers each command with bytes that are no reply.
+    /// Runs a test with a client of a node that replies to every command with undecodable bytes.
     private func withBabbler(_ body: (FlotillaClient) async throws -> Void) async throws {
         let node = try await TestNode.start("n1")
         let cluster = try TestCluster(on: [node])
@@ -67,7 +68,7 @@ import Testing
         try result.get()
     }
 
-    @Test func `a command whose reply can't be read took effect`() async throws {
+    @Test func `a command whose reply cannot be decoded has the fate applied`() async throws {
         try await withBabbler { client in
             let kv = try client.keyValue("kv")
             let error = await failure { try await kv.put("a", "b") }
@@ -84,7 +85,7 @@ import Testing
         }
     }
 
-    @Test func `errors describe themselves to whoever shows any error`() {
+    @Test func `the SDK's errors provide a localizedDescription`() {
         let error: any Error = FlotillaError(.busy, "the queue is full")
         #expect(error.localizedDescription == "busy: the queue is full")
         let name: (any Error)? = #expect(throws: NameError.self) { try ClusterName("") }

@@ -4,14 +4,15 @@ import ServiceLifecycle
 import TestSupport
 import Testing
 
-/// A graceful shutdown ends waits for new work, and lets work in progress finish.
+/// Tests that a graceful shutdown interrupts waits for new work, and lets work in progress finish.
 @Suite(.serialized, .timeLimit(.minutes(1)), .realTime) struct GracefulShutdownTests {
     private struct Worker: Service {
         let work: @Sendable () async throws -> Void
         func run() async throws { try await work() }
     }
 
-    /// Runs work as a service, and shuts the service down once the work has added a note.
+    /// Runs `work` as a service, and triggers a graceful shutdown once the work has added its first note. Returns all
+    /// notes.
     private func shutDown(_ work: @escaping @Sendable (Notes) async throws -> Void) async throws -> [String] {
         let notes = Notes()
         let group = ServiceGroup(services: [Worker { try await work(notes) }], logger: Logger(label: "services"))
@@ -73,7 +74,7 @@ import Testing
         }
     }
 
-    @Test func `work under a lock, a lease and a projection finishes`() async throws {
+    @Test func `work under a lock, a lease and a projection can finish during a shutdown`() async throws {
         try await withNode("tree", "locks") { _, client in
             let (tree, locks) = (try client.tree("tree"), try client.locks("locks"))
             let notes = try await shutDown { notes in
@@ -92,7 +93,7 @@ import Testing
         }
     }
 
-    @Test func `a consumer outlives the service that subscribed first`() async throws {
+    @Test func `a queue consumer keeps working after the service that created it has shut down`() async throws {
         try await withNode("queue") { _, client in
             let queue = try client.queue("queue")
             let (consumers, created) = AsyncStream.makeStream(of: QueueConsumer.self)
@@ -107,7 +108,7 @@ import Testing
         }
     }
 
-    @Test func `the wait for a lock ends after the client's timeout`() async throws {
+    @Test func `during a shutdown, the wait for a lock is cancelled after the client's timeout`() async throws {
         try await withNode("locks") { node, client in
             var configuration = ClientConfiguration()
             configuration.timeout = .seconds(2)
@@ -128,7 +129,7 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `a stalled pipeline ends, and reports every submitted command`(isFull: Bool) async throws {
+    func `during a shutdown, a stalled pipeline closes and reports every submitted command`(isFull: Bool) async throws {
         try await withNode("counter") { node, _ in
             var configuration = ClientConfiguration()
             configuration.timeout = .seconds(2)
@@ -150,7 +151,7 @@ import Testing
         }
     }
 
-    @Test func `keepLease revokes its lease and returns`() async throws {
+    @Test func `keepLease revokes its lease and returns at a graceful shutdown`() async throws {
         try await withNode("tree") { _, client in
             let tree = try client.tree("tree")
             _ = try await shutDown { notes in

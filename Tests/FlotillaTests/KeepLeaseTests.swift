@@ -3,7 +3,7 @@ import TestSupport
 import Testing
 
 @Suite(.serialized, .timeLimit(.minutes(1)), .realTime) struct KeepLeaseTests {
-    @Test func `the work starts again with a new lease after a loss`() async throws {
+    @Test func `keepLease restarts its closure with a new lease after the lease is lost`() async throws {
         try await withNode("tree") { _, client in
             let tree = try client.tree("tree")
             var leases: [Tree.Lease] = []
@@ -21,7 +21,7 @@ import Testing
         }
     }
 
-    @Test func `the loss of another lease and the deletion of the tree end the call`() async throws {
+    @Test func `keepLease throws if a nested lease is lost or the tree is deleted`() async throws {
         try await withNode("tree") { _, client in
             let tree = try client.tree("tree")
             await #expect(throws: LeaseLost.self) {

@@ -4,9 +4,9 @@ import NIOCore
 import TestSupport
 import Testing
 
-/// Keys and values as applications use them.
+/// Tests the public API of the key-value store against a real node.
 @Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct KeyValueTests {
-    @Test func `what is stored comes back, whatever it was given as`() async throws {
+    @Test func `keys and values of every ByteConvertible type can be stored and read back`() async throws {
         try await withNode("kv") { _, client in
             let kv = try client.keyValue("kv")
             let bytes: [UInt8] = [0, 255, 7]
@@ -24,7 +24,7 @@ import Testing
         }
     }
 
-    @Test func `JSON is text that others can read, and the same for equal values`() async throws {
+    @Test func `JSON values are stored as plain text with sorted keys`() async throws {
         try await withNode("kv") { _, client in
             let kv = try client.keyValue("kv")
             try await kv.put("scores", json: ["b": 2, "a": 1])
@@ -36,7 +36,7 @@ import Testing
         }
     }
 
-    @Test func `a value is stored only if nobody has changed it, or the key was absent and is`() async throws {
+    @Test func `a conditional put succeeds only if the key is unchanged or still absent`() async throws {
         try await withNode("kv") { _, client in
             let kv = try client.keyValue("kv")
             let nothing = try await kv.get("a")
@@ -52,7 +52,7 @@ import Testing
         }
     }
 
-    @Test func `no update is lost, however many change a value at the same time`() async throws {
+    @Test func `concurrent updates of one key lose no increment`() async throws {
         try await withNode("kv") { _, client in
             let kv = try client.keyValue("kv")
             try await withThrowingTaskGroup(of: Void.self) { group in
@@ -71,7 +71,8 @@ import Testing
         }
     }
 
-    /// Does what the main actor may do with its own variables.
+    /// Calls `update` twice from the main actor, with a closure that mutates a local variable, and returns the values
+    /// that the closure saw.
     @MainActor private func updateTwice(_ kv: ClusterClient<KeyValue>) async throws -> [String?] {
         var seen: [String?] = []
         for _ in 0..<2 {
@@ -83,14 +84,14 @@ import Testing
         return seen
     }
 
-    @Test func `an update may change what belongs to its caller's actor`() async throws {
+    @Test func `an update's closure can mutate state that belongs to the caller's actor`() async throws {
         try await withNode("kv") { _, client in
             let seen = try await updateTwice(try client.keyValue("kv"))
             #expect(seen == [nil, "b"])
         }
     }
 
-    @Test func `a listing goes over all pages, in order, and ends where it is told to`() async throws {
+    @Test func `a listing returns the keys of all pages in order, and respects its prefix and limit`() async throws {
         try await withNode("kv") { _, client in
             let kv = try client.keyValue("kv")
             let names = (0..<2_100).map { "user:\(10_000 + $0)" }
@@ -109,7 +110,7 @@ import Testing
         }
     }
 
-    @Test func `what the machine refuses is thrown`() async throws {
+    @Test func `an empty or oversized key is rejected with invalidArgument`() async throws {
         try await withNode("kv") { _, client in
             let kv = try client.keyValue("kv")
             for refused in [

@@ -6,14 +6,14 @@ import Testing
 @testable import Flotilla
 @testable import FlotillaClient
 
-/// Locks and elections among tasks, processes and failures.
+/// Tests distributed locks and elections with several tasks and clients, and with failures.
 @Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct LockTests {
-    /// Who has the lock at the moment, and the tokens of all grants.
+    /// Tracks the number of current lock holders, and the fencing tokens of all grants.
     private final class Owners: Sendable {
         private let state = Mutex<(count: Int, tokens: [LogIndex])>((0, []))
         var tokens: [LogIndex] { state.withLock { $0.tokens } }
 
-        /// Notes a grant, and returns whether nobody else has the lock.
+        /// Records a grant, and returns whether the caller is the only holder.
         func enter(_ token: LogIndex) -> Bool {
             state.withLock { state in
                 state.count += 1
@@ -25,7 +25,7 @@ import Testing
         func leave() { state.withLock { $0.count -= 1 } }
     }
 
-    @Test func `one has the lock at a time, of all tasks and processes, each with a higher token`() async throws {
+    @Test func `a lock has one holder at a time across tasks and clients, with increasing tokens`() async throws {
         try await withNode("locks") { node, client in
             let other = try await anotherClient(of: node)
             let owners = Owners()
@@ -70,7 +70,7 @@ import Testing
         }
     }
 
-    @Test func `whoever waits and is cancelled waits no more`() async throws {
+    @Test func `cancelling a task that waits for a lock removes it from the lock's queue`() async throws {
         try await withNode("locks") { node, client in
             let other = try await anotherClient(of: node)
             let locks = try client.locks("locks")
@@ -86,7 +86,7 @@ import Testing
         }
     }
 
-    @Test func `what the work throws is thrown, and the lock is free`() async throws {
+    @Test func `withLock rethrows the closure's error and releases the lock`() async throws {
         try await withNode("locks") { _, client in
             let locks = try client.locks("locks")
             await #expect(throws: TooLate.self) {
@@ -98,8 +98,8 @@ import Testing
         }
     }
 
-    /// Otherwise a task that does not want to wait would be told that others have the lock.
-    @Test func `the client's next task has its turn as soon as a lock was given back`() async throws {
+    /// Otherwise a following attempt without waiting would wrongly report that the lock is held.
+    @Test func `a client's next task can request a lock as soon as withLock has returned`() async throws {
         try await withNode("locks") { _, client in
             let locks = try client.locks("locks")
             for _ in 0..<100 {
@@ -114,7 +114,7 @@ import Testing
         }
     }
 
-    @Test func `waiters are served in the order in which they came, and holder names each`() async throws {
+    @Test func `waiters acquire a lock in order of arrival, and holder reports each holder's name`() async throws {
         try await withNode("locks") { node, client in
             let other = try await anotherClient(of: node)
             let (locks, elsewhere) = (try client.locks("locks"), try other.locks("locks"))
@@ -142,7 +142,7 @@ import Testing
         }
     }
 
-    @Test func `more tasks than the client puts in the cluster's line all get the lock`() async throws {
+    @Test func `all tasks acquire a lock even if they exceed the client's limit of queued claims`() async throws {
         try await withNode("locks") { _, client in
             let (locks, owners) = (try client.locks("locks"), Owners())
             try await withThrowingTaskGroup(of: Void.self) { group in
@@ -172,7 +172,7 @@ import Testing
 
     // MARK: Shutdown
 
-    @Test func `a shutdown frees a lock only after its work has ended`() async throws {
+    @Test func `a client shutdown releases a lock only after the lock's closure has returned`() async throws {
         try await withNode("locks") { node, client in
             let other = try await anotherClient(of: node)
             let (locks, elsewhere, notes) = (try other.locks("locks"), try client.locks("locks"), Notes())
@@ -180,7 +180,8 @@ import Testing
                 try await locks.withLock("a") { token in
                     notes.add("begun")
                     try? await Task.sleep(for: .seconds(60))
-                    // It cleans up, and the lock must still be its own behind a later command.
+                    // Simulate cleanup after the cancellation. Once a later command has been applied, the lock must
+                    // still belong to this holder.
                     let holder = try await Task {
                         try await elsewhere.withLock("b") { _ in }
                         return try await elsewhere.holder(of: "a")
@@ -212,7 +213,7 @@ import Testing
 
     // MARK: Locks that are lost
 
-    /// Has the cluster end the client's session, as if it had heard nothing of the client for too long.
+    /// Closes the client's session on the cluster, as if its lease had expired.
     private func endSession(of client: FlotillaClient) async throws {
         let name = try ClusterName("locks")
         let response: ClientResponse = try await client.onLoop { core, complete in
@@ -227,7 +228,7 @@ import Testing
         #expect(response == .done)
     }
 
-    @Test func `the work is cancelled when the session has ended, and its caller is told`() async throws {
+    @Test func `when the session expires, the lock's closure is cancelled and withLock throws LockLost`() async throws {
         try await withNode("locks") { node, client in
             let other = try await anotherClient(of: node)
             let locks = try client.locks("locks")
@@ -237,7 +238,8 @@ import Testing
                 try await locks.withLock("a") { token in
                     notes.add("\(token)")
                     try await self.endSession(of: client)
-                    // Its answer says that the session has ended, and the next lock is had in another.
+                    // The reply to this request tells the client that its session has expired. Lock `b` is then
+                    // acquired in a new session.
                     try await locks.withLock("b") { _ in }
                     try await Task.sleep(for: .seconds(60))
                 }
@@ -252,7 +254,8 @@ import Testing
     @Test func `work that ends before the client has noticed the loss is no success`() async throws {
         try await withNode("locks") { _, client in
             let locks = try client.locks("locks")
-            // As after a suspension of the process, and as after a sleep of its host, which its clock does not count.
+            // The first case simulates a suspended process. The second simulates a suspended host, whose clock does not
+            // count the suspension.
             await #expect(throws: LockLost.self) {
                 try await locks.withLock("a") { _ in _ = await locks.withSession { $0.life.end = .now() } }
             }
@@ -262,7 +265,7 @@ import Testing
         }
     }
 
-    /// Does something under a lock, once the client is sure of its session again.
+    /// Marks the client's session as valid again, and runs `work` under the lock `b`.
     private func anotherLock(_ client: FlotillaClient, _ work: @escaping @Sendable () async throws -> Void) async throws
     {
         let locks = try client.locks("locks")
@@ -282,11 +285,11 @@ import Testing
         }
     }
 
-    @Test func `a lock is kept for longer than a lease as long as the cluster hears of its owner`() async throws {
+    @Test func `a lock can be held for longer than the lease while keep-alives succeed`() async throws {
         try await withNode("locks", lease: .seconds(2)) { _, client in
             let locks = try client.locks("locks")
             let token = try await locks.withLock("a") { token in
-                // What passes here is the lease, twice.
+                // Sleep for twice the session lease.
                 try await Task.sleep(for: .seconds(4))
                 return token
             }
@@ -294,7 +297,7 @@ import Testing
         }
     }
 
-    @Test func `who leads stands for election again when it has lost, and ends by returning`() async throws {
+    @Test func `lead runs its closure again after losing leadership, and returns the closure's result`() async throws {
         try await withNode("locks") { _, client in
             let locks = try client.locks("locks")
             let terms = Mutex<[LogIndex]>([])

@@ -2,9 +2,9 @@ import Flotilla
 import TestSupport
 import Testing
 
-/// The programs of newcomers do what they say.
+/// Runs the example programs from the documentation, and checks their output.
 @Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct ProgramTests {
-    @Test func `keys, text and JSON`() async throws {
+    @Test func `the key-value example stores and reads text and JSON`() async throws {
         try await withNode("kv") { node, _ in
             var printed: [String] = []
             try await Programs.keys(of: node.endpoint) { printed.append($0) }
@@ -12,7 +12,7 @@ import Testing
         }
     }
 
-    @Test func `compare and set`() async throws {
+    @Test func `the compare-and-set example rejects a put that is based on a stale read`() async throws {
         try await withNode("kv") { node, client in
             var printed: [String] = []
             try await Programs.stock(of: node.endpoint) { printed.append($0) }
@@ -21,14 +21,14 @@ import Testing
         }
     }
 
-    @Test func `a counter`() async throws {
+    @Test func `the counter example increments and reads a counter`() async throws {
         try await withNode { node, client in
             _ = try await client.create("visits", machine: "counter", of: Counter.self)
             try await Programs.visits(of: node.endpoint) { sum, value in #expect(sum == 1 && value == 1) }
         }
     }
 
-    @Test func `a queue worker`() async throws {
+    @Test func `the queue worker example processes and settles every message`() async throws {
         try await withNode { _, client in
             let mails = try await client.create("mails", machine: "queue", of: Queue.self)
             try await mails.enqueue("ben@example.com")
@@ -42,12 +42,12 @@ import Testing
             }
             #expect(sent.all == ["ben@example.com", "anna@example.com"])
             worker.cancel()
-            // The reply to the last command may not have come yet, and is an error then.
+            // Ignore the worker's result, because the cancellation can interrupt its last command and cause an error.
             _ = await worker.result
         }
     }
 
-    @Test func `a lock`() async throws {
+    @Test func `the lock example holds the lock during its closure, and releases it afterwards`() async throws {
         try await withNode("locks") { node, client in
             let notes = Notes()
             let locks = try client.locks("locks")

@@ -1,13 +1,15 @@
-// Only this: it is all that a newcomer has to import.
+// Import only `Flotilla`, to check that an application needs no other import.
 import Flotilla
 
-/// The programs that a newcomer writes first. The pages of docs/ show parts of them, and `Tests/scripts/check-docs` compares both.
+/// The introductory example programs. The pages in docs/ quote parts of them, and `Tests/scripts/check-docs` checks
+/// that the quotes match.
 enum Programs {
     struct User: Codable {
         var name: String
     }
 
-    /// Connects to the nodes of `make cluster`, so no test runs it. `keys` does the same.
+    /// This example connects to the nodes that `make cluster` starts, so no test runs it. The `keys` example covers the
+    /// same calls.
     static func greeting() async throws {
         let client = try await FlotillaClient.connect(to: "127.0.0.1:7401")
         let kv = try await client.create("kv", of: KeyValue.self)
@@ -60,7 +62,7 @@ enum Programs {
         }
     }
 
-    /// Works until its task is cancelled.
+    /// Enqueues one mail, and then processes mails from the queue until the task is cancelled.
     static func mails(_ client: FlotillaClient, send: (String) async throws -> Void) async throws {
         let mails = try client.queue("mails")
         try await mails.enqueue("anna@example.com")

@@ -9,7 +9,7 @@ import Testing
         if case .status(let status) = try await queue.query(.status) { status } else { nil }
     }
 
-    @Test func `a worker that gives jobs back outlasts an outage`() async throws {
+    @Test func `jobs that are given back during a short outage succeed after the backoff`() async throws {
         try await withNode("queue") { _, client in
             let mails = try client.queue("queue")
             for number in 1...5 { try await mails.enqueue(json: number) }
@@ -24,7 +24,7 @@ import Testing
         }
     }
 
-    @Test func `only messages that a worker has received are delayed`() async throws {
+    @Test func `giveBack delays only the messages that the consumer has received`() async throws {
         try await withNode("queue") { _, client in
             let queue = try client.queue("queue")
             for text in ["a", "b", "c"] { try await queue.enqueue(text) }

@@ -3,7 +3,7 @@ import NIOCore
 import TestSupport
 import Testing
 
-/// Queues as workers use them.
+/// Tests the public API of queues against a real node.
 @Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct QueueTests {
     @Test func `what was not settled goes to others when the loop is left, though its jobs are kept`() async throws {
         try await withNode("queue") { node, client in
@@ -27,7 +27,7 @@ import Testing
         }
     }
 
-    @Test func `a job may be given back, or become a dead letter`() async throws {
+    @Test func `a job that is given back is redelivered, and a rejected job becomes a dead letter`() async throws {
         try await withNode("queue") { _, client in
             let queue = try client.queue("queue")
             try await queue.enqueue(json: ["to": "anna"])
@@ -47,7 +47,7 @@ import Testing
         }
     }
 
-    @Test func `a job that no loop has seen does not count when the client is shut down`() async throws {
+    @Test func `a shutdown does not count the delivery of a prefetched job that no loop received`() async throws {
         try await withNode { node, client in
             let queue = try await startQueue("once", of: client) { $0.deliveriesMax = 1 }
             for round in 1...10 {
@@ -79,7 +79,7 @@ import Testing
         return try client.queue(name)
     }
 
-    @Test func `messages that waited behind a job become no dead letters with it`() async throws {
+    @Test func `prefetched messages do not become dead letters together with the job before them`() async throws {
         try await withNode { node, client in
             let queue = try await startQueue("fragile", of: client) { $0.deliveriesMax = 1 }
             for text in ["poison", "b", "c"] { try await queue.enqueue(text) }
@@ -125,7 +125,7 @@ import Testing
         }
     }
 
-    @Test func `a message with a key is taken once, and a full queue says so`() async throws {
+    @Test func `a duplicate key is enqueued only once, and a full queue rejects messages with busy`() async throws {
         try await withNode { _, client in
             var settings = Queue.Settings()
             settings.messagesMax = 1

@@ -4,9 +4,9 @@ import ServiceLifecycle
 import TestSupport
 import Testing
 
-/// A client among the services of an application.
+/// Tests `FlotillaClient` as a service in an application's `ServiceGroup`.
 @Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct ServiceTests {
-    /// Uses the client, and has the group shut down.
+    /// A service that sends one command and returns, which triggers the group's graceful shutdown.
     private struct Worker: Service {
         let client: FlotillaClient
         let notes: Notes
@@ -17,7 +17,7 @@ import Testing
         }
     }
 
-    @Test func `it is shut down with the group, and connects by itself before`() async throws {
+    @Test func `a client in a service group connects on first use, and shuts down with the group`() async throws {
         try await withNode("counter") { node, _ in
             let client = try FlotillaClient(to: node.endpoint)
             let notes = Notes()
@@ -40,7 +40,7 @@ import Testing
         func run() async throws { try await body() }
     }
 
-    @Test func `workers, leaders and candidates end at a graceful shutdown`() async throws {
+    @Test func `job loops and lead calls return at a graceful shutdown, whether elected or waiting`() async throws {
         try await withNode("queue", "locks") { _, client in
             let (queue, locks, notes) = (try client.queue("queue"), try client.locks("locks"), Notes())
             let worker = Loop {
@@ -67,7 +67,7 @@ import Testing
         }
     }
 
-    @Test func `an election and a trigger return at a shutdown, though their work has a command in flight`()
+    @Test func `lead and trigger return at a shutdown even if their closure throws outcomeUnknown`()
         async throws
     {
         try await withNode("locks", "tree") { _, client in
@@ -91,7 +91,7 @@ import Testing
         }
     }
 
-    @Test func `it is shut down when its task is cancelled`() async throws {
+    @Test func `a client shuts down when the task that calls run is cancelled`() async throws {
         try await withNode("counter") { node, _ in
             let client = try FlotillaClient(to: "\(node.endpoint), \(node.endpoint)")
             #expect(try await client.counter("counter").value() == 0)
@@ -102,7 +102,7 @@ import Testing
         }
     }
 
-    @Test func `what is no address is named`() async throws {
+    @Test func `creating a client with an invalid endpoint or no endpoint throws`() async throws {
         #expect(throws: NameError.self) { try FlotillaClient(to: "somewhere") }
         #expect(throws: FlotillaError.self) { try FlotillaClient() }
         await #expect(throws: NameError.self) { try await FlotillaClient.connect(to: "127.0.0.1:7401", "somewhere") }

@@ -6,17 +6,17 @@ import Testing
 
 @testable import Flotilla
 
-/// Clusters of locks that do not answer. Nobody may take that for others who have the lock: a program that leaves its work to these
-/// would not do it at all.
+/// Tests lock calls when the cluster does not respond. The error must not suggest that another process holds the lock,
+/// because an application would then skip work that no process is doing.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct SilentLocksTests {
-    /// Whether the node leaves commands unanswered.
+    /// A switch that makes the test node stop replying to commands.
     private final class Silence: Sendable {
         private let state = Mutex(false)
         var isOn: Bool { state.withLock { $0 } }
         func set(_ isOn: Bool) { state.withLock { $0 = isOn } }
     }
 
-    /// Runs a test with two clients of a node that leads a cluster of locks.
+    /// Runs a test with two clients of a scripted node that acts as the leader of a lock cluster.
     private func withLocks(_ body: (TestCluster, Silence, [FlotillaClient]) async throws -> Void) async throws {
         let node = try await TestNode.start("n1")
         let cluster = try TestCluster("locks", machine: "locks", on: [node])
@@ -35,7 +35,7 @@ import Testing
         try result.get()
     }
 
-    @Test func `a cluster that does not answer has not given the lock to others`() async throws {
+    @Test func `a lock attempt on an unresponsive cluster fails with noLeader, and not with timeout`() async throws {
         try await withLocks { _, silence, clients in
             silence.set(true)
             let locks = try clients[0].locks("locks")
@@ -44,7 +44,7 @@ import Testing
         }
     }
 
-    @Test func `whoever waits is told if the cluster does not answer any more`() async throws {
+    @Test func `a waiting lock attempt fails with noLeader if the cluster stops responding`() async throws {
         try await withLocks { cluster, silence, clients in
             let (locks, elsewhere) = (try clients[0].locks("locks"), try clients[1].locks("locks"))
             let node = cluster.nodes[0]
@@ -52,7 +52,7 @@ import Testing
                 async let refusal = failure { try await elsewhere.withLock("a", waiting: .seconds(1)) { _ in } }
                 await node.wait { $0.flatMap(\.commands).count == 2 }
                 silence.set(true)
-                // The client asks for the lock again, since it may have missed that it has it.
+                // Send a `deposed` event. The client then requests the lock again, because it may have missed a grant.
                 var deposed = ByteBuffer()
                 deposed.writeFrame(.sessionEvents) { buffer in
                     SessionEvents(server: cluster.uid(node), session: SessionID(2), events: [.deposed])

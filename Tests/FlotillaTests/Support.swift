@@ -5,15 +5,15 @@ import Foundation
 import Logging
 import Synchronization
 
-/// A node in the process of the test, on a port that the system chooses.
+/// A real node that runs in the test process, on a port that the system chooses.
 struct RunningNode {
     private let running: Task<Void, any Error>
-    /// Where it listens.
+    /// The node's address, as `host:port`.
     let endpoint: String
 
-    /// Starts a node and waits until it serves.
+    /// Starts a node, and waits until it is listening.
     ///
-    /// - Parameter lease: how long sessions are kept of which nothing is heard.
+    /// - Parameter lease: The node's default session lease.
     fileprivate static func start(in directory: String, lease: Duration) async throws -> RunningNode {
         var configuration = NodeConfiguration(
             name: try NodeName("n1"), listen: NodeAddress(host: "127.0.0.1", port: 0), dataDirectory: directory)
@@ -25,14 +25,15 @@ struct RunningNode {
         return RunningNode(running: running, endpoint: "\(try await node.address())")
     }
 
-    /// Stops the node; one that is stopped stays so.
+    /// Stops the node. Does nothing if the node is already stopped.
     func stop() async throws {
         running.cancel()
         try await running.value
     }
 }
 
-/// Runs a test with a node, a client of it, and these clusters, named after their machines.
+/// Runs a test with a node and a connected client. First starts one cluster for each state machine in `machines`, named
+/// after that state machine.
 func withNode(
     _ machines: String..., lease: Duration = .seconds(60), _ body: (RunningNode, FlotillaClient) async throws -> Void
 ) async throws {
@@ -53,35 +54,35 @@ func withNode(
     try result.get()
 }
 
-/// Another client, as another process has it.
+/// Connects a new client to the node, to simulate another process.
 func anotherClient(of node: RunningNode) async throws -> FlotillaClient {
     var configuration = ClientConfiguration()
     configuration.timeout = .seconds(20)
     return try await FlotillaClient.connect(to: node.endpoint, configuration: configuration)
 }
 
-/// The `FlotillaError` that something throws; `nil` when it throws none.
+/// Runs `body`, and returns the `FlotillaError` that it throws, or `nil` if it throws no such error.
 func failure(_ body: () async throws -> Void) async -> FlotillaError? {
     do { try await body() } catch { return error as? FlotillaError }
     return nil
 }
 
-/// Something did not come about in time.
+/// The error for a condition that was not met in time. Tests also use it as an arbitrary error.
 struct TooLate: Error, CustomStringConvertible {
     var description: String
 }
 
-/// Waits until something holds: looks again and again, at most for 30 seconds.
+/// Polls until a condition holds, and throws `TooLate` after 30 seconds.
 func eventually(_ what: String, _ look: () async throws -> Bool) async throws {
     let deadline = ContinuousClock.now + .seconds(30)
     while try await !look() {
         guard deadline > .now else { throw TooLate(description: "not in time: \(what)") }
-        // Between two looks only; what is waited for is the condition.
+        // This sleep is only the polling interval.
         try await Task.sleep(for: .milliseconds(5))
     }
 }
 
-/// Notes what happens in several tasks, in order.
+/// A thread-safe list in which several tasks record events in order.
 final class Notes: Sendable {
     private let lines = Mutex<[String]>([])
     var all: [String] { lines.withLock { $0 } }

@@ -7,9 +7,9 @@ import Tracing
 
 @testable import Flotilla
 
-/// Spans and timers, as tools for databases expect them.
+/// Tests the client's tracing spans and duration metrics, which follow OpenTelemetry's conventions for databases.
 @Suite(.serialized, .timeLimit(.minutes(1)), .realTime) struct TelemetryTests {
-    @Test func `each command and query is a span and is timed, with the error that it ended with`() async throws {
+    @Test func `each command and query records a span and a duration, including its error type`() async throws {
         try await withNode("kv", "counter") { node, _ in
             let client = try await anotherClient(of: node)
             let tracer = InMemoryTracer()
@@ -36,12 +36,12 @@ import Tracing
         }
     }
 
-    @Test func `where nobody wants to know, nothing is observed`() {
+    @Test func `no observer is created without a tracing or metrics backend`() {
         let isObserved = Telemetry(tracer: NoOpTracer(), metrics: NOOPMetricsHandler.instance).observer() != nil
         #expect(!isObserved)
     }
 
-    @Test func `the calls of a tree are spans, and the waiting query of a watch is none`() async throws {
+    @Test func `tree calls record spans, but the long-polling query of a watch does not`() async throws {
         try await withNode("tree") { node, _ in
             let (client, tracer) = (try await anotherClient(of: node), InMemoryTracer())
             _ = client.companion("telemetry") { Telemetry(tracer: tracer, metrics: TestMetrics()) }

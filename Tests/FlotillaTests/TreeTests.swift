@@ -2,7 +2,7 @@ import Flotilla
 import TestSupport
 import Testing
 
-/// Reads, writes and transactions of a tree, as applications use them.
+/// Tests the public API for a tree's reads, writes and transactions against a real node.
 @Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct TreeTests {
     @Test func `paths have versions, a past, conditions and children`() async throws {
         try await withNode("tree") { _, client in
@@ -51,7 +51,7 @@ import Testing
         }
     }
 
-    @Test func `a transaction runs again after a phantom or a compaction, and sees its own writes`() async throws {
+    @Test func `a transaction is retried after a phantom read or a compaction, and sees its own writes`() async throws {
         try await withNode("tree") { _, client in
             let tree = try client.tree("tree")
             var attempts = 0
@@ -75,7 +75,7 @@ import Testing
         }
     }
 
-    @Test func `a transaction and a listing don't go on in another cluster of the same name`() async throws {
+    @Test func `a transaction and a listing fail with deleted if their tree is deleted and recreated`() async throws {
         try await withNode("tree") { _, client in
             let tree = try client.tree("tree")
             try await tree.put("/a", "old")

@@ -4,7 +4,7 @@ import ServiceLifecycle
 import TestSupport
 import Testing
 
-/// Watches, projections, triggers and changing answers.
+/// Tests watches, projections, triggers and `answers(to:)` against a real node.
 @Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct WatchTests {
     @Test func `a watch has the items, then each change, and ends with its cluster`() async throws {
         try await withNode("tree") { _, client in
@@ -24,7 +24,7 @@ import Testing
         }
     }
 
-    @Test func `a projection follows, names what it can't read, and lists again after a compaction`() async throws {
+    @Test func `a projection applies changes, lists undecodable values, and reloads after a compaction`() async throws {
         try await withNode("tree") { _, client in
             let tree = try client.tree("tree")
             try await tree.put("/n/a", json: 1)
@@ -43,7 +43,7 @@ import Testing
         }
     }
 
-    @Test func `a projection tells its changes, merged for a slow loop`() async throws {
+    @Test func `a projection reports its changes, and merges them for a slow reader`() async throws {
         try await withNode("tree") { _, client in
             let tree = try client.tree("tree")
             try await tree.put("/a", json: 1)
@@ -62,7 +62,7 @@ import Testing
         }
     }
 
-    @Test func `a quiet projection stays young while its leader answers, and ages without it`() async throws {
+    @Test func `an idle projection's age stays low while the leader responds, and grows after it stops`() async throws {
         try await withNode("tree") { node, client in
             try await client.tree("tree").withProjection(of: "/*", as: Int.self) { numbers in
                 let start = ContinuousClock.now
@@ -75,7 +75,7 @@ import Testing
         }
     }
 
-    @Test func `the next process gets the change at which a trigger has failed`() async throws {
+    @Test func `a trigger's next run receives the change on which the previous run failed`() async throws {
         try await withNode("tree") { _, client in
             let (tree, notes, lease) = (try client.tree("tree"), Notes(), Tree.Lease(id: 1))
             for command in [.grant(lease, seconds: 60), .claimTrigger("t", lease, on: "/**"), .revoke(lease)]
@@ -99,7 +99,7 @@ import Testing
         }
     }
 
-    @Test func `any machine gives its answer again when that differs`() async throws {
+    @Test func `the answers sequence yields a new result only when the query's result changes`() async throws {
         try await withNode("counter") { _, client in
             let counter = try client.counter("counter")
             var answers = counter.answers(to: Nothing()).makeAsyncIterator()
@@ -118,7 +118,7 @@ import Testing
         func run() async throws { try await body() }
     }
 
-    @Test func `watches end at a graceful shutdown, and when they are cancelled`() async throws {
+    @Test func `watches finish at a graceful shutdown, and throw when their task is cancelled`() async throws {
         try await withNode("tree") { _, client in
             let (tree, notes) = (try client.tree("tree"), Notes())
             let loops = [

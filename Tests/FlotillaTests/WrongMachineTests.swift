@@ -2,16 +2,17 @@ import Flotilla
 import TestSupport
 import Testing
 
-/// What is meant for one state machine never reaches another, which might read its bytes as something else.
+/// Tests that operations for one state machine never reach a cluster with a different state machine, which could
+/// misinterpret their bytes.
 @Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct WrongMachineTests {
-    @Test func `a put into a counter is refused, and the counter stays as it is`() async throws {
+    @Test func `a key-value put to a counter cluster is rejected, and leaves the counter unchanged`() async throws {
         try await withNode("counter", "kv") { _, client in
             let keys = try client.keyValue("counter")
             let refused = await failure { try await keys.put("greeting", "hello") }
             #expect(refused?.code == .invalidArgument)
             #expect(refused?.message == "cluster counter has the state machine 'counter', and this is for 'kv'")
             #expect(try await client.counter("counter").value() == 0)
-            // The same once the cluster is known, and of others.
+            // The check also applies once the cluster is already located, and to other state machines.
             #expect(await failure { _ = try await keys.get("greeting") }?.code == .invalidArgument)
             #expect(await failure { _ = try await client.counter("kv").value() }?.code == .invalidArgument)
             #expect(await failure { try await client.locks("kv").withLock("a") { _ in } }?.code == .invalidArgument)
@@ -40,7 +41,7 @@ import Testing
         }
     }
 
-    @Test func `whoever names no machine answers for the type`() async throws {
+    @Test func `a handle checks the cluster's state machine only if the caller names the state machine`() async throws {
         try await withNode("counter") { _, client in
             let counter: ClusterClient<Counter> = try client.cluster("counter")
             #expect(try await counter.add() == 1)
