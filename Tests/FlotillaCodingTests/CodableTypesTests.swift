@@ -2,7 +2,7 @@ import FlotillaCoding
 import FlotillaWire
 import Testing
 
-/// Types that write and read themselves in less usual ways.
+/// Tests `Codable` types with unusual implementations of `encode(to:)` and `init(from:)`.
 @Suite struct CodableTypesTests {
     private class Vehicle: Codable {
         let wheels: Int
@@ -26,7 +26,7 @@ import Testing
             try super.init(from: try fields.superDecoder())
         }
 
-        /// The place of what it inherits is there before its own field, and filled behind it.
+        /// Requests the superclass's encoder before encoding `load`, but writes to that encoder afterwards.
         override func encode(to encoder: any Encoder) throws {
             var fields = encoder.container(keyedBy: Keys.self)
             let inherited = fields.superEncoder()
@@ -35,10 +35,10 @@ import Testing
         }
     }
 
-    /// Only so that an object can be sent: nothing in it changes.
+    /// Wraps an object so that it can be encoded. `@unchecked Sendable` is safe because the object is immutable.
     private struct Fleet: FlotillaCodable, @unchecked Sendable { var truck: Truck }
 
-    @Test func `a class writes what it inherits in a place of its own`() throws {
+    @Test func `a subclass encodes its inherited fields in a nested container`() throws {
         let written = bytes(of: Fleet(truck: Truck(wheels: 6, load: 40)))
         let expected = "a1 65747275636b a2 646c6f6164 1828 657375706572 a1 66776865656c73 06"
         #expect(written == mark + bytes(inHexadecimal: expected))
@@ -46,7 +46,7 @@ import Testing
         #expect(fleet.truck.wheels == 6 && fleet.truck.load == 40)
     }
 
-    /// Writes two lists in turns.
+    /// A type that alternates between two nested lists while it encodes its numbers.
     private struct Woven: FlotillaCodable, Equatable {
         private enum Keys: CodingKey {
             case even
@@ -74,7 +74,7 @@ import Testing
         }
     }
 
-    @Test func `lists that are written in turns stay apart`() throws {
+    @Test func `two lists whose elements are encoded alternately stay separate`() throws {
         let written = bytes(of: Woven([1, 2, 3, 4, 5]))
         #expect(written == mark + bytes(inHexadecimal: "a2 636f6464 83010305 646576656e 820204"))
         #expect(try readStrictly(from: written) == Woven([1, 2, 3, 4, 5]))
@@ -92,21 +92,21 @@ import Testing
         init(from decoder: any Decoder) throws {}
     }
 
-    @Test func `a type without fields is written`() throws {
+    @Test func `a type without fields is encoded as an empty map`() throws {
         #expect(try readStrictly(Empty.self, from: bytes(of: Empty())) == Empty())
         #expect(bytes(of: [Empty(), Empty()]) == mark + [0x82, 0xa0, 0xa0])
     }
 
-    @Test func `what can't be written has bytes that nobody reads`() {
+    @Test func `an unencodable value is written as a marker that the decoder rejects`() {
         #expect(bytes(of: Wide(number: 1)) == mark + [0xf7])
         #expect(bytes(of: Twice()) == mark + [0xf7])
         #expect(throws: WireError.self) { try read(Wide.self, from: bytes(of: Wide(number: 1))) }
         #expect(throws: WireError.self) { try read(Empty.self, from: bytes(of: Twice())) }
-        // The next value is written as if nothing had been.
+        // The failures must not affect the encoding of the next value.
         #expect(bytes(of: 7) == mark + [0x07])
     }
 
-    @Test func `an error says where it is`() {
+    @Test func `a decoding error names the path of the invalid field`() {
         let wrong = bytes(of: ["parts": [["name": "x"], ["name": "y"]]])
         struct Part: Codable { var name: Int }
         struct Parts: FlotillaCodable { var parts: [Part] }

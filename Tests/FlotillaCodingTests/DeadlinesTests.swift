@@ -5,9 +5,9 @@ import FlotillaWire
 import HashTreeCollections
 import Testing
 
-/// Timers that follow from the state.
+/// Tests the timers that a leader derives from a state machine's `deadlines` property.
 @Suite struct DeadlinesTests {
-    /// It has an `entered` of its own.
+    /// A state machine with deadlines that overrides `entered(_:effects:)` and sets no timers there.
     private struct Holds: CodableMachine {
         enum Command: FlotillaCodable {
             case hold(String, seconds: Int, setsTimer: Bool)
@@ -33,7 +33,7 @@ import Testing
         func answer(_ query: Nothing, at context: QueryContext) -> [String] { fired }
     }
 
-    @Test func `a new leader sets them, though the machine has its own entered`() throws {
+    @Test func `a new leader sets timers for deadlines even if the state machine overrides entered`() throws {
         let cluster = try TestCluster(of: Holds.self)
         try cluster.process(.hold("a", seconds: 30, setsTimer: true))
         cluster.stop(try cluster.leader)
@@ -41,7 +41,7 @@ import Testing
         #expect(try cluster.query(Nothing()) == ["a"])
     }
 
-    @Test func `they fire once at their last time, with setTimer or without, and not after they are dropped`() throws {
+    @Test func `a deadline fires once at its latest time, with or without setTimer, unless it is removed`() throws {
         let cluster = try TestCluster(of: Holds.self)
         try cluster.process(.hold("exact", seconds: 0, setsTimer: true))
         for name in ["plain", "moved", "dropped"] { try cluster.process(.hold(name, seconds: 5, setsTimer: false)) }
@@ -54,7 +54,8 @@ import Testing
         #expect(try cluster.query(Nothing()) == ["exact", "plain", "moved"])
     }
 
-    /// Each list has one deadline for all its reminders, and each timeout sends one of them.
+    /// A state machine with one deadline per list of reminders. Each timeout consumes one reminder, and the deadline
+    /// stays until the list is empty.
     private struct Reminders: CodableMachine {
         var left: [String: Int] = [:]
         var deadlines: [String: LeaderTime] = [:]
@@ -71,14 +72,14 @@ import Testing
         func answer(_ query: Nothing, at context: QueryContext) -> [Int] { left.values.sorted() }
     }
 
-    @Test func `a deadline that stays fires again`() throws {
+    @Test func `a deadline that is not removed after its timeout fires again`() throws {
         let cluster = try TestCluster(of: Reminders.self)
         try cluster.process(["mails": 20])
         try cluster.advance(by: .seconds(30))
         #expect(try cluster.query(Nothing()) == [0])
     }
 
-    @Test func `deadlines that are never removed take turns, and don't flood the log`() throws {
+    @Test func `deadlines that are never removed fire in rotation and do not flood the log`() throws {
         let cluster = try TestCluster(of: Reminders.self)
         try cluster.process(Dictionary(uniqueKeysWithValues: (1...40).map { ("\($0)", 100) }))
         try cluster.advance(by: .seconds(16))
@@ -98,7 +99,7 @@ import Testing
         func answer(_ query: Nothing, at context: QueryContext) -> Bool { deadlines as Table? == nil }
     }
 
-    @Test func `the field may be optional, and a TreeDictionary`() throws {
+    @Test func `the deadlines property can be an optional Dictionary or TreeDictionary`() throws {
         func fires<Table>(_ type: Alarm<Table>.Type) throws -> Bool {
             let cluster = try TestCluster(of: type)
             try cluster.process(0)

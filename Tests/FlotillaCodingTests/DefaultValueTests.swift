@@ -5,7 +5,7 @@ import NIOCore
 import Synchronization
 import Testing
 
-/// A state machine of which only the state matters.
+/// A state machine with stub commands and queries, for tests that only restore snapshots.
 private protocol StateOnly: CodableMachine where Command == Int, Reply == Int, Query == Int, Answer == Int {}
 
 extension StateOnly {
@@ -19,7 +19,7 @@ extension StateOnly {
     }
 }
 
-/// Snapshots that lack top-level fields of the state.
+/// Tests restoring snapshots that lack top-level fields of the state.
 @Suite struct DefaultValueTests {
     private struct Shop: StateOnly {
         struct Limits: Codable { var daily = 9 }
@@ -36,7 +36,7 @@ extension StateOnly {
         #expect(shop.total == 7 && shop.name == "shop" && shop.limits.daily == 9 && shop.discount == nil)
     }
 
-    @Test func `an unknown field at any depth prevents default values, unless it is dropped`() throws {
+    @Test func `an unknown field prevents default values unless it is listed in droppedFields`() throws {
         let renamed = #expect(throws: WireError.self) { try Shop.restored(from: ["sum": 7]) }
         #expect(renamed?.message.contains("the field 'sum', and the snapshot lacks 'limits', 'name', 'total'") == true)
         let moved = #expect(throws: WireError.self) { try Shop.restored(from: ["limits": ["daily": 1, "total": 7]]) }
@@ -44,7 +44,7 @@ extension StateOnly {
         #expect(try Shop.restored(from: ["legacy": 1, "total": 7]).total == 7)
     }
 
-    @Test func `a field of another type does not get its default value`() {
+    @Test func `a field with the wrong type is an error and does not get its default value`() {
         let error = #expect(throws: WireError.self) { try Shop.restored(from: ["name": 7]) }
         #expect(error?.message == "Shop can't be read at name: expected a text, found a whole number")
     }
@@ -65,12 +65,12 @@ extension StateOnly {
         }
     }
 
-    @Test func `a decoder that handles a missing field keeps its result`() throws {
+    @Test func `a custom decoder that handles a missing field keeps its own value`() throws {
         let state = try Handwritten.restored(from: ["euros": 2])
         #expect(state.cents == 200 && state.count == 3)
     }
 
-    @Test func `a required field that the initial state lacks is an error`() {
+    @Test func `a missing required field is an error if the initial state also lacks it`() {
         let error = #expect(throws: WireError.self) { try Handwritten.restored(from: ["cents": -1]) }
         #expect(error?.message.contains("'limit' is missing, and the initial state") == true)
     }
@@ -88,7 +88,7 @@ extension StateOnly {
         init(configuration: MachineConfiguration) {}
     }
 
-    @Test func `the snapshot is decoded twice, however many fields are missing`() throws {
+    @Test func `a snapshot is decoded only twice, regardless of how many fields are missing`() throws {
         let state = try Wide.restored(from: ["items": [Wide.Counted()]])
         let decodings = Wide.Counted.decodings.load(ordering: .relaxed)
         #expect([state.first, state.second, state.third] == [1, 2, 3])

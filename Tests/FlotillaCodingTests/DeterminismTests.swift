@@ -6,7 +6,7 @@ import Foundation
 import HashTreeCollections
 import Testing
 
-/// `TestCluster` finds machines whose members would differ.
+/// Tests that `TestCluster` detects non-deterministic state machines, whose members would diverge.
 @Suite struct DeterminismTests {
     private struct AnySeat: CodableMachine {
         var free = Set(1...100)
@@ -68,48 +68,48 @@ import Testing
         func answer(_ query: Nothing, at context: QueryContext) -> Int { dates.count }
     }
 
-    @Test(arguments: [1, 3]) func `the order of a set is found`(members: Int) throws {
+    @Test(arguments: [1, 3]) func `a dependency on the order of a set is detected`(members: Int) throws {
         let hall = try TestCluster(of: AnySeat.self, members: members)
         expectError(naming: "the command \"guest ", "replies", "`free[") {
             for number in 1...50 { try hall.process("guest \(number)") }
         }
     }
 
-    @Test func `a random value that no reply shows is named with its command`() throws {
+    @Test func `a random value in the state is detected, and the error names the command`() throws {
         let shop = try TestCluster(of: Orders.self)
         expectError(naming: "the command \"anna\"", "`orders[\"anna\"].id`") { try shop.process("anna") }
         shop.comparesMembers = false
         try shop.process("ben")
     }
 
-    @Test func `a random first state is found`() throws {
+    @Test func `a random initial state is detected`() throws {
         expectError(naming: "init(configuration:)", "`salt`") { try TestCluster(of: Salted.self).process(1) }
     }
 
-    @Test func `a field that snapshots leave out is found without a restart`() throws {
+    @Test func `a field that snapshots omit is detected without a restart`() throws {
         let cluster = try TestCluster(of: Forgetful.self)
         try cluster.process(1)
         expectError(naming: "snapshot", "`lastNumber` is 1 against 0") { try cluster.process(1) }
     }
 
-    @Test func `a large state is compared at a snapshot`() throws {
+    @Test func `divergence in a large state is detected when a snapshot is taken`() throws {
         let cluster = try TestCluster(of: Padded.self)
         try cluster.process(1)
         expectError(naming: "`id`") { try cluster.takeSnapshot() }
     }
 
-    @Test func `a state that can't be stored is found`() throws {
+    @Test func `a state that cannot be encoded in a snapshot is detected`() throws {
         expectError(naming: "snapshot", "Int128") { try TestCluster(of: Huge.self).process(1) }
     }
 
-    @Test func `a TreeDictionary and the leader's date are the same everywhere`() throws {
+    @Test func `a state with a TreeDictionary and the leader's date is deterministic`() throws {
         let cluster = try TestCluster(of: Large.self)
         for key in 1...50 as ClosedRange<UInt64> { try cluster.process(key) }
         try cluster.takeSnapshot()
         #expect(try cluster.upgrade(to: Large.self).query(Nothing()) == 50)
     }
 
-    @Test func `hash trees have the bytes of a Dictionary and a Set`() {
+    @Test func `TreeDictionary and TreeSet have the same encoding as Dictionary and Set`() {
         struct Box<Value: Codable & Sendable>: FlotillaCodable { var value: Value }
         let pairs = Dictionary(uniqueKeysWithValues: (1...100).map { (UInt64($0), $0) })
         #expect(bytes(of: Box(value: TreeDictionary(uniqueKeysWithValues: pairs))) == bytes(of: Box(value: pairs)))
@@ -117,7 +117,7 @@ import Testing
     }
 
     private struct Shared: CodableMachine {
-        /// Unchecked, since that is the mistake.
+        /// A mutable class in the state, which is the bug under test. `@unchecked Sendable` only makes the bug compile.
         final class Account: Codable, @unchecked Sendable { var balance = 0 }
         var account = Account()
         init(configuration: MachineConfiguration) {}
@@ -127,7 +127,7 @@ import Testing
         func answer(_ query: Nothing, at context: QueryContext) -> Int { 0 }
     }
 
-    @Test func `an object in the state is found`() throws {
+    @Test func `a mutable class instance in the state is detected`() throws {
         expectError(naming: "`account.balance`", "class") { try TestCluster(of: Shared.self).process(1) }
     }
 }

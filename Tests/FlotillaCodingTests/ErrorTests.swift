@@ -4,7 +4,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
-/// An error names the type and the field that new code can't read.
+/// Tests that a decoding error names the type and the field that new code cannot decode.
 @Suite struct ErrorTests {
     private enum Old: FlotillaCodable {
         case pay(String, amount: Int)
@@ -25,24 +25,24 @@ import Testing
         #expect(throws: WireError.self) { try readStrictly(type, from: bytes(of: value)) }?.message
     }
 
-    @Test func `a case that is gone is named`() {
+    @Test func `a decoding error names an enum case that was removed`() {
         #expect(message(reading: Old.close, as: New.self) == "New can't be read: New has no case 'close'")
         #expect(message(reading: [Old.close], as: [New].self)?.hasSuffix("at 0: New has no case 'close'") == true)
     }
 
-    @Test func `a field that is gone is named`() {
+    @Test func `a decoding error names a field that was removed`() {
         #expect(
             message(reading: Old.refund(amount: 1, note: "late"), as: New.self)
                 == "New does not know the field 'note' at refund")
     }
 
-    @Test func `a field of another type is named`() {
+    @Test func `a decoding error names a field whose type has changed`() {
         #expect(
             message(reading: Old.count(cents: 5), as: New.self)
                 == "New can't be read at count.cents: expected a number with a fraction, found a whole number")
     }
 
-    @Test func `a value without a label is named by its position`() {
+    @Test func `a decoding error names an unlabelled associated value by its position`() {
         #expect(
             message(reading: Old.pay("ann", amount: 1), as: New.self)
                 == "New can't be read at pay: the unlabelled value at position 2 ('_1') of the case 'pay' of New is missing"
@@ -52,7 +52,7 @@ import Testing
                 == "New does not know the unlabelled value at position 2 ('_1') of the case 'tip' at tip")
     }
 
-    @Test func `an error stays short, however many and long the unknown names are`() throws {
+    @Test func `a decoding error stays short even with many long unknown field names`() throws {
         struct Empty: FlotillaCodable {}
         let fields = Dictionary(uniqueKeysWithValues: (0..<1_000).map { (String(repeating: "\($0)", count: 500), 1) })
         let text = try #require(message(reading: fields, as: Empty.self))
@@ -70,7 +70,7 @@ import Testing
         func answer(_ item: String, at context: QueryContext) -> Int? { items[item]?.count }
     }
 
-    @Test func `a field that a snapshot lacks is named, with the way out`() throws {
+    @Test func `the error for a nested field missing from a snapshot names the field and a remedy`() throws {
         var shop = Shop(configuration: MachineConfiguration(cluster: try ClusterName("shop")))
         let old = ByteBuffer(bytes: bytes(of: ["items": ["pear": ["count": 3]]]))
         let error = #expect(throws: WireError.self) { try shop.restore(old) }
@@ -85,7 +85,7 @@ import Testing
         let kind = "invoice"
     }
 
-    @Test func `a command with a constant is refused with a remedy that old members accept`() throws {
+    @Test func `a command with a constant field is rejected with a backward-compatible remedy`() throws {
         struct Corrected: FlotillaCodable { var kind: String { "invoice" } }
         #expect(
             message(reading: Invoice(), as: Invoice.self) == "Invoice encodes the field 'kind' but never decodes it. "

@@ -2,7 +2,7 @@ import FlotillaCoding
 import FlotillaConsensus
 import FlotillaMachine
 
-/// A value with a bit of everything that a machine may have.
+/// A test value that contains most kinds of types that a state machine can store.
 struct Everything: FlotillaCodable, Equatable {
     enum Direction: String, Codable, CaseIterable {
         case north
@@ -76,7 +76,7 @@ extension SplitMix64 {
         return list
     }
 
-    /// Some value; its lists and tables are empty, short, or longer than a count of one byte.
+    /// Returns a random value whose collections have 0, 1, 5 or 40 elements. A count of 40 needs an extra byte in CBOR.
     mutating func everything() -> Everything {
         let count = [0, 1, 5, 40][Int(next() % 4)]
         var table: [String: Everything.Part] = [:]

@@ -2,7 +2,8 @@ import FlotillaCoding
 import FlotillaWire
 import Testing
 
-/// The examples of RFC 8949, appendix A. What is deterministic is read, and written as it stands there; the rest is refused.
+/// Tests the CBOR examples of RFC 8949, appendix A. Supported deterministic encodings must round-trip exactly, and all
+/// others must be rejected.
 @Suite struct ExamplesTests {
     private static let used: [(String, Item)] = [
         ("00", .whole(0)), ("01", .whole(1)), ("0a", .whole(10)), ("17", .whole(23)), ("1818", .whole(24)),
@@ -51,7 +52,7 @@ import Testing
         ],
     ]
 
-    @Test func `what is deterministic is read, and written the same`() throws {
+    @Test func `the deterministic examples of the CBOR RFC decode and re-encode to the same bytes`() throws {
         for (digits, item) in Self.used {
             let example = mark + bytes(inHexadecimal: digits)
             #expect(try read(from: example) == item, "\(digits)")
@@ -59,7 +60,7 @@ import Testing
         }
     }
 
-    @Test func `what is not used is refused`() {
+    @Test func `unsupported and non-deterministic examples of the CBOR RFC are rejected`() {
         for (kind, examples) in Self.refused {
             for digits in examples {
                 #expect(throws: WireError.self, "\(kind): \(digits)") {
@@ -69,8 +70,8 @@ import Testing
         }
     }
 
-    /// They are equal, or equal to nothing, so their bits are compared.
-    @Test func `a zero below zero and what is no number keep their bits`() throws {
+    /// Compares bit patterns, because -0.0 equals 0.0 and NaN equals nothing.
+    @Test func `negative zero and NaN keep their bit patterns`() throws {
         let zero = mark + bytes(inHexadecimal: "f98000")
         #expect(bytes(of: -0.0) == zero)
         #expect(try read(Double.self, from: zero).sign == .minus)

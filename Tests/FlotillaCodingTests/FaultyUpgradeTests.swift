@@ -4,7 +4,8 @@ import FlotillaTesting
 import FlotillaWire
 import Testing
 
-/// Changes of a machine that can't read what the old code has written. A test of the upgrade must show them.
+/// Tests that `TestCluster.upgrade` detects state machine changes that are incompatible with the old code's logs and
+/// snapshots.
 @Suite struct FaultyUpgradeTests {
     private struct Till: CodableMachine {
         enum Command: FlotillaCodable { case pay(String, amount: Int) }
@@ -16,7 +17,7 @@ import Testing
         func answer(_ query: Nothing, at context: QueryContext) -> Int { balance }
     }
 
-    /// The unlabelled value has another position.
+    /// A version of `Till` whose command has a new first value, which shifts the position of the unlabelled value.
     private struct ShiftedTill: CodableMachine {
         enum Command: FlotillaCodable { case pay(branch: String?, String, amount: Int) }
         static var versions: ClosedRange<MachineVersion> { 0...1 }
@@ -28,7 +29,7 @@ import Testing
         func answer(_ query: Nothing, at context: QueryContext) -> Int { balance }
     }
 
-    /// The field `balance` has another name.
+    /// A version of `Till` that renames the field `balance` to `total`.
     private struct RenamedTill: CodableMachine {
         var total = 0
         init(configuration: MachineConfiguration) {}
@@ -36,7 +37,7 @@ import Testing
         func answer(_ query: Nothing, at context: QueryContext) -> Int { total }
     }
 
-    /// It takes a fee, without a version.
+    /// A version of `Till` that deducts a fee from each payment without declaring a new state machine version.
     private struct GreedyTill: CodableMachine {
         var balance = 0
         init(configuration: MachineConfiguration) {}
@@ -46,7 +47,7 @@ import Testing
         func answer(_ query: Nothing, at context: QueryContext) -> Int { 0 }
     }
 
-    /// The new field does not start as `nil`.
+    /// A version of `Till` with a new optional field whose initial value is not `nil`.
     private struct TaggedTill: CodableMachine {
         var balance = 0
         var tags: [String]? = []
@@ -77,7 +78,7 @@ import Testing
         return cluster
     }
 
-    @Test func `a changed command halts the member instead of losing the balance`() throws {
+    @Test func `an incompatible command type halts the member instead of losing data`() throws {
         let cluster = try paid()
         let error = try #require(throws: FlotillaError.self) { try cluster.upgrade(to: ShiftedTill.self) }
         #expect(error.code == .halted)
@@ -85,7 +86,7 @@ import Testing
         #expect(try cluster.upgrade(to: Till.self).query(Nothing()) == 1_000)
     }
 
-    @Test func `the same change works once a snapshot has replaced the old commands`() throws {
+    @Test func `an incompatible command type works once a snapshot has replaced the old commands`() throws {
         let cluster = try paid()
         try cluster.takeSnapshot()
         let next = try cluster.upgrade(to: ShiftedTill.self)
@@ -102,23 +103,23 @@ import Testing
         #expect(error.message.ranges(of: ".snap").count == 1 && !error.message.contains("files can't be read"))
     }
 
-    @Test func `a renamed field is found even if the test has taken no snapshot`() throws {
+    @Test func `a renamed field is detected even if the test has taken no snapshot`() throws {
         expectError(naming: "halted", "'total'") { _ = try paid().upgrade(to: RenamedTill.self) }
     }
 
-    @Test func `a command that does something else without a version is named`() throws {
+    @Test func `an upgrade that changes a command's behaviour without a new version is reported`() throws {
         expectError(naming: "pay(", "`balance` is 1000 against 999", "version") {
             _ = try paid().upgrade(to: GreedyTill.self)
         }
     }
 
-    @Test func `a new field with a first value is found behind a snapshot`() throws {
+    @Test func `a new optional field that does not start as nil is detected after a snapshot`() throws {
         let cluster = try paid()
         try cluster.takeSnapshot()
         expectError(naming: "`tags`", "start as nil") { _ = try cluster.upgrade(to: TaggedTill.self) }
     }
 
-    @Test func `another reply to an old command is found`() throws {
+    @Test func `an upgrade that changes the reply to an old command is detected`() throws {
         let cluster = try TestCluster(of: Echo.self)
         try cluster.process(2)
         expectError(naming: "replies (2 against 4)") { _ = try cluster.upgrade(to: LoudEcho.self) }
@@ -151,7 +152,7 @@ import Testing
         func answer(_ query: Nothing, at context: QueryContext) -> Int? { sum }
     }
 
-    @Test func `code that gives up a version is compared from the next version on`() throws {
+    @Test func `code that drops an old version is checked against the log from the next version on`() throws {
         let cluster = try TestCluster(of: Converting.self)
         try cluster.takeSnapshot()
         try cluster.process(3)

@@ -4,7 +4,7 @@ import FlotillaWire
 import Foundation
 import Testing
 
-/// What Flotilla's own types look like within the state of a machine.
+/// Tests how Flotilla's own types are encoded inside a state machine's state.
 @Suite struct FlotillaTypesTests {
     private struct Places: FlotillaCodable, Equatable {
         var node: NodeName
@@ -15,7 +15,7 @@ import Testing
         var time: LeaderTime
     }
 
-    @Test func `they are written as texts and numbers, and come back`() throws {
+    @Test func `names and counters are encoded as strings and integers, and round-trip`() throws {
         let places = Places(
             node: try NodeName("n1"), cluster: try ClusterName("kv"), server: try ServerID("kv@n1"), index: 7,
             session: SessionID(8), time: LeaderTime(nanosecondsSince1970: 9))
@@ -30,14 +30,14 @@ import Testing
                 ]))
     }
 
-    @Test func `what breaks the rule of a name, or is beyond a limit, is refused`() {
+    @Test func `invalid names and an out-of-range log index are rejected when decoding`() {
         #expect(throws: WireError.self) { try read(NodeName.self, from: bytes(of: "a/b")) }
         #expect(throws: WireError.self) { try read(ClusterName.self, from: bytes(of: "")) }
         #expect(throws: WireError.self) { try read(ServerID.self, from: bytes(of: "kv")) }
         #expect(throws: WireError.self) { try read(LogIndex.self, from: bytes(of: Limits.position + 1)) }
     }
 
-    @Test func `a time and a duration make a time, and never go beyond those that there are`() {
+    @Test func `adding a duration to a LeaderTime clamps the result to the valid range`() {
         let time = LeaderTime(nanosecondsSince1970: 5_000_000_000)
         #expect(time + .seconds(60) == LeaderTime(nanosecondsSince1970: 65_000_000_000))
         #expect(time + .milliseconds(-1_500) == LeaderTime(nanosecondsSince1970: 3_500_000_000))
@@ -47,7 +47,7 @@ import Testing
         #expect(time + .seconds(Int64.min) == LeaderTime(nanosecondsSince1970: 0))
     }
 
-    @Test func `the leader's time is a date, and back`() {
+    @Test func `a LeaderTime converts to and from a Date`() {
         let date = Date(timeIntervalSince1970: 1_800_000_000.5)
         #expect(LeaderTime(date).date == date)
         #expect([Date.distantPast, .distantFuture].map { LeaderTime($0).nanosecondsSince1970 } == [0, .max])

@@ -5,9 +5,11 @@ import Testing
 
 @testable import FlotillaCoding
 
-/// Bytes that nobody has written so: they are refused, or read as what has these very bytes. Nothing else may happen.
+/// Tests decoding of corrupted input. The decoder must either reject the input, or return a value that encodes to the
+/// same bytes.
 @Suite(.timeLimit(.minutes(1))) struct HostileBytesTests {
-    /// Without sets and optional values, which may be written in more than one way.
+    /// A value with exactly one valid encoding. It has no sets or optionals, for which the decoder accepts several
+    /// encodings.
     private struct Sample: FlotillaCodable, Equatable {
         var parts = [
             Everything.Part(name: "A1", until: LeaderTime(nanosecondsSince1970: 1 << 60), weight: 0.5, isNew: true),
@@ -19,14 +21,14 @@ import Testing
         var fraction = 1.1
     }
 
-    @Test func `no beginning of a value is one`() {
+    @Test func `every truncated encoding is rejected`() {
         let whole = bytes(of: Sample())
         for length in 0..<whole.count {
             #expect(throws: WireError.self, "\(length) bytes") { try read(Sample.self, from: Array(whole[..<length])) }
         }
     }
 
-    @Test(arguments: 1...8 as ClosedRange<UInt64>) func `changed bytes are refused, or are those of another value`(
+    @Test(arguments: 1...8 as ClosedRange<UInt64>) func `mutated bytes are rejected or round-trip exactly`(
         seed: UInt64
     ) {
         let whole = bytes(of: Sample())
@@ -45,13 +47,14 @@ import Testing
             }
             guard let found = try? readStrictly(Sample.self, from: changed) else { continue }
             read += 1
-            // A list without values may come as no bytes too, as `Data` does.
+            // Allow one difference: an empty list (0x80) can also be decoded from an empty byte string (0x40), as
+            // `Data` writes it.
             let again = bytes(of: found)
             let isSame =
                 again.count <= changed.count && zip(changed, again).allSatisfy { $0 == $1 || $0 == 0x40 && $1 == 0x80 }
             if !isSame { Issue.record("\(changed) is read as \(found)") }
         }
-        // Were nothing read any more, the test would have stopped testing.
+        // Check that some mutated inputs were decoded, because otherwise the comparison above would never run.
         #expect(read > 100)
     }
 
@@ -59,28 +62,28 @@ import Testing
         "9b7fffffffffffffff", "9bffffffffffffffff", "bb7fffffffffffffff", "bbffffffffffffffff", "7b7fffffffffffffff",
         "5bffffffffffffffff", "9a00010000", "ba00010000", "7a00010000", "81", "a1", "a16161", "61", "41", "18", "f9",
         "",
-    ]) func `a length beyond the end is refused`(digits: String) {
+    ]) func `a length that exceeds the input is rejected`(digits: String) {
         #expect(throws: WireError.self) { try read(Item.self, from: mark + bytes(inHexadecimal: digits)) }
     }
 
     @Test(arguments: [
-        // Fields in another order, and one that is there twice.
+        // A map with unsorted keys, and a map with a duplicate key.
         "a2616201616102", "a2616101616102",
-        // A text that is not UTF-8, and numbers and a length that take more bytes than they need.
+        // A string with invalid UTF-8, followed by two integers and a length that are not in their shortest encoding.
         "61ff", "1817", "190001", "5800",
-    ]) func `what no writer writes is refused`(digits: String) {
+    ]) func `non-canonical CBOR and invalid UTF-8 are rejected`(digits: String) {
         #expect(throws: WireError.self) { try read(Item.self, from: mark + bytes(inHexadecimal: digits)) }
     }
 
     private struct Tree: FlotillaCodable { var inner: [Tree] = [] }
 
-    @Test func `a value has 64 levels at most`() throws {
+    @Test func `a value nested more than 64 levels deep is rejected`() throws {
         func tree(_ depth: Int) -> Tree { depth == 1 ? Tree() : Tree(inner: [tree(depth - 1)]) }
-        // Each is fields with a list.
+        // Each `Tree` adds two levels, a map and a list, so a depth of 32 reaches the limit of 64.
         _ = try readStrictly(Tree.self, from: bytes(of: tree(32)))
         #expect(bytes(of: tree(33)) == mark + [0xf7])
         for kind: UInt8 in [0x81, 0xa1] {
-            // A list, or fields of which one has no name.
+            // Each step opens a one-element list, or a map with one field whose name is empty.
             let step: [UInt8] = kind == 0x81 ? [kind] : [kind, 0x60]
             var deep = mark
             for _ in 0..<1_000_000 { deep += step }
@@ -90,7 +93,7 @@ import Testing
         }
     }
 
-    /// Asks for its fields in the order that is the worst.
+    /// A type that decodes its fields in reverse order, which is the worst case for the decoder's field lookup.
     private struct Backwards: FlotillaCodable {
         var sum = 0
         private struct Name: CodingKey {
@@ -106,8 +109,8 @@ import Testing
         func encode(to encoder: any Encoder) {}
     }
 
-    /// If each field took a look at all others, this would take minutes.
-    @Test func `many fields take no more time each than few`() throws {
+    /// With a linear search for each field, this test would take minutes and exceed the suite's time limit.
+    @Test func `decoding 200,000 fields does not take quadratic time`() throws {
         let count = 200_000
         let table = Dictionary(uniqueKeysWithValues: (0..<count).map { ("field \($0)", 1) })
         let written = bytes(of: table)
@@ -116,8 +119,8 @@ import Testing
         #expect(found.sum == count)
     }
 
-    /// What a type keeps of its decoder finds nothing when the bytes are gone.
-    @Test func `a decoder that is kept reads nothing any more`() throws {
+    /// A type may retain its decoder, which must not access the input bytes after they have been freed.
+    @Test func `a decoder that is retained after decoding throws when it is used`() throws {
         final class Kept: Codable {
             let decoder: any Decoder
             init(from decoder: any Decoder) throws { self.decoder = decoder }

@@ -6,7 +6,7 @@ import Foundation
 import HashTreeCollections
 import Testing
 
-/// Supplies everything except the declaration under test.
+/// A state machine stub that implements all requirements, so that a test type needs only the declaration under test.
 private protocol Stub: CodableMachine where Command == Int, Reply == Int, Query == Int, Answer == Int { init() }
 extension Stub {
     init(configuration: MachineConfiguration) { self.init() }
@@ -72,7 +72,7 @@ public struct PublicMachineWithPrivateMistakes: CodableMachine {
 @Suite struct IgnoredDeclarationsTests {
     private func start(_ machine: (some StateMachine).Type) throws { _ = try TestCluster(of: machine, members: 1) }
 
-    @Test func `a test cluster names the declaration and its correct form`() {
+    @Test func `a test cluster reports a mistyped declaration and shows its correct form`() {
         let mistakes: [String: [any StateMachine.Type]] = [
             "var deadlines: [String: LeaderTime]": [
                 UUIDKeys.self, OptionalDates.self, ComputedKeys.self, ComputedTree.self, InheritedKeys.self,
@@ -101,13 +101,13 @@ public struct PublicMachineWithPrivateMistakes: CodableMachine {
         for machine in machines { #expect(throws: Never.self, "\(machine)") { try start(machine) } }
     }
 
-    @Test func `an upgrade checks the new code`() throws {
+    @Test func `an upgrade reports mistyped declarations in the new code`() throws {
         let cluster = try TestCluster(of: Minimal.self)
         let error = #expect(throws: FlotillaError.self) { _ = try cluster.upgrade(to: IntRange.self) }
         #expect(error?.message.contains("ignores `versions`") == true)
     }
 
-    @Test func `generic code still sees the requirements, and mistyped versions stay ignored`() {
+    @Test func `generic code sees the protocol defaults instead of mistyped declarations`() {
         func describe<Machine: Stub>(_ machine: Machine) -> String {
             "\(Machine.versions) \(Machine.introduced(0)) \(machine.deadlines) \(Machine.droppedFields)"
         }

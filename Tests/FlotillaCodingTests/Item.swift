@@ -1,6 +1,6 @@
 import FlotillaCoding
 
-/// Any value that there can be: it finds out by itself what it is.
+/// A dynamically typed value that can decode any supported CBOR item, by trying each type in turn.
 enum Item: FlotillaCodable, Equatable {
     case null
     case truth(Bool)

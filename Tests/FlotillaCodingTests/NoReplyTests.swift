@@ -3,7 +3,7 @@ import FlotillaMachine
 import FlotillaTesting
 import Testing
 
-/// Machines whose `apply` returns nothing.
+/// Tests state machines whose `apply` returns nothing.
 @Suite struct NoReplyTests {
     private struct Guests: CodableMachine {
         var names: [String] = []
@@ -12,7 +12,7 @@ import Testing
         func answer(_ query: Nothing, at context: QueryContext) -> [String] { names }
     }
 
-    /// Generic code sees one `apply`, which returns the reply.
+    /// A generic wrapper that calls the inner state machine's `apply` in the form that returns a reply.
     private struct Wrapped<Inner: CodableMachine>: CodableMachine {
         var inner: Inner
         init(configuration: MachineConfiguration) throws { inner = try Inner(configuration: configuration) }
@@ -25,13 +25,13 @@ import Testing
         func answer(_ query: Inner.Query, at context: QueryContext) -> Inner.Answer { inner.answer(query, at: context) }
     }
 
-    @Test func `each command is applied once`() throws {
+    @Test func `a command without a reply is applied exactly once`() throws {
         let guests = try TestCluster(of: Guests.self)
         #expect(try guests.process("Ann") == NoReply())
         #expect(try guests.query(Nothing()) == ["Ann"])
     }
 
-    @Test func `generic code applies commands of such a machine`() throws {
+    @Test func `generic code can apply a command to a state machine that returns no reply`() throws {
         let guests = try TestCluster(of: Wrapped<Guests>.self)
         #expect(try guests.process("Ann") == NoReply())
         #expect(try guests.query(Nothing()) == ["Ann"])

@@ -4,9 +4,9 @@ import FlotillaWire
 import NIOCore
 import Testing
 
-/// Commands that other code of the same machine has written.
+/// Tests decoding commands that an older or newer version of the same state machine has encoded.
 @Suite struct OldLogsTests {
-    /// The first code of a machine.
+    /// The original version of the state machine under test.
     private struct Shelf: CodableMachine {
         enum Command: FlotillaCodable, Equatable {
             case put(book: String)
@@ -16,7 +16,7 @@ import Testing
         func answer(_ query: Bool, at context: QueryContext) -> Bool { query }
     }
 
-    /// Its next code: version 1 has books with a place, and takes them back.
+    /// The next version of `Shelf`. Version 1 adds an optional `place` field and a `take` command.
     private struct NextShelf: CodableMachine {
         enum Command: FlotillaCodable, Equatable {
             case put(book: String, place: Int?)
@@ -38,7 +38,7 @@ import Testing
         return try machine.readCommand(from: &reader, at: version)
     }
 
-    @Test func `what stands in an old log is read by code that has more fields, and was never changed by them`() throws
+    @Test func `adding an optional field keeps old commands decodable and their encoding unchanged`() throws
     {
         let old = bytes(of: Shelf.Command.put(book: "Emma"))
         let digits = "d9d9f7 a1 63707574 a1 64626f6f6b 64456d6d61"
@@ -47,7 +47,7 @@ import Testing
         #expect(bytes(of: NextShelf.Command.put(book: "Emma", place: nil)) == old)
     }
 
-    @Test func `old and new code refuse the same commands until all members have the new one`() throws {
+    @Test func `old and new code both reject new commands until the new version is active`() throws {
         let new = [NextShelf.Command.put(book: "Emma", place: 3), .take(book: "Emma")]
         for command in new {
             let written = bytes(of: command)
@@ -59,8 +59,8 @@ import Testing
         #expect(throws: WireError.self) { try self.command(of: Shelf.self, old + [0], at: 0) }
     }
 
-    /// Such a type asks for no field at all when it is read.
-    @Test func `a field of a type that has none yet is not overlooked`() throws {
+    /// A type without fields never accesses its container while decoding, so unknown fields could go unnoticed.
+    @Test func `strict decoding detects an unknown field inside a type that has no fields`() throws {
         struct Old: FlotillaCodable, Equatable {
             struct Options: Codable, Equatable {}
             var options = Options()
@@ -75,8 +75,8 @@ import Testing
         #expect(try read(from: written) == Old())
     }
 
-    /// What is no command changes no state, so a client may be ahead of the nodes, or behind them.
-    @Test func `an answer with more fields than are known is read`() throws {
+    /// Query results do not change the state, so a client may run older or newer code than the nodes.
+    @Test func `a query result with unknown fields is decoded successfully`() throws {
         struct Old: FlotillaCodable, Equatable { var book: String }
         struct New: FlotillaCodable { var book: String, places: [String: [Int]] }
         let written = bytes(of: New(book: "Emma", places: ["top": [1, 2]]))
@@ -84,8 +84,8 @@ import Testing
         #expect(throws: WireError.self) { try readStrictly(Old.self, from: written) }
     }
 
-    /// A type that had its codec before it was `Codable` keeps it, and neither reads what the other has written.
-    @Test func `codecs are not taken for each other`() throws {
+    /// A type with a handwritten `WireCodable` codec keeps that codec when it also adopts `Codable`.
+    @Test func `a handwritten encoding is never mistaken for a Codable encoding`() throws {
         struct ByHand: WireCodable, Codable, Equatable {
             var number: Int64
             func encode(into buffer: inout ByteBuffer) { number.encode(into: &buffer) }

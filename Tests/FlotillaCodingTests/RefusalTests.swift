@@ -5,7 +5,7 @@ import FlotillaTesting
 import FlotillaWire
 import Testing
 
-/// How a machine says no to a command or a query.
+/// Tests how a state machine rejects a command or a query.
 @Suite struct RefusalTests {
     private enum Problem: Error, FlotillaCodable, Equatable { case negative(Int) }
 
@@ -20,18 +20,18 @@ import Testing
         }
     }
 
-    @Test func `a Result is a reply`() throws {
+    @Test func `a state machine can return a Result as its reply`() throws {
         let cluster = try TestCluster(of: Picky.self)
         #expect(try [cluster.process(1), cluster.process(-1)] == [.success(Nothing()), .failure(.negative(-1))])
     }
 
-    @Test func `the error of a query reaches its caller`() throws {
+    @Test func `an error thrown by a query reaches the client`() throws {
         let cluster = try TestCluster(of: Picky.self)
         expectError(naming: "refused", "negative(-1)") { _ = try cluster.query(-1) }
         #expect(try cluster.query(1) == "1")
     }
 
-    @Test func `a value that can't be encoded gets an error with the causes`() {
+    @Test func `the error for an unencodable value lists the possible causes`() {
         struct Wide: FlotillaCodable { var number: Int128 = 1 }
         let error = #expect(throws: WireError.self) { try read(Wide.self, from: bytes(of: Wide())) }
         #expect(error?.message.contains("Int128") == true)

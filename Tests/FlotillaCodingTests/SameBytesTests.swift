@@ -3,9 +3,9 @@ import FlotillaConsensus
 import Foundation
 import Testing
 
-/// What is written is read as the same, and equal values have equal bytes.
+/// Tests that values round-trip, and that equal values have identical encodings.
 @Suite struct SameBytesTests {
-    @Test(arguments: 1...50 as ClosedRange<UInt64>) func `any value comes back, and has the same bytes again`(
+    @Test(arguments: 1...50 as ClosedRange<UInt64>) func `random values round-trip to identical bytes`(
         seed: UInt64
     ) throws {
         var random = SplitMix64(seed: seed)
@@ -18,8 +18,8 @@ import Testing
         }
     }
 
-    /// Where an element stands in memory depends on how much room there is, and on what came before.
-    @Test func `sets and dictionaries have the same bytes, whatever their order is`() {
+    /// The iteration order of a set or a dictionary depends on its capacity and on the insertion order.
+    @Test func `equal sets and dictionaries have the same encoding regardless of iteration order`() {
         let numbers = Array(0..<200)
         var set = Set<Int>(minimumCapacity: 5_000)
         var table = [Everything.Direction: Int](minimumCapacity: 500)
@@ -44,19 +44,19 @@ import Testing
         func encode(to encoder: any Encoder) throws { try all.encode(to: encoder) }
     }
 
-    @Test func `a wrapper has the bytes of the set or the dictionary that it wraps`() throws {
+    @Test func `a wrapper has the same encoding as the set or dictionary that it wraps`() throws {
         let tags = Tags(Set(0..<200))
         let prices = Prices(all: Dictionary(uniqueKeysWithValues: (0..<200).map { (Double($0), $0) }))
         #expect(bytes(of: tags) == bytes(of: tags.all))
         #expect(bytes(of: prices) == bytes(of: prices.all))
-        // Earlier releases wrote any order.
+        // An unsorted list must still decode, because earlier releases encoded a wrapped set in any order.
         #expect(try readStrictly(from: bytes(of: [3, 1, 2])) == Tags([1, 2, 3]))
         #expect(try JSONDecoder().decode(Tags.self, from: JSONEncoder().encode(tags)) == tags)
     }
 
     private struct Tables: FlotillaCodable { var table: [Everything.Direction: Int] }
 
-    @Test func `fields stand in the order of their names' lengths, then of their letters`() {
+    @Test func `fields are sorted by the length of their names, and then by their bytes`() {
         struct Fields: FlotillaCodable {
             var long = 1
             var c = 2
@@ -67,7 +67,7 @@ import Testing
         #expect(bytes(of: Fields()) == mark + bytes(inHexadecimal: expected))
     }
 
-    @Test func `bytes take no more than they have, however they come`() throws {
+    @Test func `Data and byte arrays are both encoded as a compact byte string`() throws {
         struct Parcel: FlotillaCodable, Equatable { var data: Data }
         let parcel = Parcel(data: Data([1, 2, 200]))
         let expected = mark + bytes(inHexadecimal: "a1 6464617461 430102c8")
@@ -78,7 +78,7 @@ import Testing
         #expect(try read(Parcel.self, from: bytes(of: Parcel(data: Data()))) == Parcel(data: Data()))
     }
 
-    @Test func `a missing value takes no bytes`() throws {
+    @Test func `a nil field is omitted, and nil in a collection is encoded as null`() throws {
         struct Ticket: FlotillaCodable, Equatable {
             var seat: String
             var note: String?
@@ -90,7 +90,7 @@ import Testing
         #expect(bytes(of: ["a": Int?.none]) == mark + bytes(inHexadecimal: "a1 6161 f6"))
     }
 
-    @Test func `dates and other types of Foundation come back, also in sets and as keys`() throws {
+    @Test func `Foundation types round-trip deterministically, also in sets and as dictionary keys`() throws {
         struct Diary: FlotillaCodable, Equatable {
             var begun: Date
             var days: Set<Date>

@@ -4,11 +4,11 @@ import FlotillaWire
 import NIOCore
 import Testing
 
-/// The state of a machine as pieces, and the machine that is made of them.
+/// Tests splitting a `CodableMachine` into snapshot chunks, and restoring it from the chunks.
 @Suite struct SnapshotTests {
     private struct Register: CodableMachine {
         var names: [Int: String] = [:]
-        /// Written, and not read again.
+        /// If `true`, the state can be encoded, but decoding it throws.
         var isBroken = false
 
         init(configuration: MachineConfiguration) {}
@@ -61,7 +61,7 @@ import Testing
         return try read(String?.self, from: Array(answer.readableBytesView))
     }
 
-    @Test(arguments: [0, 1, 50_000]) func `a state of any length is cut into pieces, and joined again`(
+    @Test(arguments: [0, 1, 50_000]) func `a state of any size is split into chunks and restored`(
         count: Int
     ) throws {
         var machine = Register(configuration: configuration)
@@ -74,7 +74,7 @@ import Testing
         #expect(try name(count, in: restored) == nil)
     }
 
-    @Test func `a snapshot without one of its pieces is refused`() throws {
+    @Test func `a snapshot with a missing or extra chunk is rejected`() throws {
         var machine = Register(configuration: configuration)
         for number in 0..<50_000 { machine.names[number] = "the name of number \(number)" }
         let pieces = try pieces(of: machine)
@@ -87,8 +87,8 @@ import Testing
         #expect(throws: WireError.self) { _ = try restore(pieces + [ByteBuffer(bytes: [0])]) }
     }
 
-    /// The log would be cut behind it, and the state be gone.
-    @Test func `a state that could not be read again has no snapshot`() throws {
+    /// The log is truncated after a snapshot, so an undecodable snapshot would lose the state.
+    @Test func `taking a snapshot fails if the state could not be decoded again`() throws {
         var machine = Register(configuration: configuration)
         machine.isBroken = true
         #expect(throws: WireError.self) { _ = try pieces(of: machine) }

@@ -4,7 +4,8 @@ import FlotillaTesting
 import FlotillaWire
 import Testing
 
-/// The changes of a state that docs/build/changing-state-machines.md describes, with their rollbacks and usual mistakes.
+/// Tests the changes to a state's fields that docs/build/changing-state-machines.md describes, with their rollbacks and
+/// common mistakes.
 @Suite struct StateChangeTests {
     private struct Till: CodableMachine {
         var total = 0
@@ -30,7 +31,8 @@ import Testing
 
     // MARK: Adding a field
 
-    /// Changes its new field for negative amounts, without a version.
+    /// A version of `Till` that updates a new field for negative amounts, without declaring a new state machine
+    /// version.
     private struct Refunding: CodableMachine {
         var total = 0
         var sales = 0
@@ -139,7 +141,7 @@ import Testing
         #expect(try used(Till.self).upgrade(to: Dropping.self, checksRollback: false).query(Nothing()) == 7)
     }
 
-    @Test func `a dropped field is reported even if it ends with its initial value`() throws {
+    @Test func `dropping a used field is reported even if the field is back at its initial value`() throws {
         let old = try TestCluster(of: Till.self)
         for cents in [1, -1] { try old.process(cents) }
         expectError(naming: "`sales` is 1 against 0") { _ = try old.upgrade(to: Dropping.self) }
@@ -151,7 +153,7 @@ import Testing
         }
     }
 
-    @Test func `with a new version, a rollback is checked only on request`() throws {
+    @Test func `an upgrade that adds a version checks the rollback only on request`() throws {
         #expect(try used(Till.self).upgrade(to: Retired.self).query(Nothing()) == 7)
         expectError(naming: "rollback", "`sales`") {
             _ = try used(Till.self).upgrade(to: Retired.self, checksRollback: true)
@@ -209,7 +211,7 @@ import Testing
         func answer(_ query: Nothing, at context: QueryContext) -> Int { last ?? 0 }
     }
 
-    /// Migrates while decoding, which happens before the new version is active.
+    /// A state machine that migrates a field while decoding a snapshot, which happens before the new version is active.
     private struct Latest: CodableMachine {
         enum Keys: CodingKey { case last, latest }
         static var versions: ClosedRange<MachineVersion> { 0...1 }
@@ -226,7 +228,7 @@ import Testing
         func answer(_ query: Nothing, at context: QueryContext) -> Int { latest ?? 0 }
     }
 
-    @Test func `a renamed property keeps its coding key`() throws {
+    @Test func `a property can be renamed if it keeps its coding key`() throws {
         #expect(try used(Till.self).upgrade(to: Renamed.self).query(Nothing()) == 7)
     }
 

@@ -3,7 +3,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
-/// What every value begins with.
+/// The self-described CBOR tag, with which every encoded `FlotillaCodable` value starts.
 let mark: [UInt8] = [0xd9, 0xd9, 0xf7]
 
 func bytes(of value: some FlotillaCodable) -> [UInt8] {
@@ -12,13 +12,13 @@ func bytes(of value: some FlotillaCodable) -> [UInt8] {
     return Array(buffer.readableBytesView)
 }
 
-/// Reads a value as a client reads replies.
+/// Decodes a value and skips unknown fields, as a client decodes replies.
 func read<Value: FlotillaCodable>(_ type: Value.Type = Value.self, from bytes: [UInt8]) throws(WireError) -> Value {
     var reader = WireReader(ByteBuffer(bytes: bytes))
     return try Value(from: &reader)
 }
 
-/// Reads a value as a machine reads commands.
+/// Decodes a value and rejects unknown fields, as a state machine decodes commands.
 func readStrictly<Value: FlotillaCodable>(
     _ type: Value.Type = Value.self, from bytes: [UInt8]
 ) throws(WireError) -> Value {
@@ -26,13 +26,13 @@ func readStrictly<Value: FlotillaCodable>(
     return try Value(strictlyFrom: &reader)
 }
 
-/// The bytes that pairs of hexadecimal digits stand for, whatever space is between them.
+/// Parses pairs of hexadecimal digits into bytes, ignoring spaces.
 func bytes(inHexadecimal text: String) -> [UInt8] {
     let digits = Array(text.filter { $0 != " " })
     return stride(from: 0, to: digits.count - 1, by: 2).compactMap { UInt8(String(digits[$0...$0 + 1]), radix: 16) }
 }
 
-/// Expects a `FlotillaError` whose code and message have all these texts.
+/// Expects `body` to throw a `FlotillaError` whose description contains all of `texts`.
 func expectError(naming texts: String..., at place: SourceLocation = #_sourceLocation, _ body: () throws -> Void) {
     let error = #expect(throws: FlotillaError.self, sourceLocation: place) { try body() }
     for text in texts {

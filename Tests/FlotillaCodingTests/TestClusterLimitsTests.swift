@@ -7,7 +7,7 @@ import Testing
 
 private func text(_ bytes: Int) -> String { String(buffer: ByteBuffer(repeating: UInt8(ascii: "x"), count: bytes)) }
 
-/// A test cluster accepts what a real node accepts, and throws for what a real node drops.
+/// Tests that a `TestCluster` has the size limits of a real node, and throws where a real node only drops an effect.
 @Suite struct TestClusterLimitsTests {
     fileprivate struct Notes: CodableMachine {
         enum Command: FlotillaCodable {
@@ -102,7 +102,7 @@ private func text(_ bytes: Int) -> String { String(buffer: ByteBuffer(repeating:
     }
 
     @Test(arguments: [true, false])
-    func `a state that is too deep for a snapshot throws`(comparesMembers: Bool) throws {
+    func `a test cluster throws if the state is nested too deeply for a snapshot`(comparesMembers: Bool) throws {
         let cluster = try TestCluster(of: Notes.self)
         cluster.comparesMembers = comparesMembers
         let error = #expect(throws: FlotillaError.self) {

@@ -4,7 +4,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
-/// State machines that adopt `StateMachine` directly, and put `Codable` values into their snapshots.
+/// Tests snapshots of state machines that adopt `StateMachine` directly and put `Codable` values into their snapshots.
 @Suite struct UnencodableSnapshotTests {
     private struct Post: FlotillaCodable {
         var replies: [Post] = []

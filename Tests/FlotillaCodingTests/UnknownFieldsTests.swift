@@ -4,7 +4,7 @@ import FlotillaTesting
 import FlotillaWire
 import Testing
 
-/// Fields that one release of a machine has, and another has not.
+/// Tests fields that exist in one release of a state machine but not in another.
 @Suite struct UnknownFieldsTests {
     private struct Notes: CodableMachine {
         struct Order: Codable { var note: String? }
@@ -48,14 +48,14 @@ import Testing
         func answer(_ query: Label, at context: QueryContext) -> String { query.kind }
     }
 
-    @Test func `old code refuses a query with a filter that it would ignore`() throws {
+    @Test func `old code rejects a query with an unknown field instead of ignoring the field`() throws {
         let cluster = try TestCluster(of: Filters.self)
         _ = try cluster.upgrade(to: Notes.self)
         #expect(try cluster.query(.count(limit: 1, customer: nil)) == 0)
         expectError(naming: "malformed", "'customer'") { _ = try cluster.query(.count(limit: 1, customer: "anna")) }
     }
 
-    @Test(arguments: [false, true]) func `a lost field fails an upgrade until it is declared`(
+    @Test(arguments: [false, true]) func `an upgrade that loses an undeclared field fails`(
         takesSnapshot: Bool
     ) throws {
         func old() throws -> TestCluster<Notes> {
@@ -68,7 +68,7 @@ import Testing
         #expect(try old().upgrade(to: Filters.self).query(.count(limit: 1, customer: nil)) == 1)
     }
 
-    @Test func `a constant that a type writes and never reads is not unknown`() throws {
+    @Test func `a constant that is encoded but never decoded is not reported as an unknown field`() throws {
         #expect(try TestCluster(of: Constants.self).upgrade(to: Constants.self).query(Constants.Label()) == "plain")
     }
 }

@@ -4,7 +4,7 @@ import FlotillaTesting
 import FlotillaWire
 import Testing
 
-/// A cluster whose members get the next code of a machine, one after the other.
+/// Tests a rolling upgrade, in which the members receive new state machine code one at a time.
 @Suite struct UpgradeTests {
     private struct Shelf: CodableMachine {
         enum Command: FlotillaCodable {
@@ -20,7 +20,8 @@ import Testing
         func answer(_ query: Nothing, at context: QueryContext) -> [String] { [books.last ?? ""] }
     }
 
-    /// Knows places of books, in a command and in its state. Counts the places from version 1 on.
+    /// The next version of `Shelf`, with a book's place in the command and in the state. Records the places from
+    /// version 1 on.
     private struct NextShelf: CodableMachine {
         enum Command: FlotillaCodable {
             case put(book: String, place: Int?)
@@ -40,12 +41,12 @@ import Testing
         }
     }
 
-    /// With three commands the members apply the old log again, with 80 they also have a snapshot.
-    @Test(arguments: [3, 80]) func `the next code goes on with the log and the state of the old one`(
+    /// With 3 commands, the upgraded members replay the old log. With 80, they also load an old snapshot.
+    @Test(arguments: [3, 80]) func `new code continues from the log and snapshot of the old code`(
         count: Int
     ) throws {
         let shelf = try TestCluster(of: Shelf.self)
-        // Long enough that a few of them make a snapshot.
+        // Use a long title, so that a few dozen commands trigger a snapshot.
         let title = String(repeating: "long ", count: 300)
         for number in 1...count { #expect(try shelf.process(.put(book: title + "\(number)")) == number) }
         for member in shelf.members {

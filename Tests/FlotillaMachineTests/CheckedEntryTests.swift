@@ -3,9 +3,9 @@ import FlotillaWire
 import NIOCore
 import Testing
 
-/// What a member does with a command that it can't read.
+/// Tests how a member handles a command that it cannot decode.
 @Suite struct CheckedEntryTests {
-    /// A command that is too short for an adder, and one that adds 5.
+    /// Returns two entries: an undecodable command with the given validation mark, and a command that adds 5.
     private func run(mark: UInt16) -> ByteBuffer {
         var body = ByteBuffer()
         CommandPrefix().encode(into: &body)
@@ -15,7 +15,7 @@ import Testing
         return builder.bytes
     }
 
-    @Test func `it halts if the leader has checked it at the version that runs`() throws {
+    @Test func `a member halts at an undecodable command that the leader validated at this version`() throws {
         let server = try AdderServer()
         let failure = #expect(throws: MachineFailure.self) {
             try server.apply(run(mark: EntryHeader.mark(checkedAt: 0)))
@@ -24,7 +24,7 @@ import Testing
     }
 
     @Test(arguments: [0, EntryHeader.mark(checkedAt: 1)])
-    func `it skips it and says so if nobody has checked it at that version`(mark: UInt16) throws {
+    func `a member skips an undecodable command not validated at this version`(mark: UInt16) throws {
         let server = try AdderServer()
         #expect(try server.apply(run(mark: mark)).index == 2)
         #expect(server.effects.skipped.map(\.index) == [1])

@@ -3,7 +3,8 @@ import FlotillaWire
 import NIOCore
 import Testing
 
-/// Remembers the index of its last command, and reads it from the log.
+/// A state machine that stores only the index of its last command, and answers queries by reading that command from the
+/// log.
 private struct Rememberer: StateMachine {
     var last: LogIndex?
     init(configuration: MachineConfiguration) {}
@@ -23,7 +24,7 @@ private struct Rememberer: StateMachine {
 struct LookUpTests {
     private let context = QueryContext(index: 3, term: 1, machineVersion: 0)
 
-    /// The single entries of a run.
+    /// Splits a batch of encoded entries into one buffer per entry.
     private func entries(_ run: RunBuilder) -> [ByteBuffer] {
         var rest = run.bytes
         var entries: [ByteBuffer] = []
@@ -35,7 +36,7 @@ struct LookUpTests {
         return entries
     }
 
-    @Test("A query is looked up, read and finished without the types of its machine")
+    @Test("A type-erased state machine completes a query with entries that are read from the log")
     func erased() throws {
         let host = MachineHost(Rememberer(configuration: MachineConfiguration(cluster: try ClusterName("test"))))
         var buffer = ByteBuffer(string: "before")
@@ -63,7 +64,7 @@ struct LookUpTests {
         #expect(buffer == ByteBuffer(integer: 43 as Int64, endianness: .little))
     }
 
-    @Test("A command is what follows its prefix, and any other entry counts as gone")
+    @Test("ReadEntries strips the command prefix, and returns nil for an entry that is not a valid command")
     func readEntries() {
         let session = CommandPrefix.Session(id: 1, serial: 2, lowestOpenSerial: 3)
         let origin = CommandPrefix.Origin(client: 4, correlation: 5)
@@ -81,16 +82,16 @@ struct LookUpTests {
         #expect(indexes.map { read.payload(at: $0) } == (0..<6).map { read[$0] })
         #expect(read.payload(at: 7) == nil)
         #expect(read.indexes == indexes)
-        // In any order, and repeated.
+        // The requested indexes can be in any order and can repeat.
         let log = entries(run)
         let again = ReadEntries(of: [2, 1, 2], entries: [log[1], log[0], log[1]])
         #expect((0..<3).map { again[$0] } == [number(12), number(11), number(12)])
         #expect(again.payload(at: 1) == number(11))
-        // From payloads instead of entries.
+        // `ReadEntries` can also be created from command payloads instead of whole entries.
         #expect(ReadEntries(of: [5], payloads: [number(1)])[0] == number(1))
     }
 
-    @Test("An entry that is cut anywhere is gone")
+    @Test("ReadEntries returns nil for a truncated entry")
     func cutEntries() {
         var run = RunBuilder()
         run.append(11)

@@ -15,7 +15,7 @@ struct MachineHostTests {
         #expect(server.machine.overview == [NamedValue("commands_total", 3)])
     }
 
-    @Test("Entries that are no commands have empty replies, so that replies line up with entries")
+    @Test("Entries that are not commands get empty replies, so that replies line up with entries")
     func otherEntries() throws {
         let server = try AdderServer()
         var run = RunBuilder()
@@ -29,9 +29,9 @@ struct MachineHostTests {
         #expect(server.replies?.refused.isEmpty == true)
     }
 
-    @Test("Before its version, no member can read a command, even if its code knows it")
+    @Test("A command is rejected as undecodable until the version that introduced it is active")
     func laterCommand() throws {
-        /// Accepts numbers above 100 only from version 1 on.
+        /// A state machine that accepts numbers above 100 only from version 1 on.
         struct Later: StateMachine {
             static let versions: ClosedRange<MachineVersion> = 0...1
             var sum: Int64 = 0
@@ -66,7 +66,7 @@ struct MachineHostTests {
         #expect(replies?.refused.map(\.refusal) == [.unreadable])
     }
 
-    @Test("A noop's version is effective for the commands after it")
+    @Test("The version in a no-op entry applies to the commands that follow it")
     func noopVersion() throws {
         var machine = try Adder(configuration: MachineConfiguration(cluster: ClusterName("test")))
         var run = RunBuilder()
@@ -89,7 +89,7 @@ struct MachineHostTests {
         #expect(machine.contexts.map(\.time.nanosecondsSince1970) == [1_001, 1_003, 1_005])
     }
 
-    @Test("A prefix with session and origin is not part of the command")
+    @Test("The session and origin fields of a prefix are not passed to the state machine")
     func prefixes() throws {
         let server = try AdderServer()
         let session = CommandPrefix.Session(id: 1, serial: 3, lowestOpenSerial: 3)
@@ -104,7 +104,7 @@ struct MachineHostTests {
         #expect(server.numbers == [nil, 1, 2, 3])
     }
 
-    @Test("A command that can't be read changes nothing and is reported")
+    @Test("An undecodable command leaves the state unchanged and is reported")
     func unreadable() throws {
         let server = try AdderServer()
         var run = RunBuilder()
@@ -119,7 +119,7 @@ struct MachineHostTests {
         #expect(server.replies?.refused.map(\.position) == [1, 2, 3, 4])
     }
 
-    @Test("A machine that throws stops at that entry, what is before it stays applied")
+    @Test("A state machine that throws halts at that entry, and earlier entries stay applied")
     func failure() throws {
         let server = try AdderServer()
         var run = RunBuilder()
@@ -138,7 +138,7 @@ struct MachineHostTests {
         #expect(try server.sum() == 1)
     }
 
-    @Test("Without replies the state is the same")
+    @Test("Commands change the state in the same way when no replies are collected")
     func noReplies() throws {
         let server = try AdderServer()
         server.replies = nil
@@ -152,7 +152,7 @@ struct MachineHostTests {
         #expect(try server.sum() == 8)
     }
 
-    @Test("A run may be a slice from the middle of a larger buffer")
+    @Test("A batch of entries can be a slice from the middle of a larger buffer")
     func slices() throws {
         let server = try AdderServer()
         var run = RunBuilder()
@@ -171,7 +171,7 @@ struct MachineHostTests {
         #expect(server.numbers == [3, 7, 10, 14])
     }
 
-    @Test("Replies that are emptied can be filled again")
+    @Test("A Replies value can be reused after removeAll")
     func reuse() throws {
         let server = try AdderServer()
         var run = RunBuilder()
@@ -185,7 +185,7 @@ struct MachineHostTests {
         #expect(server.replies?.refused.map(\.position) == [1])
     }
 
-    @Test("Effects are collected in order across runs until they are taken")
+    @Test("Effects are collected in the order in which they are requested")
     func effects() throws {
         let server = try AdderServer()
         var run = RunBuilder()
@@ -201,7 +201,7 @@ struct MachineHostTests {
         #expect(server.effects.list == [append(1), append(2), append(7), .releaseCursor(3), .checkpoint(4)])
     }
 
-    @Test("A query that can't be read is refused")
+    @Test("An undecodable query is rejected")
     func unreadableQuery() throws {
         struct Asker: StateMachine {
             init(configuration: MachineConfiguration) {}
@@ -222,7 +222,7 @@ struct MachineHostTests {
         #expect(host.overview == [])
     }
 
-    @Test("A run that ends in the middle of an entry stops the process, for it was said to be whole")
+    @Test("Applying a batch that ends in the middle of an entry traps")
     func cutRun() async {
         await #expect(processExitsWith: .failure) {
             let server = try AdderServer()

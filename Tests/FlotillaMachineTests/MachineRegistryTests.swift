@@ -14,7 +14,7 @@ struct MachineRegistryTests {
         MachineConfiguration(cluster: try ClusterName("test"), settings: ByteBuffer(string: settings))
     }
 
-    @Test("Names are listed in order")
+    @Test("A registry lists its names in alphabetical order")
     func names() {
         var registry = MachineRegistry()
         #expect(registry.names == [])
@@ -22,7 +22,7 @@ struct MachineRegistryTests {
         #expect(registry.names == ["a", "b", "c"])
     }
 
-    @Test("Each machine starts anew")
+    @Test("State machines that are created separately share no state")
     func independent() throws {
         let (first, second) = (try AdderServer(), try AdderServer())
         var run = RunBuilder()
@@ -32,7 +32,7 @@ struct MachineRegistryTests {
         #expect(try second.sum() == 0)
     }
 
-    @Test("A later registration under the same name wins")
+    @Test("A later registration replaces an earlier registration with the same name")
     func replacement() throws {
         var registry = MachineRegistry()
         registry.register(Adder.self, as: "machine")
@@ -42,7 +42,7 @@ struct MachineRegistryTests {
         #expect(machine is MachineHost<Constant>)
     }
 
-    @Test("An unknown name is an error that says which names there are")
+    @Test("The error for an unknown state machine lists the registered names")
     func unknownName() throws {
         var registry = MachineRegistry()
         registry.register(Adder.self, as: "adder")
@@ -56,7 +56,7 @@ struct MachineRegistryTests {
         }
     }
 
-    @Test("A configuration that the machine refuses is an error that names the machine")
+    @Test("The error for a rejected configuration names the state machine")
     func badConfiguration() throws {
         var registry = MachineRegistry()
         registry.register(Adder.self, as: "adder")
@@ -78,7 +78,7 @@ struct MachineRegistryTests {
         }
     }
 
-    @Test func `two types with one default name are refused, unless one is named on purpose`() throws {
+    @Test func `two types with the same default name are rejected unless one is named explicitly`() throws {
         var registry = MachineRegistry()
         for _ in 0..<2 { registry.register(Constant.self) }
         try registry.checkNames()

@@ -3,10 +3,11 @@ import FlotillaWire
 import NIOCore
 import Testing
 
-/// Members of a cluster compare a checksum of their replies. Clients wait for replies on the leader, and on no other
-/// member.
+/// Tests the checksum of replies that members compare to detect divergence. Only the leader stores the replies for
+/// clients, and the other members must compute the same checksum without storing them.
 @Suite struct ReplyChecksumTests {
-    /// Applies numbers in runs of a certain length, some of them in a session, and one of these twice.
+    /// Applies `numbers` in batches of `length` entries, and returns the checksum of the replies. Some commands belong
+    /// to a session, and one of those is retried.
     private func checksum(of numbers: [Int64], runs length: Int, areKept: Bool) throws -> UInt32 {
         let server = try AdderServer()
         var run = RunBuilder()
@@ -35,7 +36,7 @@ import Testing
         return checksum
     }
 
-    @Test func `the checksum is the same whoever waits, and however entries were split into runs`() throws {
+    @Test func `the reply checksum does not depend on batching or on whether replies are stored`() throws {
         let numbers = (1...20).map { Int64($0) }
         let expected = try checksum(of: numbers, runs: 20, areKept: true)
         for length in [1, 3, 7, 20] {

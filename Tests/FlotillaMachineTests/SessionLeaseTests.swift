@@ -4,7 +4,7 @@ import NIOCore
 import Testing
 
 @Suite struct SessionLeaseTests {
-    @Test func `a snapshot keeps the leases, and has none of their bytes for a session without one`() throws {
+    @Test func `a snapshot preserves session leases and adds no bytes for a session without a lease`() throws {
         var (plain, table) = (SessionTable(), SessionTable())
         plain.register(3)
         table.register(3)

@@ -5,7 +5,7 @@ import Testing
 
 @testable import FlotillaMachine
 
-/// Commands that come more than once take effect once.
+/// Tests that sessions make a retried command take effect only once.
 @Suite struct SessionTests {
     private func place(_ id: UInt64, _ serial: UInt64, open: UInt64 = 1) -> CommandPrefix.Session {
         CommandPrefix.Session(id: id, serial: serial, lowestOpenSerial: open)
@@ -19,9 +19,9 @@ import Testing
         return table
     }
 
-    // MARK: The table
+    // MARK: The session table
 
-    @Test func `a reply is kept until the client has seen it`() {
+    @Test func `a reply is cached until the client acknowledges it`() {
         var table = SessionTable()
         #expect(table.admit(place(5, 1)) == .unknownSession)
         table.register(5)
@@ -38,7 +38,7 @@ import Testing
         #expect(table.admit(place(5, 2)) == .unknownSession && table.count == 0)
     }
 
-    @Test func `a reply that comes later is kept when it comes, and known to come until then`() throws {
+    @Test func `a deferred reply is reported as pending, and is cached once it is sent`() throws {
         var table = SessionTable()
         table.register(5)
         #expect(table.admit(place(5, 1)) == .new)
@@ -52,7 +52,7 @@ import Testing
         copy.fulfil(9, ByteBuffer(string: "to nobody"))
         #expect(copy.admit(place(5, 1)) == .repeated(ByteBuffer(string: "one"), at: 6))
         #expect(try restored(copy.encodedPieces()).encodedPieces() == copy.encodedPieces())
-        // Commands whose clients have given up or whose sessions have ended have no owner.
+        // A deferred reply is discarded if its client has stopped waiting or its session has expired.
         table.withhold(place(5, 2), at: 7)
         #expect(table.admit(place(5, 3, open: 3)) == .new)
         table.fulfil(7, ByteBuffer(string: "one"))
@@ -60,14 +60,14 @@ import Testing
         table.expire([5])
         table.fulfil(6, ByteBuffer(string: "one"))
         #expect(table.encodedPieces().isEmpty)
-        // A reply that is too long still shows that its command was applied.
+        // A reply that is too large to cache still leaves a record that its command was applied.
         table.register(8)
         table.withhold(place(8, 1), at: 9)
         table.fulfil(9, bytes(70_000, 1))
         #expect(table.admit(place(8, 1)) == .replyGone)
     }
 
-    @Test func `many sessions end at once in no time, though many commands wait for late replies`() {
+    @Test func `expiring many sessions is fast even with many pending deferred replies`() {
         var table = SessionTable()
         let ids = Array(1...UInt64(Limits.sessionsPerRequest))
         var entry = LogIndex(1 << 20)
@@ -89,7 +89,7 @@ import Testing
         #expect(table.count == 0 && !table.isAwaited(entry))
     }
 
-    @Test func `what is too long to be kept is still known to be applied`() {
+    @Test func `a command whose reply is too large to cache is still recorded as applied`() {
         var table = SessionTable()
         table.register(1)
         for serial in 1...3 as ClosedRange<UInt64> {
@@ -104,14 +104,14 @@ import Testing
         #expect(table.admit(place(1, 4)) == .repeated(ByteBuffer(string: "four"), at: 9), "there is room again")
     }
 
-    @Test func `a session holds little beyond what it needs, however long its replies are`() {
+    @Test func `the memory of a session's reply cache stays bounded with large replies`() {
         var replies = KeptReplies()
         var most = 0
         for serial in 1...2_000 as ClosedRange<UInt64> {
             replies.keep(serial, at: LogIndex(serial)) {
                 $0.writeImmutableBuffer(bytes(30_000, UInt8(truncatingIfNeeded: serial)))
             }
-            // The client always has one open command, so some replies are always kept.
+            // Keep the latest command unacknowledged, so that the cache never becomes empty and resets its buffer.
             replies.drop(below: serial)
             most = max(most, replies.heldBytes)
         }
@@ -123,8 +123,8 @@ import Testing
         #expect(replies.heldBytes == 0)
     }
 
-    /// A client may be idle for long after such a reply, and all members have the session.
-    @Test func `a session does not hold the memory of a reply that is too long to be kept`() {
+    /// The client may stay idle for a long time after such a reply, and every member would retain the memory.
+    @Test func `a session frees the memory of a reply that is too large to cache`() {
         var replies = KeptReplies()
         replies.keep(1, at: 1) { $0.writeString("one") }
         replies.keep(2, at: 2) { $0.writeImmutableBuffer(bytes(4 << 20, 2)) }
@@ -135,7 +135,7 @@ import Testing
         #expect(replies.slot(of: 3).flatMap { replies.reply(in: $0) } == ByteBuffer(string: "three"))
     }
 
-    /// A seeded generator, so that a failure can be repeated.
+    /// A seeded random number generator, which makes failures reproducible.
     private struct Draws: RandomNumberGenerator {
         var state: UInt64
         mutating func next() -> UInt64 {
@@ -145,7 +145,7 @@ import Testing
     }
 
     @Test(arguments: 1...20 as ClosedRange<UInt64>)
-    func `commands in any order, repeated and dropped, against a plain model`(seed: UInt64) throws {
+    func `the session table matches a model for reordered and retried commands`(seed: UInt64) throws {
         var draws = Draws(state: seed)
         var table = SessionTable()
         var model: [UInt64: (open: UInt64, replies: [UInt64: (reply: ByteBuffer, index: LogIndex)])] = [:]
@@ -157,7 +157,8 @@ import Testing
         for step in 0..<3_000 {
             let id = UInt64.random(in: 1...3, using: &draws)
             let now = model[id] ?? (1, [:])
-            // The client has seen some replies. Its next serials are near the lowest open one.
+            // Sometimes acknowledge the oldest reply, and choose a serial number close to the lowest unacknowledged
+            // one.
             let open = now.open + (now.replies[now.open] != nil ? UInt64.random(in: 0...1, using: &draws) : 0)
             let serial = open + UInt64.random(in: 0...40, using: &draws)
             let expected: SessionTable.Admission = now.replies[serial].map { .repeated($0.reply, at: $0.index) } ?? .new
@@ -182,7 +183,7 @@ import Testing
         #expect(frozen?.table.encodedPieces() == frozen?.pieces, "what was frozen stays what it was")
     }
 
-    @Test func `many sessions make several pieces, and what is no piece is refused`() throws {
+    @Test func `a large session table is split into chunks, and malformed chunks are rejected`() throws {
         var table = SessionTable()
         for id in 1...30 as ClosedRange<UInt64> {
             table.register(id)
@@ -208,13 +209,13 @@ import Testing
         #expect(throws: WireError.self) { try restored([backwards]) }
     }
 
-    // MARK: Machines
+    // MARK: Sessions in a hosted state machine
 
     private func prefix(_ serial: UInt64, open: UInt64 = 1, of id: UInt64 = 1) -> CommandPrefix {
         CommandPrefix(session: place(id, serial, open: open))
     }
 
-    @Test func `a command that comes again is not applied again`() throws {
+    @Test func `a retried command is not applied a second time`() throws {
         let server = try AdderServer()
         var run = RunBuilder()
         run.append(.sessionRegister)
@@ -242,7 +243,7 @@ import Testing
         #expect(try server.sum() == 16)
     }
 
-    @Test func `members without waiting clients keep the same replies`() throws {
+    @Test func `members cache the same replies whether or not clients wait for them`() throws {
         let (waiting, silent) = (try AdderServer(), try AdderServer())
         silent.replies = nil
         var run = RunBuilder()

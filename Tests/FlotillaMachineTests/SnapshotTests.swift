@@ -3,7 +3,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
-/// A machine whose encoding is its snapshot.
+/// A `WireCodable` state machine, which uses its encoding as its snapshot.
 private struct Small: StateMachine, WireCodable {
     var sum: Int64 = 0
     init(configuration: MachineConfiguration) {}
@@ -16,7 +16,7 @@ private struct Small: StateMachine, WireCodable {
     func answer(_ query: Nothing, at context: QueryContext) -> Int64 { sum }
 }
 
-/// A list of numbers, one in each piece, which must ascend and end with zero.
+/// A state machine whose snapshot has one number per chunk. A restore requires ascending numbers and a final zero.
 private struct Pieced: StateMachine {
     struct TooLarge: Error {}
     var numbers: [Int64] = []
@@ -93,7 +93,7 @@ struct SnapshotTests {
         return answer.readInteger(endianness: .little)
     }
 
-    @Test("By default a machine has no snapshots and accepts none")
+    @Test("By default, a state machine neither takes nor restores snapshots")
     func defaults() throws {
         let adder = try machine("adder", applying: [1])
         #expect(adder.freeze() == nil)
@@ -103,7 +103,7 @@ struct SnapshotTests {
         #expect(throws: WireError.self) { try restorer.restore(number(1)) }
     }
 
-    @Test("The snapshot of a small machine is its encoding, and stays what it was")
+    @Test("The snapshot of a WireCodable state machine is its encoding and ignores later commands")
     func small() throws {
         let small = try machine("small", applying: [2, 3])
         let snapshot = try #require(small.freeze())
@@ -117,7 +117,7 @@ struct SnapshotTests {
         #expect(try sum(small) == 12)
     }
 
-    @Test("Pieces are pulled one by one, on any thread, and so are the live indexes")
+    @Test("Snapshot chunks and live indexes can be read on another thread")
     func pulled() async throws {
         let snapshot = try #require(try machine("pieced", applying: [4, 2, 9]).freeze())
         let (pulled, live) = try await Task.detached {
@@ -129,14 +129,14 @@ struct SnapshotTests {
         #expect(live == LiveIndexes([2, 4, 9]))
     }
 
-    @Test("A piece that can't be made is an error")
+    @Test("A snapshot throws if a chunk cannot be encoded")
     func unmakeable() throws {
         let snapshot = try #require(try machine("pieced", applying: [4, 2_000]).freeze())
         #expect(try snapshot.next() == number(4))
         #expect(throws: Pieced.TooLarge.self) { try snapshot.next() }
     }
 
-    @Test("A machine that is restored on another thread is handed over and goes on")
+    @Test("A state machine that was restored on another thread can apply further commands")
     func handedOver() async throws {
         let (registry, configuration) = (registry, configuration)
         let restorer = try await Task.detached {
@@ -147,12 +147,12 @@ struct SnapshotTests {
         let machine = try restorer.finish()
         try apply([5], to: machine)
         #expect(try sum(machine) == 16)
-        // It now belongs to the caller of `finish`.
+        // The restorer cannot be used again after `finish()` has returned the state machine.
         #expect(throws: WireError.self) { try restorer.finish() }
         #expect(throws: WireError.self) { try restorer.restore(number(0)) }
     }
 
-    @Test("Once a piece is refused or the end is missing there is no machine")
+    @Test("A restorer returns no state machine after a rejected chunk or a missing final chunk")
     func refused() throws {
         let refused = try registry.restoreMachine(named: "pieced", configuration: configuration)
         try refused.restore(number(3))
@@ -165,7 +165,7 @@ struct SnapshotTests {
         #expect(throws: WireError.self) { try cut.restore(number(0)) }
     }
 
-    @Test("An unknown name can't be restored")
+    @Test("Restoring an unregistered state machine throws")
     func unknown() throws {
         #expect(throws: FlotillaError.self) { try registry.restoreMachine(named: "x", configuration: configuration) }
     }

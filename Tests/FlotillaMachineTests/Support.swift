@@ -2,7 +2,8 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-/// Adds numbers. Throws at a number below zero, and appends a command of its own at each multiple of ten.
+/// A state machine that sums its commands. Throws for a negative number, and appends a command of its own for each
+/// positive multiple of ten.
 struct Adder: StateMachine {
     struct BadSettings: Error {}
     struct Negative: Error {}
@@ -29,7 +30,7 @@ struct Adder: StateMachine {
     var overview: [NamedValue] { [NamedValue("commands_total", UInt64(contexts.count))] }
 }
 
-/// Builds runs of encoded entries with consecutive indexes.
+/// Builds a batch of encoded log entries with consecutive indexes.
 struct RunBuilder {
     private(set) var bytes = ByteBuffer()
     private var index = LogIndex.zero
@@ -56,7 +57,7 @@ struct RunBuilder {
     }
 }
 
-/// A hosted adder and what a kernel keeps for it.
+/// A hosted `Adder`, with the version, replies and effects that a node keeps for each member.
 final class AdderServer {
     let machine: HostedMachine
     var version: MachineVersion = 0
@@ -75,7 +76,7 @@ final class AdderServer {
         try machine.apply(entries, version: &version, replies: &replies, effects: &effects)
     }
 
-    /// The replies as numbers; `nil` for an empty one.
+    /// The replies decoded as numbers, with `nil` for each empty reply.
     var numbers: [Int64?] {
         guard let replies else { return [] }
         let starts = [0] + replies.ends.dropLast()

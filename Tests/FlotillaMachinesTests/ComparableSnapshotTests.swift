@@ -5,10 +5,11 @@ import Testing
 
 @testable import FlotillaMachines
 
-/// Members compare their states by their snapshots. So a snapshot must not show how a member has reached its state: by
-/// all commands, or by a snapshot and the commands after it.
+/// Tests that equal states produce identical snapshots, which members compare to detect divergence. A snapshot must not
+/// depend on whether a member applied all commands or was restored from an earlier snapshot.
 @Suite struct ComparableSnapshotTests {
-    /// Applies commands to two machines, one of which is restored from its own snapshot now and then.
+    /// Applies the same random commands to two state machines, and returns whether their final snapshots are equal. One
+    /// state machine is occasionally restored from its own snapshot.
     private func areEqual<Machine: StateMachine>(
         _ type: Machine.Type, seed: UInt64, steps: Int = 3_000, version: MachineVersion = 0,
         _ draw: (inout SeededGenerator, Int) -> Machine.Command
@@ -43,7 +44,7 @@ import Testing
     }
 
     @Test(arguments: 1...5 as ClosedRange<UInt64>)
-    func `key-value stores with the same keys give the same bytes`(seed: UInt64) throws {
+    func `a key-value snapshot does not depend on intermediate restores`(seed: UInt64) throws {
         #expect(
             try areEqual(KeyValue.self, seed: seed) { generator, step in
                 let key = KeyValue.Key("key \(Int.random(in: 0..<700, using: &generator))")
@@ -52,8 +53,8 @@ import Testing
             })
     }
 
-    @Test func `the order in which keys have come does not show`() throws {
-        // One tree whose leaves were split in the middle, and one that has only grown at its end.
+    @Test func `a key-value snapshot does not depend on the order in which keys were inserted`() throws {
+        // Insert the keys in ascending, descending and random order, which produces B+ trees of different shapes.
         let places = (1...2_000).map { (key: KeyValue.Key("key \(10_000 + $0)"), index: LogIndex(UInt64($0))) }
         let all = try [places, places.reversed(), places.shuffled()].map { order in
             var machine = KeyValue()
@@ -68,7 +69,7 @@ import Testing
         #expect(all[0] == all[1] && all[1] == all[2])
     }
 
-    @Test func `counters with the same number give the same bytes`() throws {
+    @Test func `a counter snapshot does not depend on intermediate restores`() throws {
         #expect(
             try areEqual(Counter.self, seed: 1, steps: 500) { generator, _ in
                 Counter.Command(amount: .random(in: -9...9, using: &generator))
@@ -76,7 +77,7 @@ import Testing
     }
 
     @Test(arguments: 1...5 as ClosedRange<UInt64>)
-    func `queues with the same messages give the same bytes`(seed: UInt64) throws {
+    func `a queue snapshot does not depend on intermediate restores`(seed: UInt64) throws {
         #expect(
             try areEqual(Queue.self, seed: seed) { generator, step in
                 let some = (0..<3).map { _ in UInt64.random(in: 1...UInt64(step), using: &generator) }
@@ -94,7 +95,7 @@ import Testing
     }
 
     @Test(arguments: 1...5 as ClosedRange<UInt64>)
-    func `so do queues with delays, other limits and consumers that say what they work on`(seed: UInt64) throws {
+    func `a version 1 queue snapshot does not depend on intermediate restores`(seed: UInt64) throws {
         #expect(
             try areEqual(Queue.self, seed: seed, version: 1) { generator, step in
                 let some = (0..<3).map { _ in UInt64.random(in: 1...UInt64(step), using: &generator) }

@@ -13,9 +13,10 @@ import Testing
         return pieces
     }
 
-    /// Applies commands in both ways.
+    /// Applies each command through `applyEncoded` and through `readCommand` and `apply`, and expects equal replies and
+    /// states.
     ///
-    /// - Returns: how many of them `applyEncoded` has handled.
+    /// - Returns: The number of commands that `applyEncoded` handled.
     private func compare<Machine: StateMachine>(_ machine: Machine, _ commands: [ByteBuffer]) throws -> Int
     where Machine.Reply: Equatable {
         var (direct, usual, taken) = (machine, machine, 0)
@@ -26,7 +27,7 @@ import Testing
             var effects = Effects()
             let reply = bytes.withUnsafeReadableBytes { direct.applyEncoded($0, at: context, effects: &effects) }
             var reader = WireReader(bytes)
-            // Both ways must refuse bytes that are no command.
+            // `applyEncoded` must not accept bytes that `readCommand` rejects. The `#require` below checks this.
             let command = try? Machine.readCommand(from: &reader, at: 0)
             guard let reply else {
                 if let command { _ = try direct.apply(command, at: context, effects: &effects) }
@@ -40,7 +41,7 @@ import Testing
         return taken
     }
 
-    @Test func `a key-value machine`() throws {
+    @Test func `applyEncoded matches apply for the key-value state machine`() throws {
         var draws = SeededGenerator(seed: 4)
         var commands: [ByteBuffer] = []
         for _ in 0..<4_000 {
@@ -54,7 +55,7 @@ import Testing
                 }
             var bytes = ByteBuffer()
             command.encode(into: &bytes)
-            // What a faulty client sends: too little, too much, or something else.
+            // Simulate a faulty client by sometimes truncating, extending or corrupting the command.
             switch draws.pick(0...9) {
             case 0: bytes.moveWriterIndex(to: draws.pick(0...bytes.writerIndex))
             case 1: bytes.writeRepeatingByte(1, count: draws.pick(1...9))
@@ -70,7 +71,7 @@ import Testing
         #expect(try compare(KeyValue(), commands) > 1_500)
     }
 
-    @Test func `a counter`() throws {
+    @Test func `applyEncoded matches apply for the counter`() throws {
         let commands = (0..<20).map { length in
             length < 8
                 ? ByteBuffer(repeating: 1, count: length)

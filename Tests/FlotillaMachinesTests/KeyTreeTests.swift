@@ -26,7 +26,7 @@ struct KeyTreeTests {
     }
 
     @Test(
-        "The tree keeps its shape whatever the order in which keys come and go",
+        "The B+ tree keeps its invariants for any order of insertions and removals",
         arguments: ["ascending", "descending", "random"], ["ascending", "descending", "random"])
     func orders(coming: String, going: String) {
         var generator = SeededGenerator(seed: 3)
@@ -51,14 +51,14 @@ struct KeyTreeTests {
         #expect(tree.root.checkInvariants().depth == 1)
     }
 
-    @Test("Keys that come in ascending order fill the leaves")
+    @Test("Inserting keys in ascending order produces full leaves")
     func ascendingFillsLeaves() {
         var tree = KeyTree()
         for number in 0..<(KeyTree.capacity * KeyTree.capacity) { put(number, into: &tree) }
         #expect(tree.root.children.reduce(0) { $0 + ($1.isLeaf ? 1 : $1.children.count) } <= KeyTree.capacity + 1)
     }
 
-    @Test("A write to a copy leaves all but one path shared")
+    @Test("A write after a copy duplicates only the nodes on one path")
     func sharing() {
         var tree = KeyTree()
         for number in 0..<50_000 { put(number * 2, into: &tree) }
@@ -78,7 +78,7 @@ struct KeyTreeTests {
         #expect(other.root === frozen.root)
     }
 
-    @Test("Keys are ordered by their bytes, not by what they mean")
+    @Test("Keys are ordered as unsigned byte strings")
     func byteOrder() {
         let ordered: [[UInt8]] = [
             [], [0], [0, 0], [0, 1], [1], [0x41], [0x41, 0, 0, 0, 0, 0, 0, 0], [0x41, 0, 0, 0, 0, 0, 0, 0, 0],
@@ -102,7 +102,7 @@ struct KeyTreeTests {
     }
 
     @Test(
-        "Keys that differ only in zeros at the end, or beyond their heads, are told apart", arguments: [0, 5, 16, 17])
+        "Keys that differ only in trailing zeros or after eight bytes are distinct", arguments: [0, 5, 16, 17])
     func similarKeys(prefix: Int) {
         let ends: [[UInt8]] = [
             [], [1], [2], [1, 0], [0], [1, 2, 3, 4, 5, 6, 7, 8], [1, 2, 3, 4, 5, 6, 7, 8, 9], [1, 0, 0],

@@ -4,16 +4,17 @@ import FlotillaWire
 import NIOCore
 import Testing
 
-/// Takes snapshots at random moments while commands go on, and compares them with a simple model.
+/// Takes snapshots at random points while commands continue to be applied, and compares the snapshots with a simple
+/// model.
 struct KeyValueFreezingTests {
-    /// A frozen state, and the expected one.
+    /// A snapshot that has not been encoded yet, with the model and the log at the time of the snapshot.
     private struct Frozen {
         var snapshot: StateSnapshot
         var model: Model
         var log: [ByteBuffer?]
     }
 
-    @Test("A frozen state stays what it was, and is restored from its pieces and live entries", arguments: [1, 2, 3])
+    @Test("A snapshot ignores later commands and is restored from its chunks and live entries", arguments: [1, 2, 3])
     func freezing(seed: UInt64) throws {
         var generator = SeededGenerator(seed: seed)
         let runner = Runner()
@@ -27,7 +28,7 @@ struct KeyValueFreezingTests {
                 frozen.append(
                     Frozen(snapshot: try #require(runner.machine.snapshot()), model: model, log: runner.log))
             }
-            // Encoded while commands go on, in random order.
+            // Encode pending snapshots at random later points, after further commands have been applied.
             if Int.random(in: 0..<300, using: &generator) == 0, let old = frozen.popLast() {
                 try check(old, &generator)
             }
@@ -39,11 +40,11 @@ struct KeyValueFreezingTests {
         let live = frozen.snapshot.liveIndexes()
         #expect(live == frozen.model.liveIndexes)
         let copy = Runner(try restored(pieces(of: frozen.snapshot)), log: frozen.log)
-        // Only the live entries remain in the log.
+        // Compact the log, keeping only the entries that the snapshot lists as live.
         copy.cut(keeping: live)
         #expect(copy.listing(prefix: [], limit: 17) == frozen.model.items())
         #expect(copy.ask(.count) == .count(frozen.model.pairs.count))
-        // The restored machine goes on like the original.
+        // The restored state machine must handle further commands exactly as the model does.
         var model = frozen.model
         for _ in 0..<100 {
             let command = model.randomCommand(putting: 60, &generator)
@@ -53,7 +54,7 @@ struct KeyValueFreezingTests {
         #expect(copy.listing(prefix: [], limit: 0) == model.items())
     }
 
-    @Test("A read whose entries were cut meanwhile finds nothing, and is found by another look-up")
+    @Test("A read returns nil if its entries were compacted meanwhile, and a new look-up succeeds")
     func missingEntries() throws {
         let runner = Runner()
         let key = KeyValue.Key("a")
@@ -67,7 +68,7 @@ struct KeyValueFreezingTests {
             return
         }
         _ = runner.put("a", "new")
-        // The entry still exists, so the answer is that of the moment of the look-up.
+        // The old entry is still in the log, so the read returns the value from the time of the look-up.
         let old = KeyValue.Item(key: key, value: ByteBuffer(string: "old"), index: 1)
         #expect(then(runner.entries(at: indexes)) == .item(old))
         runner.cut(keeping: try #require(runner.machine.snapshot()).liveIndexes())

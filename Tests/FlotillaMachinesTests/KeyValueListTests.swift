@@ -21,7 +21,7 @@ struct KeyValueListTests {
         return runner
     }
 
-    @Test("A listing obeys prefix, start and limit")
+    @Test("A listing respects its prefix, start key and limit")
     func parts() {
         let runner = filled(["a", "b/1", "b/2", "b/3", "b", "b0", "c"])
         func list(_ prefix: String, after: String? = nil, limit: Int = 0) -> KeyValue.Answer {
@@ -42,7 +42,7 @@ struct KeyValueListTests {
         #expect(keys(list("", limit: -5)).count == 7)
     }
 
-    @Test("A page holds no more keys than the limit, however many are asked for", arguments: [0, 1_000, 5_000, .max])
+    @Test("A page never exceeds the key limit, even if more keys are requested", arguments: [0, 1_000, 5_000, .max])
     func mostKeys(limit: Int) {
         let runner = filled((0..<1_001).map { String($0) })
         let answer = runner.ask(.list(prefix: [], after: nil, limit: limit))
@@ -50,7 +50,7 @@ struct KeyValueListTests {
         #expect(more(answer) == true)
     }
 
-    @Test("A page holds no more bytes than the limit, but at least one pair")
+    @Test("A page respects the byte limit, but always holds at least one pair")
     func mostBytes() {
         let runner = Runner()
         let half = ByteBuffer(repeating: 1, count: Limits.listBytes / 2)
@@ -66,13 +66,13 @@ struct KeyValueListTests {
             if more(answer) == false { break }
         } while after != nil
         #expect(pages == [["a"], ["b"], ["c"], ["d"], ["e"]])
-        // Two values of half the size fit once there is room for their keys.
+        // Two values fit into one page if they are small enough to leave space for their keys.
         let smaller = ByteBuffer(repeating: 1, count: Limits.listBytes / 2 - 1)
         for name in ["a", "b"] { _ = runner.apply(.put(KeyValue.Key(name), smaller, ifIndex: nil)) }
         #expect(keys(runner.ask(.list(prefix: [], after: nil, limit: 0))) == ["a", "b"])
     }
 
-    @Test("Pages together hold every key exactly once", arguments: [1, 7, 64, 65, 999])
+    @Test("Paging through a listing returns every key exactly once", arguments: [1, 7, 64, 65, 999])
     func continuation(limit: Int) {
         let names = (0..<3_000).map { "\($0 % 3)/\($0)" }
         let runner = filled(names)

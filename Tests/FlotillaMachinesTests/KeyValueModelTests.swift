@@ -5,13 +5,13 @@ import NIOCore
 import Testing
 
 struct KeyValueModelTests {
-    @Test("Random commands give what a sorted dictionary gives", arguments: [1, 2, 3, 4] as [UInt64])
+    @Test("Random commands give the same results as a sorted dictionary", arguments: [1, 2, 3, 4] as [UInt64])
     func model(seed: UInt64) {
         var generator = SeededGenerator(seed: seed)
         let runner = Runner()
         var model = Model()
         for step in 0..<12_000 {
-            // Grows, then shrinks to nothing, then grows again.
+            // Use mostly puts, then mostly deletes, then mostly puts again, so that the store grows, shrinks and grows.
             let command = model.randomCommand(putting: (step / 4_000) == 1 ? 5 : 85, &generator)
             let reply = runner.apply(command)
             let expected = model.apply(command, at: runner.index)
@@ -54,7 +54,7 @@ struct KeyValueModelTests {
         #expect(first.1 == second.1)
     }
 
-    @Test("A copy keeps its state while the original goes on, and the other way round")
+    @Test("Changing a copy of the store does not affect the original, and vice versa")
     func copies() {
         var generator = SeededGenerator(seed: 5)
         let runner = Runner()

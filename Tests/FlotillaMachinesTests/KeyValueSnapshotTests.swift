@@ -15,7 +15,7 @@ struct KeyValueSnapshotTests {
         return runner
     }
 
-    /// A hand-made piece with keys.
+    /// Builds a snapshot chunk with the given keys, without using the state machine's encoder.
     private func piece(_ keys: [(key: [UInt8], index: UInt64, length: UInt32)], count: UInt32? = nil) -> ByteBuffer {
         var piece = ByteBuffer(bytes: [1])
         piece.writeLittle(count ?? UInt32(keys.count))
@@ -59,7 +59,7 @@ struct KeyValueSnapshotTests {
                 [1, 2, 0, 0, 0, 2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0x61, 3]))
     }
 
-    @Test("Pieces are as long as they should be, and together hold every key", arguments: [8, 1_000, 4_096])
+    @Test("Snapshot chunks are close to the target size and together hold every key", arguments: [8, 1_000, 4_096])
     func pieceLengths(keyBytes: Int) throws {
         let runner = filled(keyBytes == 8 ? 24_000 : 900, keyBytes: keyBytes)
         let all = try pieces(of: runner.machine.snapshot())
@@ -69,11 +69,11 @@ struct KeyValueSnapshotTests {
         let copy = Runner(try restored(all), log: runner.log)
         #expect(copy.listing(prefix: [], limit: 0) == runner.listing(prefix: [], limit: 0))
         #expect(copy.machine.overview == runner.machine.overview)
-        // A restored state can be frozen again, and equal states give equal pieces.
+        // A snapshot of the restored state must have the same chunks as the original snapshot.
         #expect(try pieces(of: copy.machine.snapshot()) == all)
     }
 
-    @Test("A snapshot goes through once, and a machine can be frozen again")
+    @Test("A snapshot returns its chunks only once, and another snapshot can be taken")
     func once() throws {
         let runner = filled(10)
         let snapshot = try #require(runner.machine.snapshot())
@@ -83,7 +83,7 @@ struct KeyValueSnapshotTests {
         #expect(try pieces(of: runner.machine.snapshot()).count == 2)
     }
 
-    @Test("A snapshot with missing pieces is refused")
+    @Test("A snapshot with missing, repeated or reordered chunks is rejected")
     func missingPieces() throws {
         let all = try pieces(of: filled(900, keyBytes: 1_000).machine.snapshot())
         for position in all.indices {
@@ -98,7 +98,7 @@ struct KeyValueSnapshotTests {
         refuses([all[1], all[0]] + all[2...])
     }
 
-    @Test("A piece that is cut anywhere is refused")
+    @Test("A truncated snapshot chunk is rejected")
     func cuts() throws {
         for whole in try pieces(of: filled(20).machine.snapshot()) {
             for length in 0..<whole.readableBytes {
@@ -109,7 +109,7 @@ struct KeyValueSnapshotTests {
         }
     }
 
-    @Test("A piece with flipped bits is refused or restored to some state, and never traps")
+    @Test("A corrupted snapshot chunk is either rejected or restored, and never traps")
     func mutations() throws {
         let all = try pieces(of: filled(20).machine.snapshot())
         var generator = SeededGenerator(seed: 17)
@@ -124,14 +124,14 @@ struct KeyValueSnapshotTests {
             }
             do {
                 let machine: KeyValue = try restored(mutated)
-                // An accepted snapshot gives a state like any other.
+                // If the corrupted snapshot was accepted, the restored state must encode to the same bytes.
                 #expect(try pieces(of: machine.snapshot()) == mutated)
             } catch is WireError { refused += 1 }
         }
         #expect(refused > 750)
     }
 
-    @Test("Impossible keys, indexes and lengths are refused")
+    @Test("A snapshot with invalid keys, indexes or lengths is rejected")
     func impossible() throws {
         let key = Array("k".utf8)
         func isAccepted(_ keys: [(key: [UInt8], index: UInt64, length: UInt32)], bytes: Int) throws -> Bool {

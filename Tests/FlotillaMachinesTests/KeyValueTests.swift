@@ -5,7 +5,7 @@ import NIOCore
 import Testing
 
 struct KeyValueTests {
-    @Test("A put is read back with the index of its command, the last one wins")
+    @Test("A get returns the latest value with the log index of its put")
     func putAndGet() {
         let runner = Runner()
         #expect(runner.put("a", "1") == .stored)
@@ -17,7 +17,7 @@ struct KeyValueTests {
         #expect(runner.ask(.get(KeyValue.Key(""))) == .notFound)
     }
 
-    @Test("Deleting says whether the key was there")
+    @Test("A delete reports whether the key existed")
     func delete() {
         let runner = Runner()
         _ = runner.put("a", "1")
@@ -27,7 +27,7 @@ struct KeyValueTests {
         #expect(runner.ask(.count) == .count(0))
     }
 
-    @Test("A conditional put stores only when the index is the current one")
+    @Test("A conditional put succeeds only if the given index is the key's current index")
     func compareAndSet() {
         let runner = Runner()
         #expect(runner.put("a", "new", ifIndex: 3) == .conflict(current: nil))
@@ -43,7 +43,7 @@ struct KeyValueTests {
         #expect(runner.value(of: "a") == "anew")
     }
 
-    @Test("Empty and too long keys are refused by name, the longest key and an empty value are not")
+    @Test("Empty and oversized keys are rejected with a reason, but the longest key is accepted")
     func keyLimits() {
         let runner = Runner()
         #expect(runner.put("", "1") == .refused("the key is empty"))
@@ -59,7 +59,7 @@ struct KeyValueTests {
         #expect(runner.ask(.count) == .count(1))
     }
 
-    @Test("A value is taken from the entry that put it, and from no other")
+    @Test("A get accepts only a log entry that puts the requested key with the expected length")
     func valuesComeFromTheLog() {
         let runner = Runner()
         _ = runner.put("a", "first")
@@ -87,7 +87,7 @@ struct KeyValueTests {
         for length in 0..<whole.readableBytes { #expect(answer(whole.getSlice(at: 0, length: length)) == nil) }
     }
 
-    @Test("Queries that need no values are answered at once")
+    @Test("Queries that need no values are answered without reading the log")
     func answeredAtOnce() {
         let runner = Runner()
         func isAnswered(_ query: KeyValue.Query) -> Bool {

@@ -4,9 +4,9 @@ import FlotillaWire
 import NIOCore
 import Testing
 
-/// The machine by itself: its limits, its snapshots, and how what is said is written.
+/// Tests the `Locks` state machine without a cluster: its limits, snapshots and message encodings.
 @Suite struct LocksStateTests {
-    @Test func `no more own locks or wait than a snapshot may hold`() throws {
+    @Test func `the number of held and waiting claims is limited, also in a snapshot`() throws {
         var locks = Locks()
         for number in 1...UInt64(Locks.claimsMax) {
             let name = number % 2 == 0 ? "shared" : "lock \(number)"
@@ -21,7 +21,7 @@ import Testing
         #expect(locks.perform(.acquire("other"), by: 1, at: 20_003) == .full)
     }
 
-    @Test func `a snapshot has the whole state, and equal states give equal bytes`() throws {
+    @Test func `a lock snapshot contains the whole state, and equal states have equal snapshots`() throws {
         var (one, other) = (Locks(), Locks())
         for number in UInt64(1)...50 {
             _ = one.perform(.acquire("\(number)"), by: 1, at: LogIndex(number))
@@ -37,7 +37,7 @@ import Testing
         #expect(copy.perform(.acquire("7"), by: 2, at: 55) == .granted(54))
     }
 
-    @Test func `bytes that can't be a snapshot are refused`() {
+    @Test func `a malformed lock snapshot is rejected`() {
         func piece(_ names: [String], waiting: Range<Int> = 0..<0) -> ByteBuffer {
             var buffer = ByteBuffer()
             buffer.writeList(names) { buffer, name in
@@ -59,7 +59,7 @@ import Testing
         #expect(throws: WireError.self) { try Locks(wholePiece: ByteBuffer(bytes: [1, 2, 3])) }
     }
 
-    @Test func `the claims of one session stand in line with those of others, also after a snapshot`() throws {
+    @Test func `several claims of one session queue in order of arrival, also after a restore`() throws {
         var locks = Locks()
         let claims: [(session: UInt64, ticket: UInt64)] = [(1, 1), (1, 2), (2, 1), (1, 3)]
         for (position, claim) in claims.enumerated() {
@@ -80,7 +80,7 @@ import Testing
         #expect(locks.encoded == Locks().encoded)
     }
 
-    @Test func `tokens rise from the floor in version 1, and a snapshot neither has nor loses the floor`() throws {
+    @Test func `version 1 issues tokens from the configured floor on, also after a restore`() throws {
         var settings = ByteBuffer()
         Locks.Settings(tokenFloor: 1_000).encode(into: &settings)
         let configuration = MachineConfiguration(cluster: try ClusterName("locks"), settings: settings)
@@ -95,14 +95,14 @@ import Testing
         #expect(restored.perform(.acquire("d"), by: 1, at: 8, version: 1) == .granted(1_001))
     }
 
-    @Test func `version 0 has no tickets`() {
+    @Test func `version 0 rejects a lock request with a ticket`() {
         var buffer = ByteBuffer()
         Locks.Command.claim("a", ticket: 1, name: "").encode(into: &buffer)
         var reader = WireReader(buffer)
         #expect(throws: WireError.self) { try Locks.readCommand(from: &reader, at: 0) }
     }
 
-    @Test func `what is said to the machine and by it can be read again`() throws {
+    @Test func `all lock commands, replies, queries and messages round-trip`() throws {
         func check<Value: WireCodable & Equatable>(_ value: Value) throws {
             var buffer = ByteBuffer()
             value.encode(into: &buffer)
@@ -130,7 +130,7 @@ import Testing
 }
 
 extension Locks {
-    /// Applies a command of a session as if it stood in a log.
+    /// Applies a command from `session` as if the command were the log entry at `index`.
     fileprivate mutating func perform(
         _ command: Command, by session: UInt64, at index: LogIndex, version: MachineVersion = 0
     ) -> Reply {

@@ -5,9 +5,9 @@ import FlotillaWire
 import NIOCore
 import Testing
 
-/// The machine in a cluster of three, in virtual time.
+/// Tests the `Locks` state machine in a simulated cluster of three members.
 @Suite struct LocksTests {
-    @Test func `a lock is owned by one, and the others wait in the order in which they came`() throws {
+    @Test func `a lock has one holder, and waiting sessions acquire it in order of arrival`() throws {
         let locks = try TestCluster(of: Locks.self)
         let (anna, ben, carl) = (try locks.openSession(), try locks.openSession(), try locks.openSession())
         let first = try locks.result(of: .acquire("a"), in: anna)
@@ -29,7 +29,7 @@ import Testing
         #expect(again.reply == .granted(again.index) && again.index > third.token)
     }
 
-    @Test func `whoever asks again is told how it stands, and nothing changes`() throws {
+    @Test func `a repeated lock request returns its current status and changes nothing`() throws {
         let locks = try TestCluster(of: Locks.self)
         let (anna, ben) = (try locks.openSession(), try locks.openSession())
         let first = try locks.result(of: .acquire("a"), in: anna)
@@ -39,7 +39,7 @@ import Testing
         #expect(try locks.query(Locks.Query(lock: "a")) == .owned(by: anna, first.index, waiting: 1))
     }
 
-    @Test func `a lock is released only by who has to do with it, and whoever waits may go`() throws {
+    @Test func `a session can release only its own request, including a request that is waiting`() throws {
         let locks = try TestCluster(of: Locks.self)
         let (anna, ben, carl) = (try locks.openSession(), try locks.openSession(), try locks.openSession())
         let first = try locks.result(of: .acquire("a"), in: anna)
@@ -50,16 +50,16 @@ import Testing
         #expect(try locks.query(Locks.Query(lock: "a")) == .owned(by: anna, first.index, waiting: 0))
     }
 
-    @Test func `nobody owns a lock without a session`() throws {
+    @Test func `lock commands without a session are rejected`() throws {
         let locks = try TestCluster(of: Locks.self)
         #expect(try locks.process(.acquire("a")) == .noSession)
         #expect(try locks.process(.release("a")) == .noSession)
         #expect(try locks.query(Locks.Query(lock: "a")) == .free)
     }
 
-    // MARK: Sessions that end
+    // MARK: Closed sessions
 
-    @Test func `all locks of a session that ends go to the next who waits`() throws {
+    @Test func `closing a session passes each of its locks to the next waiting session`() throws {
         let locks = try TestCluster(of: Locks.self)
         let (anna, ben, carl) = (try locks.openSession(), try locks.openSession(), try locks.openSession())
         let first = try locks.result(of: .acquire("a"), in: anna)
@@ -74,7 +74,7 @@ import Testing
         #expect(try locks.query(Locks.Query(lock: "c")) == .free)
     }
 
-    @Test func `whoever waits and is gone does not get the lock`() throws {
+    @Test func `a waiting session that is closed does not acquire the lock`() throws {
         let locks = try TestCluster(of: Locks.self)
         let (anna, ben, carl) = (try locks.openSession(), try locks.openSession(), try locks.openSession())
         try locks.process(.acquire("a"), in: anna)
@@ -85,7 +85,7 @@ import Testing
         #expect(try locks.takeMessages(to: carl).map(\.lock) == ["a"])
     }
 
-    @Test func `who has released one of two locks still loses the other when it is gone`() throws {
+    @Test func `closing a session releases its remaining lock after it has released another lock`() throws {
         let locks = try TestCluster(of: Locks.self)
         let anna = try locks.openSession()
         try locks.process(.acquire("a"), in: anna)
@@ -95,9 +95,9 @@ import Testing
         #expect(try locks.query(Locks.Query(lock: "b")) == .free)
     }
 
-    // MARK: Leaders that change
+    // MARK: Leader changes
 
-    @Test func `an owner keeps its lock and its token when the leader is gone, and the next leader sees its end`()
+    @Test func `a lock and its token survive a leader change, and are released when the session closes`()
         throws
     {
         let locks = try TestCluster(of: Locks.self)

@@ -22,8 +22,8 @@ struct MachineCodecTests {
         .item(item), .notFound, .page([], more: false), .page([item, item], more: true), .count(12),
     ]
 
-    /// Checks that a value can be read back, that it is refused if any part is missing, and that bytes after it, from a
-    /// newer version, are left alone.
+    /// Checks that `value` round-trips, that every truncated encoding is rejected, and that trailing bytes from a newer
+    /// version are left unread.
     private func check<Value: WireCodable & Equatable>(_ value: Value, as type: Value.Type = Value.self) throws {
         var bytes = encoded(value)
         for length in 0..<bytes.readableBytes {
@@ -36,7 +36,7 @@ struct MachineCodecTests {
         #expect(reader.rest == ByteBuffer(string: "added later"))
     }
 
-    @Test("Every command, reply, query and answer is read back, and refused when it is cut short")
+    @Test("Every key-value message round-trips, and is rejected if it is truncated")
     func roundTrips() throws {
         for command in Self.commands { try check(command) }
         for reply in Self.replies { try check(reply) }
@@ -44,7 +44,7 @@ struct MachineCodecTests {
         for answer in Self.answers { try check(answer) }
     }
 
-    @Test("Unknown tags are refused", arguments: [0, 9, 0xff] as [UInt8])
+    @Test("Key-value messages with unknown tags are rejected", arguments: [0, 9, 0xff] as [UInt8])
     func unknownTags(tag: UInt8) {
         let bytes = ByteBuffer(bytes: [tag] + [UInt8](repeating: 0, count: 64))
         func refuses<Value: WireCodable>(_ type: Value.Type) {
@@ -57,7 +57,7 @@ struct MachineCodecTests {
         refuses(KeyValue.Answer.self)
     }
 
-    @Test("Lengths and counts that lie are refused")
+    @Test("Key-value messages with invalid lengths or counts are rejected")
     func lies() {
         func refuses<Value: WireCodable>(_ type: Value.Type, _ bytes: [UInt8], _ code: WireError.Code) {
             var reader = WireReader(ByteBuffer(bytes: bytes + [1, 2, 3]))
@@ -75,7 +75,7 @@ struct MachineCodecTests {
         refuses(KeyValue.Answer.self, [4] + huge + huge, .malformed)
     }
 
-    @Test("Random bytes are read or refused, and never trap")
+    @Test("Decoding random bytes never traps")
     func randomBytes() {
         var generator = SeededGenerator(seed: 11)
         for _ in 0..<20_000 {
@@ -95,7 +95,7 @@ struct MachineCodecTests {
         }
     }
 
-    @Test("A counter's command is its amount and whatever follows")
+    @Test("A counter command is encoded as its amount followed by its padding")
     func counterCommand() throws {
         let command = Counter.Command(amount: -2, annotation: ByteBuffer(string: "filling"))
         let bytes = encoded(command)

@@ -24,8 +24,8 @@ struct Model {
     /// The indexes of all commands whose values are current.
     var liveIndexes: LiveIndexes { LiveIndexes(pairs.values.map(\.index)) }
 
-    /// Keys of few different bytes with long common prefixes, so that they collide, contain each other, and differ
-    /// early and late.
+    /// Returns a random key with a small alphabet and long common prefixes. Such keys often collide, are prefixes of
+    /// each other, or differ only near the start or the end.
     static func randomKey(_ generator: inout SeededGenerator) -> KeyValue.Key {
         let beginnings: [[UInt8]] = [
             [], [0], [0xff], Array("user/".utf8), Array("/registry/pods/default/application-".utf8),
@@ -38,9 +38,9 @@ struct Model {
         return KeyValue.Key(beginning + rest + (Bool.random(using: &generator) ? zeros : []))
     }
 
-    /// A put or a delete of such a key. Some puts have a condition.
+    /// Returns a random put or delete of a key from `randomKey`. Some puts are conditional.
     ///
-    /// - Parameter putting: the percentage of puts.
+    /// - Parameter putting: The percentage of commands that are puts.
     func randomCommand(putting: Int, _ generator: inout SeededGenerator) -> KeyValue.Command {
         let key = Self.randomKey(&generator)
         guard Int.random(in: 0..<100, using: &generator) < putting else { return .delete(key) }

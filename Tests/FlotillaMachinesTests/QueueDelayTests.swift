@@ -5,7 +5,7 @@ import Testing
 
 @testable import FlotillaMachines
 
-/// Messages that wait until a time.
+/// Tests delayed messages, which a queue delivers only after their due time.
 @Suite struct QueueDelayTests {
     private func rig() throws -> QueueTests.Rig {
         var rig = try QueueTests.Rig()
@@ -17,7 +17,7 @@ import Testing
         .enqueueLater(ByteBuffer(string: text), key: key.map { ByteBuffer(string: $0) }, milliseconds: milliseconds)
     }
 
-    @Test func `a message comes when its time has come, and later ones wait on`() throws {
+    @Test func `each delayed message is delivered at its own due time`() throws {
         var rig = try rig()
         rig.run(.subscribe(prefetch: 9), by: 7)
         #expect(rig.run(later("late", 300)) == .enqueued(id: 1, isNew: true))
@@ -27,7 +27,7 @@ import Testing
         #expect(rig.got(7) == ["3:nowx1"])
         #expect(rig.status == Queue.Status(ready: 0, held: 1, dead: 0, consumers: 1, bytes: 11, delayed: 2))
         rig.pass(.milliseconds(99))
-        // A timer that was replaced may still fire.
+        // Simulate an early timeout from a replaced timer, which must not deliver the message.
         rig.tell(.timeout("due"))
         #expect(rig.got(7).count == 1)
         rig.pass(.milliseconds(1))
@@ -36,7 +36,7 @@ import Testing
         #expect(rig.got(7).last == "1:latex1" && rig.timer == nil)
     }
 
-    @Test func `a new leader, or a member with its snapshot, goes on with the delays`() throws {
+    @Test func `a new leader that is restored from a snapshot continues the delays`() throws {
         var rig = try rig()
         rig.run(later("a", 100))
         rig.run(later("b", 50))
@@ -49,7 +49,7 @@ import Testing
         #expect(rig.page(.ready(after: 0, limit: 9)) == [1, 2])
     }
 
-    @Test func `a message that waits can be settled or rejected, and counts for the limits`() throws {
+    @Test func `a delayed message can be settled or rejected, and counts towards the limits`() throws {
         var rig = try rig()
         rig.run(.changeLimits(Queue.LimitChanges(messagesMax: 2)))
         rig.run(later("a", 100))
@@ -62,7 +62,7 @@ import Testing
         #expect(rig.status == Queue.Status(ready: 0, held: 0, dead: 1, consumers: 0, bytes: 1))
     }
 
-    @Test func `the longest delay ends never, and many end in several steps, in order`() throws {
+    @Test func `many due messages become ready in ordered batches, and the maximum delay never ends`() throws {
         var rig = try rig()
         rig.run(later("", .max))
         let many = Queue.dueAtOnce * 2 + 5

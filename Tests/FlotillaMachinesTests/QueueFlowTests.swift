@@ -5,7 +5,7 @@ import Testing
 
 @testable import FlotillaMachines
 
-/// How many bytes a consumer is sent.
+/// Tests the limit on the number of bytes that a queue sends to a consumer.
 @Suite struct QueueFlowTests {
     /// A queue with twelve messages of 1 MiB.
     private func rig(version: MachineVersion) throws -> QueueTests.Rig {
@@ -17,7 +17,7 @@ import Testing
 
     private func count(_ rig: QueueTests.Rig) -> Int { rig.sent[SessionID(1)]?.count ?? 0 }
 
-    @Test func `a consumer gets 4 MiB whatever its prefetch, and more as it settles or works on more`() throws {
+    @Test func `a consumer prefetches 4 MiB, and gets more after settling or raising its concurrency`() throws {
         var rig = try rig(version: 2)
         rig.run(.consume(prefetch: 64, working: 1), by: 1)
         #expect(count(rig) == 4)
@@ -29,14 +29,14 @@ import Testing
         #expect(count(rig) == 10)
     }
 
-    @Test func `version 1, and a consumer that does not say what it works on, have no such limit`() throws {
+    @Test func `the byte limit does not apply in version 1 or to a consumer without a concurrency`() throws {
         var (old, plain) = (try rig(version: 1), try rig(version: 2))
         old.run(.consume(prefetch: 64, working: 1), by: 1)
         plain.run(.subscribe(prefetch: 64), by: 1)
         #expect(count(old) == 12 && count(plain) == 12)
     }
 
-    @Test func `deliveries say since when the consumer has them, also when they are sent again`() throws {
+    @Test func `resent deliveries carry the log index at which the consumer was assigned them`() throws {
         var rig = try rig(version: 2)
         rig.run(.consume(prefetch: 1, working: 1), by: 1)
         var effects = Effects()

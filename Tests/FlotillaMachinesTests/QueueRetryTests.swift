@@ -5,7 +5,7 @@ import Testing
 
 @testable import FlotillaMachines
 
-/// The delays of messages that are given back.
+/// Tests the redelivery delays of messages that a consumer returns to the queue.
 @Suite struct QueueRetryTests {
     /// Returns a queue in which session 7 holds message 1.
     private func rig(version: MachineVersion = 3, deliveriesMax: UInt32 = 20) throws -> QueueTests.Rig {
@@ -54,7 +54,7 @@ import Testing
         #expect(rig.got(7) == ["1:ax1", "2:bx1", "1:ax2"])
     }
 
-    @Test func `a large batch is delayed in order`() throws {
+    @Test func `a large batch of returned messages is sorted by due time and ID`() throws {
         var rig = try rig()
         for _ in 2...40 { rig.enqueue("m") }
         rig.run(.enqueueLater(ByteBuffer(), milliseconds: 1_500))
@@ -65,7 +65,7 @@ import Testing
     }
 
     @Test(arguments: [0, 1, 2] as [MachineVersion])
-    func `earlier versions ignore the backoff and reject a chosen delay`(version: MachineVersion) throws {
+    func `versions before 3 ignore a backoff and reject a fixed delay`(version: MachineVersion) throws {
         var (new, old) = (try rig(version: version), try rig(version: version))
         #expect(try new.retry([1], by: 7) == old.run(.giveBack([1]), by: 7))
         #expect(new.got(7) == ["1:ax1", "1:ax2"])
@@ -90,7 +90,7 @@ import Testing
         #expect(delays.map(Queue.milliseconds(of:)) == [0, 0, 1, 2_000, 315_360_000_000_000])
     }
 
-    @Test(arguments: [5, 10, 3_000]) func `no job becomes a dead letter during an outage`(seconds: Int) throws {
+    @Test(arguments: [5, 10, 3_000]) func `backoff prevents dead letters during an outage`(seconds: Int) throws {
         var rig = try rig()
         for _ in 2...100 { rig.enqueue("mail") }
         rig.run(.consume(prefetch: 4, working: 1), by: 7)

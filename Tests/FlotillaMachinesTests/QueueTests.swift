@@ -7,7 +7,7 @@ import Testing
 @testable import FlotillaMachines
 
 @Suite struct QueueTests {
-    /// A queue, the messages that it has sent and the sessions that it monitors.
+    /// A test harness that drives a queue, and records its deliveries, monitored sessions and timer.
     struct Rig {
         var queue = Queue()
         var index: LogIndex = .zero
@@ -15,7 +15,7 @@ import Testing
         var sent: [SessionID: [Queue.Delivery]] = [:]
         var watched: Set<SessionID> = []
         var time = LeaderTime(nanosecondsSince1970: 1)
-        /// When the timer fires that the queue has set.
+        /// The time at which the queue's timer fires, or `nil` if no timer is set.
         var timer: LeaderTime?
 
         init(_ change: (inout Queue.Settings) -> Void = { _ in }) throws {
@@ -38,7 +38,7 @@ import Testing
             return reply
         }
 
-        /// Applies a retry from its bytes, as a member does.
+        /// Encodes a `Queue.Retry` command and applies it from its bytes, as a member does.
         @discardableResult
         mutating func retry(
             _ ids: [UInt64], after delay: Queue.Retry.Delay = .backoff, by session: UInt64
@@ -64,7 +64,7 @@ import Testing
             recordEffects(effects)
         }
 
-        /// Lets time pass. The timer fires if it is due then.
+        /// Advances the time by `duration`, and fires the queue's timer for as long as it is due.
         mutating func pass(_ duration: Duration) {
             time = time.advanced(by: duration)
             while let due = timer, due <= time {
@@ -98,7 +98,7 @@ import Testing
             for text in texts { run(.enqueue(ByteBuffer(string: text))) }
         }
 
-        /// The deliveries to a session as short texts.
+        /// Returns the deliveries to a session, each formatted as its ID, body and delivery count, such as `1:ax2`.
         func got(_ session: UInt64) -> [String] {
             (sent[SessionID(session)] ?? []).map { "\($0.id):\(String(buffer: $0.body))x\($0.count)" }
         }
@@ -116,7 +116,7 @@ import Testing
         }
     }
 
-    @Test func `consumers get messages in turn, and no more than they may hold`() throws {
+    @Test func `consumers receive messages round robin, up to their prefetch limit`() throws {
         var rig = try Rig()
         rig.enqueue("a", "b", "c", "d", "e")
         #expect(rig.run(.subscribe(prefetch: 2), by: 7) == .done(count: 1))
@@ -134,7 +134,7 @@ import Testing
         #expect(rig.watched == [SessionID(7), SessionID(8)])
     }
 
-    @Test func `a message that is given back goes first, and counts`() throws {
+    @Test func `a returned message is redelivered first and counts towards the delivery limit`() throws {
         var rig = try Rig { $0.deliveriesMax = 2 }
         rig.enqueue("a", "b")
         rig.run(.subscribe(prefetch: 1), by: 7)
@@ -152,7 +152,7 @@ import Testing
         #expect(rig.status == Queue.Status(ready: 0, held: 0, dead: 0, consumers: 1, bytes: 0))
     }
 
-    @Test func `what a consumer holds goes to others when it is gone, in order`() throws {
+    @Test func `the messages of a closed consumer are redelivered to other consumers in order`() throws {
         var rig = try Rig()
         rig.run(.subscribe(prefetch: 3), by: 7)
         rig.enqueue("a", "b", "c", "d")
@@ -166,11 +166,11 @@ import Testing
         #expect(rig.page(.ready(after: 0, limit: 10)) == [1, 3, 4])
         #expect(rig.page(.ready(after: 1, limit: 1)) == [3])
         #expect(rig.watched == [SessionID(7)])
-        // Nobody holds it, so any session may settle it.
+        // No consumer holds message 3, so any client may settle it.
         #expect(rig.run(.settle([3])) == .done(count: 1))
     }
 
-    @Test func `a new leader monitors the consumers and resends what they hold, as does a consumer's request`() throws {
+    @Test func `a new leader and a resume command both resend the messages that a consumer holds`() throws {
         var rig = try Rig()
         rig.run(.subscribe(prefetch: 2), by: 7)
         rig.enqueue("a", "b", "c")
@@ -182,7 +182,7 @@ import Testing
         #expect(rig.got(7).count == 6)
     }
 
-    @Test func `a message key is accepted once`() throws {
+    @Test func `a message with a recently used deduplication key is not enqueued again`() throws {
         var rig = try Rig()
         let key = ByteBuffer(string: "order 5")
         #expect(rig.run(.enqueue(ByteBuffer(string: "a"), key: key)) == .enqueued(id: 1, isNew: true))
@@ -196,7 +196,7 @@ import Testing
         #expect(rig.run(.enqueue(ByteBuffer(), key: key)) == .enqueued(id: last, isNew: true), "it is forgotten by now")
     }
 
-    @Test func `a queue that is full takes no more, and only sessions consume`() throws {
+    @Test func `a full queue rejects messages, and consumer commands require a session`() throws {
         var rig = try Rig {
             $0.messagesMax = 2
             $0.bytesMax = 10
@@ -221,7 +221,7 @@ import Testing
     }
 
     @Test(arguments: seeds(quick: 4, full: 10), [0, 1, 3] as [MachineVersion])
-    func `whatever happens, each message is ready, held by one, delayed, dead or gone, also over snapshots`(
+    func `random commands and restores keep each message in exactly one state`(
         seed: UInt64, version: MachineVersion
     ) throws {
         var draws = Draws(state: seed)
@@ -301,7 +301,7 @@ import Testing
         return copy
     }
 
-    @Test func `pieces that are cut, come twice or contradict one another are refused`() throws {
+    @Test func `truncated, repeated or inconsistent snapshot chunks are rejected`() throws {
         var rig = try Rig()
         rig.enqueue("a", "b")
         rig.run(.subscribe(prefetch: 1), by: 7)
@@ -330,7 +330,7 @@ import Testing
         #expect(throws: WireError.self) { try backwards.restore(pieces[1]) }
     }
 
-    /// The pieces of a queue with one message, which a consumer holds.
+    /// Returns the snapshot chunks of a queue with one message, which a consumer holds.
     private func pieces() throws -> [ByteBuffer] {
         var rig = try Rig()
         rig.enqueue("a")
@@ -341,12 +341,13 @@ import Testing
         return pieces
     }
 
-    @Test func `a snapshot whose numbers leave no room for the next message or delivery is refused`() throws {
+    @Test func `a snapshot with an out-of-range message ID, prefetch or delivery count is rejected`() throws {
         func queue(lastID: UInt64 = 1, prefetch: UInt32 = 1, deliveries: UInt32 = 1) throws -> Queue {
             var pieces = try pieces()
             pieces[0].setInteger(lastID, at: 1, endianness: .little)
             pieces[0].setInteger(prefetch, at: 1 + 8 + 4 + 4 + 8, endianness: .little)
-            // None of them counts any more, so the message is delivered once more.
+            // Set the delivery count and the exempt count to the same value, so that the message stays below the
+            // delivery limit.
             pieces[1].setInteger(deliveries, at: 1 + 4 + 8, endianness: .little)
             pieces[1].setInteger(deliveries, at: 1 + 4 + 8 + 4, endianness: .little)
             var queue = Queue()
@@ -363,21 +364,21 @@ import Testing
         var rig = try Rig()
         rig.queue = try queue(lastID: Limits.position, deliveries: .max - 1)
         #expect(rig.run(.enqueue(ByteBuffer(string: "b"))) == .enqueued(id: Limits.position + 1, isNew: true))
-        // A count at its limit stays there, and the message is still delivered.
+        // The delivery count saturates at its maximum, and the message is still redelivered.
         for _ in 0..<3 {
             #expect(rig.run(.giveBack([1]), by: 7) == .done(count: 1))
             #expect(rig.queue.entries[1]?.deliveries == .max - 1 && rig.queue.entries[1]?.holder != nil)
         }
     }
 
-    @Test func `there is no message after the highest number`() throws {
+    @Test func `listing messages after the highest possible ID returns an empty page`() throws {
         var rig = try Rig()
         rig.enqueue("a")
         let context = QueryContext(index: 1, term: 1, machineVersion: 0)
         #expect(rig.queue.answer(.ready(after: .max, limit: 9), at: context) == .messages([]))
     }
 
-    @Test func `all commands, replies, queries and answers survive their encoding`() throws {
+    @Test func `all queue commands, replies, queries and answers round-trip`() throws {
         let ids: [UInt64] = [1, 5]
         let commands: [Queue.Command] = [
             .enqueue(ByteBuffer(string: "a")), .enqueue(ByteBuffer(), key: ByteBuffer(string: "k")),
@@ -415,7 +416,7 @@ import Testing
         return try Value(wholePiece: buffer)
     }
 
-    /// A seeded generator, so that a failure can be repeated.
+    /// A seeded random number generator, which makes failures reproducible.
     private struct Draws: RandomNumberGenerator {
         var state: UInt64
         mutating func next() -> UInt64 {

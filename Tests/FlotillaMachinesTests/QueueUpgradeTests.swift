@@ -5,9 +5,9 @@ import FlotillaWire
 import NIOCore
 import Testing
 
-/// A queue whose members get the next code one after the other.
+/// Tests a rolling upgrade of a queue, in which the members receive new code one at a time.
 @Suite struct QueueUpgradeTests {
-    /// The queue in a release that has version 0 only.
+    /// A wrapper that limits `Queue` to state machine version 0, to simulate an old release.
     private struct FirstQueue: StateMachine {
         typealias Message = Queue.Deliveries
         static var hasComparableSnapshots: Bool { true }
@@ -39,18 +39,19 @@ import Testing
         return status
     }
 
-    /// With three messages the members apply the old log again, with 80 they also have a snapshot.
-    @Test(arguments: [3, 80]) func `a queue goes on with what it has, and can do more once all members can`(
+    /// With 3 messages, the upgraded members replay the old log. With 80, they also load an old snapshot.
+    @Test(arguments: [3, 80]) func `a rolling upgrade keeps all messages and enables new commands`(
         count: Int
     ) throws {
         let queue = try TestCluster(of: FirstQueue.self)
         let later = Queue.Command.enqueueLater(ByteBuffer(string: "later"), milliseconds: 60_000)
         let worker = try queue.openSession()
-        // Long enough that a few of them make a snapshot.
+        // Use large messages, so that a few dozen of them trigger a snapshot.
         var bodies = (1...count).map { ByteBuffer(repeating: UInt8($0), count: 1_500) }
         for body in bodies { try queue.process(.enqueue(body)) }
         #expect(try queue.process(.consume(prefetch: 2, working: 1), in: worker) == .done(count: 1))
-        // The worker keeps messages 1 and 2. The taker settles the others, one after the other.
+        // The session `worker` keeps holding messages 1 and 2. The session `taker` settles the other messages one at a
+        // time.
         let taker = try queue.openSession()
         #expect(try queue.process(.subscribe(prefetch: 1), in: taker) == .done(count: 1))
         var received: [Queue.Delivery] = []
@@ -59,7 +60,7 @@ import Testing
             let body = ByteBuffer(string: "message \(bodies.count + 1)")
             bodies.append(body)
             #expect(try queue.process(.enqueue(body)) == .enqueued(id: UInt64(bodies.count), isNew: true))
-            // A delivery may be lost with a leader, or come twice with the same number and count.
+            // Request the delivery again and ignore duplicates, because a leader change can lose or repeat a delivery.
             #expect(try queue.process(.resume, in: taker) == .done(count: 1))
             let fresh = try queue.takeMessages(to: taker).flatMap(\.list).filter { !received.contains($0) }
             let due = Queue.Delivery(id: UInt64(next), count: 1, body: bodies[next - 1])
@@ -92,7 +93,8 @@ import Testing
         #expect(waiting.map(\.body) == unsettled)
         #expect(try status(queue).delayed == 1)
         #expect(try queue.process(.changeLimits(Queue.LimitChanges(deliveriesMax: 1))) == .done(count: 1))
-        // Version 0 did not listen to what the worker works on.
+        // Both of the worker's messages become dead letters, because version 0 ignored `working` when the worker
+        // subscribed.
         try queue.endSession(worker)
         #expect(try status(queue).dead == 2)
         let second = try queue.openSession()

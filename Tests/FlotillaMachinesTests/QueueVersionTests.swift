@@ -5,17 +5,17 @@ import Testing
 
 @testable import FlotillaMachines
 
-/// What a queue keeps of its first version: the bytes of commands and snapshots, and what becomes of them.
+/// Tests that a queue stays compatible with the commands, snapshots and behaviour of state machine version 0.
 @Suite struct QueueVersionTests {
-    /// Snapshots that nodes of the first release have written, of queues that deliver each message once.
+    /// Snapshots that nodes of release 0.1 wrote, as hexadecimal chunks. The queues have a delivery limit of 1.
     private static let released = [
-        // 1 is a dead letter, and 4 and 5 are held by session 31. 2 and 3 were settled.
+        // Message 1 is a dead letter, messages 2 and 3 were settled, and session 31 holds messages 4 and 5.
         [
             "01050000000000000000000000010000001f000000000000000400000001000000020000006b310200000000000000",
             "020300000001000000000000000100000000000000010000000000000000040000006465616404000000000000000100000000000000"
                 + "001f0000000000000005000000776169747305000000000000000100000000000000001f000000000000000400000068656c64",
         ],
-        // 1 to 4 are dead letters, of which 2 was revived once, and 5 is ready.
+        // Messages 1 to 4 are dead letters, message 2 was revived once before, and message 5 is ready.
         [
             "010500000000000000000000000000000002000000020000006b310200000000000000020000006b320500000000000000",
             "0205000000010000000000000001000000000000000100000000000000000400000064656164020000000000000002000000010000000100"
@@ -42,7 +42,7 @@ import Testing
         return rig
     }
 
-    @Test func `snapshots of the first release are read, and written as it did until the version rises`() throws {
+    @Test func `a queue reads and writes the original snapshot format until it upgrades to version 1`() throws {
         for released in Self.released {
             var rig = try queue(released)
             #expect(try pieces(of: rig.queue.snapshot()) == released.map(bytes))
@@ -57,14 +57,14 @@ import Testing
         }
     }
 
-    @Test func `a consumer of the first version is treated as before when the version rises`() throws {
+    @Test func `all deliveries to a consumer from version 0 still count after an upgrade`() throws {
         var rig = try queue(Self.released[0])
         rig.tell(.versionChanged(from: 0, to: 1))
         rig.tell(.down(SessionID(31), .ended))
         #expect(rig.page(.dead(after: 0, limit: 9)) == [1, 4, 5])
     }
 
-    @Test func `version 0 reads commands as the first release does`() throws {
+    @Test func `version 0 decodes commands as the first release did`() throws {
         func read(_ command: Queue.Command, at version: MachineVersion) throws(WireError) -> Queue.Command {
             var reader = WireReader(encoded(command))
             return try Queue.readCommand(from: &reader, at: version)
@@ -79,12 +79,12 @@ import Testing
             #expect(throws: WireError.self) { try read(command, at: 0) }
             #expect(try read(command, at: 1) == command)
         }
-        // The first release reads no further than it must.
+        // The first release ignores trailing bytes, so version 0 must accept a truncated `working` field.
         var cut = WireReader(bytes("020300000002"))
         #expect(try Queue.readCommand(from: &cut, at: 0) == .subscribe(prefetch: 3))
     }
 
-    @Test func `limits change while the queue runs, and those that were not changed stay as the cluster has them`()
+    @Test func `changed limits survive a restore, and the other limits come from the cluster's settings`()
         throws
     {
         var rig = try QueueTests.Rig {
@@ -98,7 +98,7 @@ import Testing
         var wanted = Queue.Settings()
         (wanted.deliveriesMax, wanted.messagesMax) = (7, 2)
         #expect(rig.queue.settings == wanted)
-        // Restored into a cluster with other settings.
+        // Restore into a queue with the default settings, which must supply the limits that were never changed.
         let copy: Queue = try restored(pieces(of: rig.queue.snapshot()))
         wanted.deliveriesMax = 20
         #expect(copy.settings == wanted)

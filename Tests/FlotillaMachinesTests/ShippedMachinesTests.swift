@@ -9,7 +9,7 @@ struct ShippedMachinesTests {
         MachineConfiguration(cluster: try ClusterName("test"))
     }
 
-    @Test("The machines that come with Flotilla are registered")
+    @Test("All built-in state machines are registered")
     func names() throws {
         #expect(MachineRegistry.shipped.names == ["counter", "kv", "locks", "queue", "tree"])
         #expect(
@@ -43,7 +43,7 @@ struct ShippedMachinesTests {
         #expect(answer == encoded(0 as Int64))
     }
 
-    @Test("A counter's snapshot is its number")
+    @Test("A counter's snapshot contains only its value")
     func counterSnapshot() throws {
         var counter = Counter()
         var effects = Effects()

@@ -3,14 +3,14 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 
-/// A seeded generator, so that a failure can be repeated.
+/// A seeded random number generator, which makes failures reproducible.
 struct SeededGenerator: RandomNumberGenerator {
     private var state: UInt64
 
     init(seed: UInt64) { state = seed }
 
     mutating func next() -> UInt64 {
-        // SplitMix64.
+        // This is the SplitMix64 algorithm.
         state &+= 0x9e37_79b9_7f4a_7c15
         var word = state
         word = (word ^ (word >> 30)) &* 0xbf58_476d_1ce4_e5b9
@@ -19,10 +19,10 @@ struct SeededGenerator: RandomNumberGenerator {
     }
 }
 
-/// A machine and its log, like the only member of a cluster.
+/// Drives a `KeyValue` state machine with an in-memory log, like the only member of a cluster.
 final class Runner {
     private(set) var machine: KeyValue
-    /// The encoded commands, the first at index 1; `nil` where one is gone.
+    /// The encoded commands, starting at log index 1. A compacted entry is `nil`.
     private(set) var log: [ByteBuffer?] = []
     var index: LogIndex { LogIndex(UInt64(log.count)) }
 
@@ -31,7 +31,7 @@ final class Runner {
         self.log = log
     }
 
-    /// A copy with the same state, which goes on by itself.
+    /// Creates an independent copy of another runner's state and log.
     init(copyOf other: Runner) {
         machine = other.machine
         log = other.log
@@ -64,12 +64,12 @@ final class Runner {
         machine.lookUp(query, at: QueryContext(index: index, term: 1, machineVersion: 0))
     }
 
-    /// The entries at these indexes.
+    /// Reads the commands at `indexes` from the log.
     func entries(at indexes: [LogIndex]) -> ReadEntries {
         ReadEntries(of: indexes, payloads: indexes.map { log[Int($0.rawValue) - 1] })
     }
 
-    /// Removes all entries but these.
+    /// Compacts the log by removing all entries except those in `live`.
     func cut(keeping live: LiveIndexes) {
         for position in log.indices where !live.contains(LogIndex(UInt64(position + 1))) { log[position] = nil }
     }
@@ -79,14 +79,14 @@ final class Runner {
         return String(buffer: item.value)
     }
 
-    /// All keys with a prefix, read page by page.
+    /// Returns all items whose keys begin with `prefix`, by reading pages of at most `limit` items.
     func listing(prefix: [UInt8], limit: Int) -> [KeyValue.Item] {
         var items: [KeyValue.Item] = []
         while true {
             guard case .page(let page, let more) = ask(.list(prefix: prefix, after: items.last?.key, limit: limit))
             else { return items }
             items += page
-            // A page that promises more but is empty would lead to an endless loop.
+            // Also stop at an empty page that claims to have a successor, which would otherwise cause an endless loop.
             if !more || page.isEmpty { return items }
         }
     }
@@ -98,14 +98,14 @@ func encoded(_ value: some WireCodable) -> ByteBuffer {
     return buffer
 }
 
-/// All pieces of a snapshot.
+/// Returns all chunks of a snapshot.
 func pieces(of snapshot: StateSnapshot?) throws -> [ByteBuffer] {
     var pieces: [ByteBuffer] = []
     while let piece = try snapshot?.next() { pieces.append(piece) }
     return pieces
 }
 
-/// A machine that is restored from pieces.
+/// Creates a state machine and restores it from snapshot chunks.
 func restored<Machine: StateMachine>(_ pieces: [ByteBuffer], as type: Machine.Type = Machine.self) throws -> Machine {
     var machine = try Machine(configuration: MachineConfiguration(cluster: ClusterName("test")))
     for piece in pieces { try machine.restore(piece) }

@@ -9,14 +9,15 @@ private enum Old: Code { static let range: ClosedRange<MachineVersion> = 0...0 }
 private enum Next: Code { static let range: ClosedRange<MachineVersion> = 0...1 }
 private enum Later: Code { static let range: ClosedRange<MachineVersion> = 1...2 }
 
-/// Each version adds what it is given times one more than its number. The code has no other behaviour than that of its versions.
+/// A state machine that adds each amount multiplied by the active version plus one. `Kind` selects the versions that
+/// the code supports.
 private struct Versioned<Kind: Code>: StateMachine {
     struct Command: WireCodable {
         var amount: Int64
         init(_ amount: Int64) { self.amount = amount }
         func encode(into buffer: inout ByteBuffer) {
             buffer.writeLittle(amount)
-            // Long enough that a few of them make a snapshot.
+            // Pad the command, so that a few dozen commands trigger a snapshot.
             buffer.writeRepeatingByte(0, count: 1_500)
         }
         init(from reader: inout WireReader) throws(WireError) {
@@ -36,11 +37,11 @@ private struct Versioned<Kind: Code>: StateMachine {
     mutating func restore(_ piece: ByteBuffer) throws(WireError) { sum = try Int64(wholePiece: piece) }
 }
 
-/// Members of a cluster that run different code.
+/// Tests clusters whose members run different state machine code.
 @Suite struct MixedCodeTests {
-    /// It has lost the version that the cluster runs. With three commands its log begins with the first entry, with 80 it has
-    /// a snapshot.
-    @Test(arguments: [3, 80]) func `code that can't run the cluster's version applies nothing`(commands: Int) throws {
+    /// One member gets code that no longer supports the cluster's version. With 3 commands, that member replays its log
+    /// from the first entry. With 80, it starts from a snapshot.
+    @Test(arguments: [3, 80]) func `a member without the cluster's version applies nothing`(commands: Int) throws {
         let cluster = try TestCluster(of: Versioned<Old>.self)
         for _ in 0..<commands { try cluster.process(.init(1)) }
         try cluster.advance(by: .seconds(3))
@@ -58,8 +59,8 @@ private struct Versioned<Kind: Code>: StateMachine {
         #expect(try cluster.query(Nothing()) == Int64(commands + 5))
     }
 
-    /// One member after the other gets the next code, while commands are applied.
-    @Test func `the next version runs from the command on that comes after the last member can run it`() throws {
+    /// Upgrades the members one at a time while commands are being applied.
+    @Test func `a new version becomes active only after the last member supports it`() throws {
         let cluster = try TestCluster(of: Versioned<Old>.self)
         var sum: Int64 = 0
         for member in cluster.members {

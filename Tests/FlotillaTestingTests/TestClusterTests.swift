@@ -5,7 +5,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
-/// Counts down, and throws at zero.
+/// A state machine that counts down with each command, and throws when it reaches zero.
 private struct Fuse: StateMachine {
     struct Burnt: Error {}
     var left: Int64 = 3
@@ -26,7 +26,7 @@ private struct Fuse: StateMachine {
 }
 
 @Suite struct TestClusterTests {
-    @Test func `a few lines make a cluster that survives its leader`() throws {
+    @Test func `a test cluster keeps working after its leader stops`() throws {
         let cluster = try TestCluster(of: Counter.self)
         #expect(try cluster.process(Counter.Command(amount: 5)) == 5)
         cluster.stop(try cluster.leader)
@@ -34,7 +34,7 @@ private struct Fuse: StateMachine {
         #expect(try cluster.query(Nothing()) == 7)
     }
 
-    @Test func `all members that come back have the same`() throws {
+    @Test func `a restarted member catches up with the other members`() throws {
         let cluster = try TestCluster(of: KeyValue.self, members: 5)
         let first = try cluster.leader
         for number in 0..<50 {
@@ -53,7 +53,7 @@ private struct Fuse: StateMachine {
         }
     }
 
-    @Test func `a leader that is cut off leads no more, and no majority is told`() throws {
+    @Test func `a partitioned leader is replaced, and commands fail without a majority`() throws {
         let cluster = try TestCluster(of: Counter.self)
         let old = try cluster.leader
         cluster.isolate(old)
@@ -69,7 +69,7 @@ private struct Fuse: StateMachine {
         #expect(error?.code == .noLeader || error?.code == .timeout)
     }
 
-    @Test func `consumers of a queue, with sessions and messages`() throws {
+    @Test func `a test cluster delivers queue messages to sessions`() throws {
         let cluster = try TestCluster(of: Queue.self)
         let (first, second) = (try cluster.openSession(), try cluster.openSession())
         try cluster.process(.subscribe(prefetch: 1), in: first)
@@ -83,13 +83,13 @@ private struct Fuse: StateMachine {
         try cluster.endSession(first)
         try cluster.process(.settle([2]), in: second)
         #expect(try bodies(second) == ["a"])
-        // Another leader sends anew what is held.
+        // A new leader resends the messages that the consumer holds.
         cluster.stop(try cluster.leader)
         try cluster.advance(by: .seconds(3))
         #expect(try bodies(second) == ["a"])
     }
 
-    @Test func `timers fire in virtual time, and handlers are shown`() throws {
+    @Test func `timers fire in virtual time, and handler calls are recorded`() throws {
         let cluster = try TestCluster(of: Fuse.self, members: 1)
         #expect(try cluster.process(Nothing()) == 2)
         try cluster.advance(by: .seconds(29))
@@ -100,7 +100,7 @@ private struct Fuse: StateMachine {
         #expect(cluster.takeHandlerCalls().isEmpty)
     }
 
-    @Test func `a machine that fails is told, and one that refuses its settings`() throws {
+    @Test func `a test cluster throws for a failed state machine and for invalid settings`() throws {
         let cluster = try TestCluster(of: Fuse.self, members: 3)
         try cluster.process(Nothing())
         try cluster.process(Nothing())
@@ -112,7 +112,7 @@ private struct Fuse: StateMachine {
         #expect(throws: FlotillaError.self) { _ = try TestCluster(of: Counter.self, members: 8) }
     }
 
-    @Test func `the same seed does the same`() throws {
+    @Test func `two test clusters with the same seed behave identically`() throws {
         func run(_ seed: UInt64) throws -> [LogIndex] {
             let cluster = try TestCluster(of: Counter.self, seed: seed)
             var indexes: [LogIndex] = []

@@ -14,7 +14,7 @@ struct ChangeDispatcherTests {
         return dispatcher.receive(try runner.ask(.changes(try #require(request)))).woken
     }
 
-    @Test func `a change wakes only its own watches among thousands`() throws {
+    @Test func `a change wakes only the matching watches among thousands`() throws {
         var dispatcher = ChangeDispatcher(after: 1)
         let single = (0..<2_000).map { dispatcher.add([.key("\($0)")], from: start, wantsProgress: false) }
         let wide = dispatcher.add([Tree.KeyRange(prefix: Array("1".utf8))], from: start, wantsProgress: false)
@@ -23,7 +23,7 @@ struct ChangeDispatcherTests {
         #expect(try poll(&dispatcher) == [single[55], single[1_777], wide])
     }
 
-    @Test func `a watch that does not read holds no more than the shared buffer`() throws {
+    @Test func `a stalled watch does not grow the shared buffer beyond its limit`() throws {
         var dispatcher = ChangeDispatcher(after: 1, bufferLimit: 2_000)
         let slow = dispatcher.add([.all], from: start, wantsProgress: false)
         for _ in 0..<100 {
@@ -33,7 +33,7 @@ struct ChangeDispatcherTests {
         #expect(dispatcher.next(for: slow) == .fetch(Tree.ChangeRequest(from: start, in: [.all])))
     }
 
-    @Test func `the pace slows down under load, and finds a member that is behind`() {
+    @Test func `WatchPace lengthens its pause under load and detects a lagging member`() {
         var pace = WatchPace()
         for index in 1...9 {
             pace.answered(at: LogIndex(UInt64(index)), hasNews: false, hasMore: false, now: .milliseconds(index))
@@ -47,7 +47,7 @@ struct ChangeDispatcherTests {
         #expect(pace.hasFoundLag)
     }
 
-    @Test func `only a watch that is level with the dispatcher has progress`() throws {
+    @Test func `only a watch that has caught up with the dispatcher reports progress`() throws {
         var dispatcher = ChangeDispatcher(after: 1)
         let (busy, quiet) = (
             dispatcher.add([.key("a")], from: start, wantsProgress: false),
@@ -62,7 +62,7 @@ struct ChangeDispatcherTests {
         #expect(dispatcher.progress(of: busy) == 2)
     }
 
-    @Test func `many watches that begin during a query need no queries of their own`() throws {
+    @Test func `many watches added during a shared query need no separate queries`() throws {
         var dispatcher = ChangeDispatcher(after: 1)
         _ = dispatcher.add([.key("first")], from: start, wantsProgress: false)
         let open = dispatcher.request()
@@ -74,7 +74,7 @@ struct ChangeDispatcherTests {
         #expect(late.map { dispatcher.next(for: $0) } == [.page(page)] + Array(repeating: .wait, count: 99))
     }
 
-    @Test(arguments: [false, true]) func `a quiet dispatcher waits for news until a watch begins or hurries`(
+    @Test(arguments: [false, true]) func `a long poll is replaced for a new or urgent watch`(
         hurries: Bool
     ) throws {
         var dispatcher = ChangeDispatcher(after: 1)
@@ -91,7 +91,7 @@ struct ChangeDispatcherTests {
         #expect(dispatcher.request(mayWait: true)?.waitsForNews == false)
     }
 
-    @Test func `watches that come and go singly are found, and seldom cause work for the others`() {
+    @Test func `WatchedRanges finds every watch after many additions and removals, and rarely rebuilds`() {
         var (ranges, living, looks) = (WatchedRanges(), Set<Int>(), 0)
         for number in 0..<1_500 {
             living.insert(number)

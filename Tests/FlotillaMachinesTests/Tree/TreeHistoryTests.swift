@@ -6,7 +6,7 @@ import Testing
 @testable import FlotillaMachines
 
 struct TreeHistoryTests {
-    @Test func `compaction keeps its own revision, and a restore in the middle of the sweep loses nothing`() throws {
+    @Test func `compaction keeps the changes of its target revision, also across restores midway`() throws {
         let runner = TreeRunner()
         for number in 0..<8_000 { try runner.put("\(number % 4_000)", "value") }
         try runner.run(.remove(.all))
@@ -24,12 +24,12 @@ struct TreeHistoryTests {
         #expect(try runner.changes(from: 8_002).count { $0.lacksOld } == 4_000)
     }
 
-    @Test func `a new tree is compacted at 0 once`() throws {
+    @Test func `a new tree can be compacted at revision 0 only once`() throws {
         let runner = TreeRunner()
         #expect(try runner.send(.compact(0)) == .done && runner.send(.compact(0)).reason == .compacted)
     }
 
-    @Test func `an idle tree drops its history when that is old`() throws {
+    @Test func `an idle tree compacts its history after the retention period`() throws {
         let runner = TreeRunner(Tree.Settings(historySeconds: 60, firstRevision: 100))
         for _ in 0..<5 { try runner.put("a") }
         try runner.pass(seconds: 60)
@@ -38,7 +38,7 @@ struct TreeHistoryTests {
         #expect(try runner.ask(.revision).compactedRevision == 105 && runner.tree.records.events.count == 1)
     }
 
-    @Test(arguments: [0, 3_600]) func `a full tree takes puts again once there is room`(seconds: Int) throws {
+    @Test(arguments: [0, 3_600]) func `a full tree accepts puts again after deletions`(seconds: Int) throws {
         let runner = TreeRunner(Tree.Settings(maxBytes: 100_000, historySeconds: seconds))
         let overwrites = try (0..<2_000).map { number in
             if number % 20 == 0 { try runner.pass(seconds: 1) }
@@ -56,7 +56,7 @@ struct TreeHistoryTests {
         #expect(try runner.put("a").reason == nil)
     }
 
-    @Test func `an old value of a busy key is found within the budget of a transaction`() throws {
+    @Test func `a transaction can read an old value of a heavily updated key within its budget`() throws {
         let runner = TreeRunner()
         for _ in 0..<30_000 { try runner.put("a") }
         for revision: Int64 in [2, 777, 20_000] {
@@ -66,7 +66,7 @@ struct TreeHistoryTests {
         }
     }
 
-    @Test func `a snapshot that lacks a piece is refused`() throws {
+    @Test func `a tree snapshot with a missing chunk is rejected`() throws {
         let runner = TreeRunner()
         for key in ["a", "b", "c"] { try runner.put(key, String(repeating: "x", count: 300_000)) }
         let all = try pieces(of: runner.tree.snapshot())
@@ -77,7 +77,7 @@ struct TreeHistoryTests {
         }
     }
 
-    @Test func `each change of a key within one revision knows the item before that revision`() throws {
+    @Test func `repeated changes of a key in one revision all report the item before that revision`() throws {
         let runner = TreeRunner()
         try runner.put("a", "old")
         let old = try runner.items().first

@@ -9,7 +9,7 @@ struct TreeLifetimeTests {
     private let runner = TreeRunner()
     private let lease = Tree.Lease(id: 1)
 
-    @Test func `a lease ends by its own clock, with all keys in one revision`() throws {
+    @Test func `a lease expires by timer ticks, not wall time, and deletes its keys in one revision`() throws {
         try runner.send(.grant(lease, seconds: -1))
         #expect(try runner.send(.grant(lease, seconds: 9)).reason == .leaseExists)
         for key in ["b", "a", "c"] { try runner.put(key, "", .lease(lease)) }
@@ -32,7 +32,7 @@ struct TreeLifetimeTests {
         #expect(!runner.isTimerSet, "an idle tree writes nothing")
     }
 
-    @Test func `an election starts a lease again, but not the time of a key`() throws {
+    @Test func `a leader change restarts a lease, but not a key's time to live`() throws {
         try runner.send(.grant(lease, seconds: 3))
         try runner.put("leased", "", .lease(lease))
         try runner.put("timed", "", .seconds(3))
@@ -46,7 +46,7 @@ struct TreeLifetimeTests {
         #expect(try runner.keys() == [])
     }
 
-    @Test func `many keys expire in bounded steps that follow at once`() throws {
+    @Test func `many expired keys are deleted in bounded steps that follow each other immediately`() throws {
         for number in 0..<12_000 { try runner.put("\(number)", "", .seconds(1)) }
         runner.dropsAppends = true
         try runner.pass(seconds: 2)
@@ -56,7 +56,7 @@ struct TreeLifetimeTests {
         #expect(try runner.keys() == [])
     }
 
-    @Test func `a cycle of owners goes in one revision`() throws {
+    @Test func `keys that own each other in a cycle are deleted in one revision`() throws {
         try runner.run(
             .put("/a", "", .whileExists("/b")), .put("/b", "", .whileExists("/a")), .put("/c", "", .whileExists("/b")))
         try runner.run(.remove(.key("/a")))
@@ -64,7 +64,7 @@ struct TreeLifetimeTests {
             try runner.changes(from: 3).map(\.cause) == [.deleted, .ownerGone, .ownerGone] && runner.tree.revision == 3)
     }
 
-    @Test func `a trigger has one holder, and its position makes no revision`() throws {
+    @Test func `a trigger has one holder at a time, and moving it creates no revision`() throws {
         let (other, position) = (Tree.Lease(id: 2), Tree.Position(revision: 2, place: 1))
         for each in [lease, other] { try runner.send(.grant(each, seconds: 9)) }
         #expect(try runner.send(.claimTrigger("t", lease, on: "/**")) == .position(Tree.Position(revision: 2)))
@@ -83,7 +83,7 @@ struct TreeLifetimeTests {
         #expect(runner.tree.overview.contains(NamedValue("tree_compacted_triggers", 1)))
     }
 
-    @Test func `an announcement makes no revision, and lasts as long as its session`() throws {
+    @Test func `a client's announcement creates no revision and lasts as long as its session`() throws {
         let runner = TreeRunner()
         #expect(try runner.send(.announce([0])).reason == .invalid)
         for (session, content) in [(1, 1), (2, 2), (1, 3)] {

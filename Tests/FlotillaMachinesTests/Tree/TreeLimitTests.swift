@@ -4,7 +4,7 @@ import Testing
 
 @testable import FlotillaMachines
 
-/// What version 1 changes. Version 0 must go on as it was released.
+/// Tests the limits and history retention that version 1 of the tree adds. Version 0 must keep its released behaviour.
 struct TreeLimitTests {
     private static let value = String(repeating: "v", count: 1_000)
 
@@ -12,7 +12,7 @@ struct TreeLimitTests {
         #expect(try (0..<10_000).contains { try runner.put("/\($0)", value).reason == .full })
     }
 
-    @Test func `a full tree grows when its limit is raised, and keeps the limit over a restart`() throws {
+    @Test func `a full tree accepts puts after its limit is increased, also after a restart`() throws {
         let runner = TreeRunner(Tree.Settings(maxBytes: 50_000))
         try fill(runner)
         #expect(throws: WireError.self) { try runner.change(Tree.LimitChanges(maxBytes: 100_000)) }
@@ -27,7 +27,7 @@ struct TreeLimitTests {
         #expect(throws: WireError.self) { try Tree.LimitChanges(historyBytes: -1) }
     }
 
-    @Test func `only a new tree with the default age gets a limit for its history`() throws {
+    @Test func `only a new tree with the default retention period gets a default history size limit`() throws {
         #expect(TreeRunner(version: 1).tree.settings.historyBytes == 256 << 20)
         #expect(TreeRunner(Tree.Settings(historySeconds: 86_400), version: 1).tree.settings.historyBytes == 0)
         let used = TreeRunner()
@@ -36,7 +36,7 @@ struct TreeLimitTests {
         #expect(used.tree.settings.historyBytes == 0)
     }
 
-    @Test(arguments: [0, 3_600]) func `history stays within its bytes`(seconds: Int) throws {
+    @Test(arguments: [0, 3_600]) func `history stays within the history-bytes limit`(seconds: Int) throws {
         let runner = TreeRunner(Tree.Settings(historySeconds: seconds), version: 1)
         for _ in 0..<200 { try runner.put("/a", Self.value) }
         try runner.change(Tree.LimitChanges(historyBytes: 20_000))
@@ -44,7 +44,7 @@ struct TreeLimitTests {
         #expect((18_000...20_000).contains(runner.tree.records.historyBytes))
     }
 
-    @Test(arguments: [0, 1] as [MachineVersion]) func `age leaves the newest history to standbys`(
+    @Test(arguments: [0, 1] as [MachineVersion]) func `only version 1 keeps some history past its age`(
         version: MachineVersion
     ) throws {
         let runner = TreeRunner(Tree.Settings(maxBytes: 800_000, historySeconds: 10), version: version)
@@ -54,7 +54,7 @@ struct TreeLimitTests {
         #expect((version == 0 ? 0...0 : 95_000...100_000).contains(runner.tree.droppableBytes))
     }
 
-    @Test(arguments: [0, 1] as [MachineVersion]) func `age drops nothing that a trigger needs`(
+    @Test(arguments: [0, 1] as [MachineVersion]) func `only version 1 keeps history for a lagging trigger`(
         version: MachineVersion
     ) throws {
         let runner = TreeRunner(Tree.Settings(maxBytes: 800_000, historySeconds: 10), version: version)
@@ -68,7 +68,7 @@ struct TreeLimitTests {
         #expect(runner.tree.history.kept > 2, "size still does")
     }
 
-    @Test func `a longer age holds for the history that is there`() throws {
+    @Test func `a longer retention period also applies to existing history`() throws {
         let runner = TreeRunner(Tree.Settings(maxBytes: 800_000, historySeconds: 10), version: 1)
         for _ in 0..<200 { try runner.put("/a", Self.value) }
         try runner.change(Tree.LimitChanges(historySeconds: 60))
@@ -78,7 +78,7 @@ struct TreeLimitTests {
         #expect(runner.tree.records.events.count < 100)
     }
 
-    @Test(arguments: [0, 1] as [MachineVersion]) func `a delete does not end the export of a full tree`(
+    @Test(arguments: [0, 1] as [MachineVersion]) func `in version 1 a delete keeps a full tree's history`(
         version: MachineVersion
     ) throws {
         let runner = TreeRunner(Tree.Settings(maxBytes: 200_000), version: version)
@@ -95,7 +95,7 @@ struct TreeLimitTests {
         #expect(try runner.put("/0").reason == nil)
     }
 
-    @Test(arguments: [0, 1] as [MachineVersion]) func `an emptied and compacted tree stays writable`(
+    @Test(arguments: [0, 1] as [MachineVersion]) func `in version 1 an emptied tree accepts puts`(
         version: MachineVersion
     ) throws {
         let runner = TreeRunner(Tree.Settings(maxBytes: 200_000, historySeconds: 0), version: version)
@@ -111,7 +111,7 @@ struct TreeLimitTests {
         #expect(try (0..<5).count { _ in try runner.put("/x").reason == nil } == (version == 0 ? 1 : 5))
     }
 
-    @Test func `deleting needs no more memory than a tree has reported`() throws {
+    @Test func `deleting all keys needs no more memory than the tree's earlier estimate`() throws {
         let runner = TreeRunner(version: 1)
         for number in 0..<100 { try runner.put("/\(number)") }
         let before = try #require(runner.tree.estimatedMemoryBytes)
@@ -119,7 +119,7 @@ struct TreeLimitTests {
         #expect(runner.tree.byteCount == before)
     }
 
-    @Test func `a put in any branch may grow a tree`() {
+    @Test func `mayGrow is true for a put in any branch of a transaction`() {
         let inner = Tree.Operation.transaction(Tree.Transaction(then: [], else: [.put("/a", "")]))
         #expect(Tree().mayGrow(.perform(.transaction(Tree.Transaction(then: [inner])))))
         #expect(!Tree().mayGrow(.perform(.transaction(Tree.Transaction(then: [.remove(.all)])))))

@@ -5,7 +5,7 @@ import Testing
 
 @testable import FlotillaMachines
 
-/// Random calls against a model that keeps a whole table for each revision.
+/// Compares a tree under random commands with a model that stores a complete copy of all keys for each revision.
 struct TreeModelTests {
     private struct Model {
         var tables: [[Tree.Key: Tree.Item]] = [[:], [:]]
@@ -91,7 +91,7 @@ struct TreeModelTests {
         #expect(table.values.sorted { $0.key < $1.key } == model.items(range, at: model.revision))
     }
 
-    @Test func `a deep index agrees with a set, and its copies don't change`() {
+    @Test func `a deep SharedTree matches a Set, and its copies are unaffected by later changes`() {
         struct Number: SharedTreeElement { let key: Int }
         var random = SeededGenerator(seed: 1)
         var (tree, set) = (SharedTree<Number>(), Set<Int>())

@@ -6,7 +6,7 @@ import Testing
 @testable import FlotillaMachines
 
 struct TreePatternTests {
-    @Test(arguments: ["*", "**", "a/b", "%2F", "100%", "grün"]) func `interpolated text stays text`(name: String) throws
+    @Test(arguments: ["*", "**", "a/b", "%2F", "100%", "grün"]) func `interpolated text is escaped`(name: String) throws
     {
         let path: TreePath = "/users/\(name)"
         let pattern: TreePattern = "/users/\(name)/**"
@@ -15,7 +15,7 @@ struct TreePatternTests {
         #expect(pattern.matches(path) && pattern.matches("\(path)/mail") && !pattern.matches("/users/a/b"))
     }
 
-    @Test func `empty parts and misplaced wildcards are refused`() {
+    @Test func `empty path components and misplaced wildcards are rejected`() {
         let none = ""
         for path in ["/\(none)", "/a/\(none)/b", "a", "", "/a/*"] as [TreePath] {
             #expect(throws: Tree.Refusal.self) { try path.check() }
@@ -27,7 +27,7 @@ struct TreePatternTests {
         #expect(!("/*F" as TreePattern).matches("/\("a/")"))
     }
 
-    @Test func `a listing has what a regular expression finds`() throws {
+    @Test func `a read with a pattern returns the same keys as the equivalent regular expression`() throws {
         var random = SeededGenerator(seed: 3)
         func draw(_ parts: [String]) -> [String] {
             (0..<Int.random(in: 1...4, using: &random)).compactMap { _ in parts.randomElement(using: &random) }
@@ -49,7 +49,7 @@ struct TreePatternTests {
         }
     }
 
-    @Test func `subtrees that can't match are skipped`() throws {
+    @Test func `a read with a pattern skips subtrees that cannot match`() throws {
         let runner = TreeRunner()
         for number in 0..<12_000 { try runner.put("/wood/\(number)") }
         try runner.put("/wood/oak")

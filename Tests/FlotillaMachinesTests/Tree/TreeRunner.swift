@@ -5,14 +5,15 @@ import Testing
 
 @testable import FlotillaMachines
 
-/// A tree as its only member runs it. All messages go through their encoding.
+/// Drives a tree as the only member of a cluster would. All commands, queries and replies are encoded and decoded on
+/// the way.
 final class TreeRunner {
     var tree: Tree
     var term: Term = 1
     var session: SessionID?
     var time = LeaderTime(nanosecondsSince1970: 0)
     private(set) var isTimerSet = false
-    /// Whether the leader's own commands are lost.
+    /// Whether to discard the commands that the tree appends through effects, as if the leader had failed.
     var dropsAppends = false
 
     private let settings: Tree.Settings
@@ -54,7 +55,7 @@ final class TreeRunner {
         var bytes = ByteBuffer()
         _ = try tree.answerQuery(encoded(query), at: context, into: &bytes)
         let reply = try Tree.Reply(wholePiece: bytes)
-        // Pages are written and read without copies too.
+        // Check that the zero-copy encoder and `LazyReply` produce the same reply as the ordinary `answer`.
         let isSame = try reply == tree.answer(query, at: context) && reply == Tree.LazyReply(bytes).whole()
         #expect(isSame)
         return reply
@@ -78,7 +79,8 @@ final class TreeRunner {
         }
     }
 
-    /// Replaces the tree by its restored snapshot, which must give the same bytes.
+    /// Replaces the tree with a copy restored from its snapshot, and checks that the copy has the same snapshot and
+    /// sizes.
     func restart() throws {
         let all = try pieces(of: tree.snapshot())
         let sizes = [tree.usedBytes, tree.estimatedMemoryBytes]

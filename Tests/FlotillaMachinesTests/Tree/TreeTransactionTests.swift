@@ -8,7 +8,7 @@ import Testing
 struct TreeTransactionTests {
     private let runner = TreeRunner()
 
-    @Test func `conditions see the state before, and reads see the writes before them`() throws {
+    @Test func `conditions see the state before the transaction, and reads see its earlier writes`() throws {
         let nested = Tree.Transaction(if: [.number(.key("a"), .version, .equal, 0)], then: [.put("b", "2")])
         let parts = try runner.run(.put("a", "1"), .transaction(nested), .read(Tree.Read(.all))).parts
         #expect(parts?.last?.page?.items.map(\.revision) == [2, 2])
@@ -20,7 +20,7 @@ struct TreeTransactionTests {
         #expect(try runner.run(if: [.value(.all, .less, ByteBuffer(string: "2"))]).parts == nil)
     }
 
-    @Test func `a key is written once, except in two branches and after a delete without an end`() throws {
+    @Test func `duplicate writes are rejected, except across branches or after an unbounded delete`() throws {
         #expect(try runner.run(.put("a", ""), .put("a", "")).reason == .duplicateKey)
         #expect(try runner.run(.put("a", ""), .remove(Tree.KeyRange(prefix: [97]))).reason == .duplicateKey)
         #expect(
@@ -31,7 +31,7 @@ struct TreeTransactionTests {
         #expect(try runner.items().map(\.version) == [1])
     }
 
-    @Test func `a refusal changes nothing, however late it is found`() throws {
+    @Test func `a rejected transaction changes nothing, even if it fails after a write`() throws {
         for number in 0..<9 { try runner.put("\(number)", String(repeating: "x", count: 1 << 20)) }
         let before = try pieces(of: runner.tree.snapshot())
         #expect(try runner.run(.put("a", ""), .read(Tree.Read(.all))).reason == .tooLarge)
@@ -45,12 +45,12 @@ struct TreeTransactionTests {
         #expect(try runner.pages(Tree.Read(.all)).count == 9)
     }
 
-    @Test func `a page ends with the key that fills 1 MiB of data`() throws {
+    @Test func `a page ends with the key at which its data reaches 1 MiB`() throws {
         for number in 1_000..<1_600 { try runner.put("\(number)", String(repeating: "x", count: 2_044)) }
         #expect(try runner.pages(Tree.Read(.all)).map(\.count) == [512, 88])
     }
 
-    @Test func `filters and order come before the limit`() throws {
+    @Test func `a read applies its filters and sort order before its limit`() throws {
         for key in ["c", "a", "d", "b"] { try runner.put(key) }
         var read = Tree.Read(.all, limit: 2)
         read.order = Tree.Order(by: .createRevision, isDescending: true)
@@ -59,7 +59,7 @@ struct TreeTransactionTests {
         #expect(try !runner.pages(Tree.Read(.all, limit: 4))[0].isCut)
     }
 
-    @Test func `a damaged command is refused or leaves a state that can be restored`() throws {
+    @Test func `a corrupted command is rejected or leaves a state that can be restored`() throws {
         var read = Tree.Read(.all, limit: 1)
         (read.pattern, read.branchOffset) = ("/*/b/**", 1)
         let transaction = Tree.Transaction(
