@@ -18,7 +18,7 @@ import Testing
         try AccessFile(text).grants(to: CertifiedName(name)).rights(to: ClusterName(cluster))
     }
 
-    @Test func `rights add up, and include lesser ones`() throws {
+    @Test func `permissions from several lines are combined and include the permissions they imply`() throws {
         #expect(try rights("client/app", "orders") == [.observe, .read, .write])
         #expect(try rights("client/app", "orders-eu") == [.observe, .read, .write, .archive])
         #expect(try rights("client/app", "kv") == [])
@@ -29,14 +29,14 @@ import Testing
         #expect(!Right.write.withIncluded.include(.archive))
     }
 
-    @Test func `none beats everything, in whatever order`() throws {
+    @Test func `a none rule overrides all other rules, regardless of their order`() throws {
         #expect(try rights("client/ops", "secret") == [])
         let text = "client/a none kv\nclient/a admin *"
         #expect(try rights("client/a", "kv", in: text) == [])
         #expect(try rights("client/a", "other", in: text) == .all)
     }
 
-    @Test func `only a right to every cluster is one to all`() throws {
+    @Test func `a permission applies to all clusters only if no cluster is excluded`() throws {
         let file = try AccessFile(Self.example)
         #expect(try file.grants(to: CertifiedName("client/exporter")).rightsToAll == [.observe])
         #expect(try file.grants(to: CertifiedName("client/app")).rightsToAll == [])
@@ -44,7 +44,7 @@ import Testing
         #expect(try file.grants(to: CertifiedName("node/n1")).rightsToAll == .all)
     }
 
-    @Test func `nodes may do everything, or nothing`() throws {
+    @Test func `a node has all permissions unless a none rule denies them`() throws {
         #expect(try rights("node/n1", "secret") == .all)
         #expect(try rights("node/n4", "kv") == [])
         let file = try AccessFile(Self.example)
@@ -52,13 +52,13 @@ import Testing
         #expect(try !file.grants(to: CertifiedName("node/n1")).isEmpty)
     }
 
-    @Test func `whoever has no right left is known`() throws {
+    @Test func `grants are empty if a client has no permission for any cluster`() throws {
         let file = try AccessFile("client/a read kv\nclient/b none *\nclient/b admin *\nclient/c none kv")
         let isEmpty = try ["a", "b", "c", "d"].map { try file.grants(to: CertifiedName("client/\($0)")).isEmpty }
         #expect(isEmpty == [false, true, true, true])
     }
 
-    @Test func `names that hold spaces, stars and signs can be written`() throws {
+    @Test func `spaces, asterisks and other special characters in names can be percent-encoded`() throws {
         let text = "client/my%20app read 100%25%2A\r\nclient/*%23 write a*%20b"
         #expect(try rights("client/my%20app", "100%*", in: text) == [.observe, .read])
         #expect(try rights("client/my%20app", "100%x", in: text) == [])
@@ -78,7 +78,7 @@ import Testing
         ("client/a read *\nnode/n1 none kv", "line 2: nodes may do everything"),
         ("", "it has no rules"), ("# nothing yet\n", "it has no rules"),
     ])
-    func `a mistake is told with its line`(text: String, message: String) {
+    func `a syntax error is reported with its line number`(text: String, message: String) {
         #expect {
             _ = try AccessFile(text)
         } throws: { error in
@@ -86,7 +86,7 @@ import Testing
         }
     }
 
-    /// Otherwise a line that takes a right away could have no effect, and nobody would know.
+    /// If such a line were accepted, a `none` rule could silently have no effect.
     @Test(arguments: [
         ("client/app,ops none *", "'app,ops' is not a valid name: ',' is not allowed in it"),
         ("node/n4,n5 none *", "'n4,n5' is not a valid name"),
@@ -96,7 +96,7 @@ import Testing
         ("client/app none “kv”", "'“kv”' has '“' in it"),
         ("client/app none *\u{200B}", "'*\u{200B}' has '\u{200B}' in it"),
     ])
-    func `a line about names that nobody can have is a mistake`(line: String, message: String) {
+    func `a rule with a pattern that cannot match a valid name is rejected`(line: String, message: String) {
         #expect {
             _ = try AccessFile("client/* admin *\n\(line)")
         } throws: { error in
@@ -111,22 +111,22 @@ import Testing
         ("client/app none kv\u{200D}", "it has v%E2%80%8D in it"),
         ("client/app read \u{301}*", "it has %20%CC%81 in it"),
     ])
-    func `a line that looks like something else than it says is a mistake`(line: String, message: String) {
+    func `a line with invisible or misleading characters is rejected`(line: String, message: String) {
         let error = #expect(throws: AccessFileError.self) { try AccessFile("client/* admin *\n\u{0C}\r\n\(line)") }
         #expect(error?.line == 3 && error?.reason.hasPrefix(message) == true)
     }
 
-    @Test func `accents and emoji stand in names as they are, and anything in comments`() throws {
+    @Test func `names can contain accents and emoji, and comments can contain any character`() throws {
         let name = "cafe\u{301}-\u{2764}\u{FE0F}"
         #expect(try rights("client/a", name, in: "client/a read \(name) #\u{FE0F} *\u{FE0F}") == [.observe, .read])
     }
 
-    @Test func `signs that names rarely have can be written in code`() throws {
+    @Test func `quotes and hash signs can be percent-encoded, and other symbols need no encoding`() throws {
         #expect(try rights("client/o'brien", "#1", in: "client/o%27brien read %231") == [.observe, .read])
         #expect(try rights("client/a:b", "Ω+(1)", in: "client/a:* read Ω+(1)") == [.observe, .read])
     }
 
-    @Test func `a refusal says who lacks what, and what they have`() throws {
+    @Test func `a permission error names the client, the missing permission and the granted ones`() throws {
         let file = try AccessFile("client/app read kv\nclient/app observe *")
         let grants = try file.grants(to: CertifiedName("client/app"))
         let kv = try ClusterName("kv")

@@ -3,7 +3,8 @@ import FlotillaWire
 import Testing
 
 @Suite struct AdmissionTests {
-    /// Once more by hand, with the numbers of the wire protocol: who changes a right must mean it.
+    /// An independent copy of `FrameType.admission`, by frame type number, so that an accidental change of a permission
+    /// fails a test.
     private static let table: [(admission: Admission, types: [UInt8])] = [
         (.everybody, [1, 2, 3, 121]),
         (.nodes, Array(16...55)),
@@ -16,12 +17,12 @@ import Testing
         (.answer, [130, 133, 135]),
     ]
 
-    @Test func `the table has every type of frame once`() {
+    @Test func `the expected table lists every frame type exactly once`() {
         let types = Self.table.flatMap(\.types).sorted()
         #expect(types == FrameType.allCases.map(\.rawValue).sorted())
     }
 
-    @Test func `every type of frame needs what the table says`() throws {
+    @Test func `every frame type requires the permission in the expected table`() throws {
         for row in Self.table {
             for number in row.types {
                 let type = try #require(FrameType(rawValue: number))

@@ -32,11 +32,11 @@ import Testing
         ]
     }
 
-    @Test func `a request is about the cluster that it names, the server's cluster, or all`() throws {
+    @Test func `a request's permission is checked for its cluster, its member or the whole node`() throws {
         for (request, place) in try Self.requests() { #expect(request.place == place, "\(request)") }
     }
 
-    @Test func `every request may be sent by somebody`() throws {
+    @Test func `every sample client request has a frame type that clients may send`() throws {
         for (request, _) in try Self.requests() {
             #expect(request.frameType.admission != .answer && request.frameType.admission != .nodes)
         }

@@ -5,9 +5,9 @@ import Testing
 
 @testable import FlotillaClient
 
-/// The identities of clusters that are started by clients with a right to some clusters only.
+/// Tests the IDs of clusters that are created by a client with permissions for only some clusters.
 @Suite(.timeLimit(.minutes(2)), .realTime) struct BoundIdentityTests {
-    @Test func `a client can't give its cluster the identity of another, and may repeat its start`() async throws {
+    @Test func `a restricted client cannot reuse another cluster's ID, but can retry a start`() async throws {
         let stage = try CertificateStage()
         try stage.write("node/n1")
         try stage.put("client/team admin mine*\n", "access")

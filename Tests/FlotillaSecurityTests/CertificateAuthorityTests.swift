@@ -5,7 +5,7 @@ import Testing
 import X509
 
 @Suite struct CertificateAuthorityTests {
-    @Test func `a certificate names its owner and hosts, and serves for both sides`() throws {
+    @Test func `an issued certificate names its owner and hosts, and allows server and client use`() throws {
         let authority = try CertificateAuthority(days: 10)
         let hosts = try ["n1", "10.0.0.7", "::1"].map { try #require(GeneralName(host: $0)) }
         let issued = try authority.issue(CertifiedName("node/n1"), hosts: hosts, days: 5)
@@ -19,20 +19,20 @@ import X509
         #expect(Array(uses) == [.serverAuth, .clientAuth])
     }
 
-    @Test func `a certificate is valid at once where clocks are behind, and never longer than its authority`() throws {
+    @Test func `an issued certificate is backdated, and never outlives its CA`() throws {
         let authority = try CertificateAuthority(days: 10)
         let certificate = try authority.issue(CertifiedName("client/app"), hosts: [], days: 100).certificate
         #expect(certificate.lapse(at: Date(timeIntervalSinceNow: -3_000)) == nil)
         #expect(certificate.notValidAfter == authority.certificate.notValidAfter)
     }
 
-    @Test func `no two authorities have the same name`() throws {
+    @Test func `each generated CA has a unique name`() throws {
         let names = try (0..<3).map { _ in try CertificateAuthority(days: 1).certificate.subject }
         #expect(Set(names).count == 3)
     }
 
     @Test(arguments: ["", "a b", "ä", "a/b", "node:1", String(repeating: "a", count: 254)])
-    func `what is no host is none`(text: String) {
+    func `an invalid host name is rejected as a subject alternative name`(text: String) {
         #expect(GeneralName(host: text) == nil)
     }
 }

@@ -4,7 +4,7 @@ import FlotillaWire
 import Foundation
 import X509
 
-/// A folder with certificates for one test, which goes with its last owner.
+/// A temporary directory with certificate files for one test. The directory is deleted when the object is deallocated.
 final class CertificateStage: Sendable {
     let path: String
     let authority: CertificateAuthority
@@ -19,11 +19,11 @@ final class CertificateStage: Sendable {
 
     deinit { try? FileManager.default.removeItem(atPath: path) }
 
-    /// Makes the folder a `certs-dir`.
+    /// Issues a certificate for `name`, and writes the files of a `certs-dir` to the directory.
     ///
     /// - Parameters:
-    ///   - start: when the certificate was made, as seen from now.
-    ///   - signer: another authority than the one that the folder trusts.
+    ///   - start: The time at which the certificate is issued, in seconds relative to now.
+    ///   - signer: The CA that signs the certificate, if it is not the CA that the directory trusts.
     func write(
         _ name: String, days: Int = 1, start: TimeInterval = 0, signer: CertificateAuthority? = nil
     ) throws {
@@ -32,8 +32,8 @@ final class CertificateStage: Sendable {
         try issued.write(to: path, authorities: authority.certificate.pem)
     }
 
-    /// Makes the folder a `certs-dir` with a certificate as other tools make them: nothing but these extensions, and no
-    /// subject.
+    /// Writes a `certs-dir` whose certificate has only the given extensions and an empty subject, as other tools may
+    /// issue it.
     func write(_ extensions: Certificate.Extensions) throws {
         let key = Certificate.PrivateKey(P256.Signing.PrivateKey())
         let certificate = try Certificate(

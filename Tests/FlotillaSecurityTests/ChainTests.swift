@@ -6,13 +6,13 @@ import X509
 
 @testable import FlotillaSecurity
 
-/// Certificates with several authorities above them, and authorities that were prolonged.
+/// Tests certificate chains with intermediate CAs, and CAs that have been renewed with the same key.
 @Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct ChainTests {
     private typealias Made = ForeignCertificate
     private let day = ForeignCertificate.day
 
     @Test(arguments: ["Root", "Issuing"], [false, true])
-    func `the expiry is the earliest of the chain`(short: String, isIssuingTrusted: Bool) async throws {
+    func `a chain expires with its earliest certificate`(short: String, isIssuingTrusted: Bool) async throws {
         let root = try Made.authority("Root", valid: -day...(short == "Root" ? 5 : 900) * day)
         let issuing = try Made.authority("Issuing", by: root, valid: -day...(short == "Issuing" ? 5 : 900) * day)
         let stage = try CertificateStage(
@@ -27,14 +27,14 @@ import X509
                 == "the certificate of node/n1 is from the authority 'CN=\(short)', which expired on \(end.day)")
     }
 
-    @Test func `an authority that has signed nothing here does not shorten the life`() async throws {
+    @Test func `an expired CA outside the chain does not affect the expiry of the credentials`() async throws {
         let (root, other) = (try Made.authority("Root"), try Made.authority("Other", valid: -2 * day...(-day)))
         let leaf = try root.issue()
         let credentials = try await CertificateStage(leaf, trusting: [other, root]).credentials()
         #expect(credentials.expiry == leaf.expiry && credentials.limitingAuthority == nil)
     }
 
-    @Test func `an authority that has expired, or is not valid yet, is no error, and replaces no good files`()
+    @Test func `credentials with an expired or not yet valid CA load, but do not replace valid ones`()
         async throws
     {
         let root = try Made.authority("Root")
@@ -47,7 +47,7 @@ import X509
         }
     }
 
-    @Test(arguments: [false, true]) func `a prolonged authority counts, in whatever order`(
+    @Test(arguments: [false, true]) func `a renewed CA is accepted in any file order`(
         isOldFirst: Bool
     ) async throws {
         let old = try Made.authority("Root", valid: -2 * day...(-day))
@@ -67,7 +67,7 @@ import X509
         }
     }
 
-    @Test func `an authority gives way to its successor shortly before its end`() async throws {
+    @Test func `a CA certificate is replaced by its renewal one minute before it expires`() async throws {
         let old = try Made.authority("Root", valid: -day...day)
         let new = try Made.authority("Root", prolonging: old)
         let credentials = try await CertificateStage(new.issue(), trusting: [old, new]).credentials()
@@ -77,7 +77,7 @@ import X509
         #expect(credentials.trust.current(at: next + 1) == [new.certificate])
     }
 
-    @Test func `a certificate that names its authority by the serial number ends with that one`() async throws {
+    @Test func `a certificate that names its CA by serial number expires with that CA certificate`() async throws {
         let old = try Made.authority("Root", valid: -day...day)
         let named = AuthorityKeyIdentifier(
             authorityCertIssuer: [.directoryName(old.certificate.subject)],
@@ -87,7 +87,7 @@ import X509
         #expect(try await stage.credentials().expiry == old.expiry)
     }
 
-    @Test func `the files in use are checked again at their time, also while new ones are refused`() async throws {
+    @Test func `the files in use are revalidated on schedule, even if the new files are invalid`() async throws {
         let root = try Made.authority("Root")
         let stage = try CertificateStage(root.issue(), trusting: [root])
         var (files, first) = try await WatchedFiles<CertificateFiles, Credentials>.open {
@@ -103,7 +103,7 @@ import X509
         #expect(second.files == first.files && second.checkedAt > first.checkedAt)
     }
 
-    @Test func `whoever dials names the authority that has expired`() async throws {
+    @Test func `a client's error names the expired CA in the server's chain`() async throws {
         let root = try Made.authority("Root")
         let issuing = try Made.authority("Issuing", by: root, valid: -2 * day...(-day))
         let late = try await CertificateStage(issuing.issue(), showing: [issuing], trusting: [root]).credentials()

@@ -6,7 +6,7 @@ import Testing
 
 @testable import FlotillaSecurity
 
-/// The first handler of connections that may be plain or encrypted.
+/// Tests `ConnectionGate`, the first handler of a connection that can be plaintext or TLS.
 @Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct ConnectionGateTests {
     private func hello() -> ByteBuffer {
         var buffer = ByteBuffer()
@@ -14,7 +14,7 @@ import Testing
         return buffer
     }
 
-    @Test func `a plain connection passes unchanged, in whatever pieces it comes`() async throws {
+    @Test func `a plaintext connection passes unchanged, even if it arrives byte by byte`() async throws {
         let port = GatePort(try await CertificateStage().nodeSettings())
         let channel = try port.accept()
         let hello = hello()
@@ -26,7 +26,7 @@ import Testing
         _ = try? channel.finish()
     }
 
-    @Test func `where only encrypted ones are taken, a plain connection is told so`() async throws {
+    @Test func `a port that requires TLS sends an error to a plaintext connection`() async throws {
         let refusal = FlotillaError(.forbidden, "set certs-dir")
         let port = GatePort(try await CertificateStage().nodeSettings(), refusing: refusal)
         let channel = try port.accept()
@@ -39,7 +39,7 @@ import Testing
     }
 
     @Test(arguments: [[22, 3, 1, 255, 255], [71, 69, 84, 32, 47, 32], [1, 2, 3, 0, 0]] as [[UInt8]])
-    func `what is neither is closed`(bytes: [UInt8]) async throws {
+    func `a connection that is neither TLS nor Flotilla's protocol is closed`(bytes: [UInt8]) async throws {
         let port = GatePort(try await CertificateStage().nodeSettings())
         let channel = try port.accept()
         try channel.writeInbound(ByteBuffer(bytes: bytes))
@@ -47,7 +47,7 @@ import Testing
         #expect(port.failures == ["it speaks neither Flotilla's protocol nor TLS"])
     }
 
-    @Test func `whoever says nothing is closed after five seconds, and nobody hears of it`() async throws {
+    @Test func `an idle connection is closed after five seconds, and is logged only if it sent data`() async throws {
         let port = GatePort(try await CertificateStage().nodeSettings())
         let (silent, slow) = (try port.accept(), try port.accept())
         try slow.writeInbound(ByteBuffer(bytes: [22, 3, 1]))
@@ -58,7 +58,7 @@ import Testing
         #expect(port.failures.count == 1)
     }
 
-    @Test func `of too many the one that is silent longest is closed`() async throws {
+    @Test func `at the connection limit, the connection that has been idle longest is closed`() async throws {
         var limits = HandshakeQueue.Limits()
         limits.connections = 2
         let port = GatePort(try await CertificateStage().nodeSettings(), limits: limits)
@@ -68,11 +68,11 @@ import Testing
         for channel in channels { _ = try? channel.finish() }
     }
 
-    @Test func `after the handshake the node knows who is there, and gets all that was sent`() async throws {
+    @Test func `after the handshake, the node knows the client's name and receives all its data`() async throws {
         let stage = try CertificateStage()
         let port = GatePort(try await stage.nodeSettings())
         let (client, node) = (try port.client("client/app", stage.authority), try port.accept())
-        // More than a handshake may have: what is sent right behind it is no part of it.
+        // Send more than the handshake size limit, which must not apply to data that directly follows the handshake.
         let sent = [UInt8](repeating: 5, count: 100_000)
         client.writeAndFlush(ByteBuffer(bytes: sent), promise: nil)
         try port.talk(client, node) { port.users.first?.bytes.count == sent.count }
@@ -83,7 +83,7 @@ import Testing
         #expect(!client.isActive && !node.isActive)
     }
 
-    @Test func `a connection that breaks during the handshake is told so in words`() throws {
+    @Test func `a socket error during the handshake is reported with a readable message`() throws {
         let loop = EmbeddedEventLoop()
         let boundary = TLSBoundary(on: loop) { _ in nil }
         let channel = EmbeddedChannel(handler: boundary, loop: loop)
@@ -95,7 +95,7 @@ import Testing
         _ = try? channel.finish()
     }
 
-    @Test func `what comes after an encrypted connection was closed is dropped, as on a plain one`() async throws {
+    @Test func `data that arrives after a TLS connection was closed is dropped`() async throws {
         let stage = try CertificateStage()
         let port = GatePort(try await stage.nodeSettings())
         let (client, node) = (try port.client("client/app", stage.authority), try port.accept())
@@ -111,9 +111,9 @@ import Testing
     }
 }
 
-/// How much time handshakes get.
+/// Tests the share of an event loop's time that TLS handshakes may use.
 @Suite struct HandshakeBudgetTests {
-    @Test func `a quarter of the time goes to handshakes that come to nothing`() {
+    @Test func `handshakes that never succeed are limited to a quarter of the time`() {
         var now = NIODeadline.uptimeNanoseconds(1_000_000_000)
         var budget = HandshakeBudget(at: now)
         let (start, step) = (now, TimeAmount.microseconds(400))
@@ -126,7 +126,7 @@ import Testing
         #expect((600...680).contains(steps), "\(steps) steps of 0.4 ms in a second")
     }
 
-    @Test func `handshakes that succeed don't wait`() {
+    @Test func `successful handshakes are not delayed`() {
         var now = NIODeadline.uptimeNanoseconds(1_000_000_000)
         var budget = HandshakeBudget(at: now)
         for _ in 0..<1_000 {

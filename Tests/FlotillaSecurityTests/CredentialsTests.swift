@@ -7,7 +7,7 @@ import Testing
 import X509
 
 @Suite(.realTime, .serialized) struct CredentialsTests {
-    @Test func `good files say whose they are, and how long`() async throws {
+    @Test func `valid credentials report their owner's name and their expiry`() async throws {
         let stage = try CertificateStage()
         try stage.write("node/my%20node", days: 3)
         let credentials = try await stage.credentials(of: "node/my%20node")
@@ -17,14 +17,14 @@ import X509
     }
 
     @Test(arguments: [CertificateFiles.authorities, CertificateFiles.certificate, CertificateFiles.key])
-    func `a missing file is named`(file: String) async throws {
+    func `the error for a missing certificate file names the file`(file: String) async throws {
         let stage = try CertificateStage()
         try stage.write("node/n1")
         try FileManager.default.removeItem(atPath: "\(stage.path)/\(file)")
         #expect(await stage.refusal() == "certs/\(file) is missing")
     }
 
-    @Test func `the key is for its owner and its group`() async throws {
+    @Test func `a key file may be readable by its owner and group, but not by other users`() async throws {
         let stage = try CertificateStage()
         try stage.write("node/n1")
         for permissions: mode_t in [0o400, 0o440, 0o600, 0o640] {
@@ -37,7 +37,7 @@ import X509
         }
     }
 
-    @Test func `files of somebody else are refused`() async throws {
+    @Test func `a certificate for a different node or for a client is rejected`() async throws {
         let stage = try CertificateStage()
         try stage.write("node/n2")
         #expect(
@@ -48,7 +48,7 @@ import X509
                 == "certs/tls.crt is the certificate of client/n1, and this is node n1")
     }
 
-    @Test func `files that don't fit together are refused`() async throws {
+    @Test func `a mismatched key and a certificate from an untrusted CA are rejected`() async throws {
         let stage = try CertificateStage()
         try stage.write("node/n1")
         let key = try stage.content("tls.key")
@@ -62,7 +62,7 @@ import X509
                 == "certs/tls.crt is from an authority that is not in certs/ca.crt: \(other.certificate.title)")
     }
 
-    @Test func `each of several authorities counts`() async throws {
+    @Test func `every CA in the CA file is trusted`() async throws {
         let stage = try CertificateStage()
         let other = try CertificateAuthority(days: 10)
         for signer in [stage.authority, other] {
@@ -72,7 +72,7 @@ import X509
         }
     }
 
-    @Test func `an authority counts only together with the one above it`() async throws {
+    @Test func `an intermediate CA is rejected if its root is not in the CA file`() async throws {
         let stage = try CertificateStage()
         let key = Certificate.PrivateKey(P256.Signing.PrivateKey())
         let lower = try Certificate(
@@ -89,7 +89,7 @@ import X509
                 == "certs/ca.crt lacks the authority that has signed 'CN=lower': it must hold the root")
     }
 
-    @Test func `an expired certificate is no error, and told`() async throws {
+    @Test func `an expired certificate loads with a warning`() async throws {
         let stage = try CertificateStage()
         try stage.write("client/app", days: 1, start: -3 * 86_400)
         let credentials = try await stage.credentials()
@@ -99,7 +99,7 @@ import X509
                 == "the certificate of client/app expired on \(day): make a new one with 'flotilla certs create'")
     }
 
-    @Test func `a certificate of the future points to the clock`() async throws {
+    @Test func `the warning for a certificate that is not yet valid mentions the clock`() async throws {
         let stage = try CertificateStage()
         try stage.write("node/n1", start: 2 * 86_400)
         let credentials = try await stage.credentials()
@@ -109,10 +109,10 @@ import X509
         #expect(text.hasSuffix(" UTC, and the clock here says 2011-12-17 12:00: set it"))
     }
 
-    @Test func `an authority that has expired is told from an unknown one`() async throws {
+    @Test func `an expired CA is reported as expired, not as unknown`() async throws {
         let old = try CertificateAuthority(days: 1, at: Date(timeIntervalSinceNow: -5 * 86_400))
         let stage = try CertificateStage(authority: old)
-        // Our own authorities sign nothing that ends after them.
+        // Build the certificate directly, because `CertificateAuthority.issue` never lets a certificate outlive its CA.
         try stage.write(
             try Certificate.Extensions {
                 SubjectAlternativeNames([.uniformResourceIdentifier("flotilla:node/n1")])
@@ -129,15 +129,16 @@ import X509
         (["flotilla:node/a", "flotilla:client/a"], "names more than one node or client"),
         (["flotilla:n1"], "names 'flotilla:n1': 'n1' begins neither with node/ nor with client/"),
     ])
-    func `a certificate must name one node or client`(uris: [String], reason: String) async throws {
+    func `a certificate must name exactly one node or client`(uris: [String], reason: String) async throws {
         let stage = try CertificateStage()
         let names = SubjectAlternativeNames([.dnsName("n1")] + uris.map { .uniformResourceIdentifier($0) })
-        // Without a subject the names are critical: so the standard wants it, and cert-manager does it.
+        // Mark the alternative names as critical, as X.509 requires and cert-manager does for a certificate without a
+        // subject.
         try stage.write(try Certificate.Extensions { Critical(names) })
         #expect(await stage.refusal() == "certs/tls.crt \(reason)")
     }
 
-    @Test func `a node's certificate serves for both sides`() async throws {
+    @Test func `a node's certificate must allow both server and client authentication`() async throws {
         let stage = try CertificateStage()
         for (name, uses, result) in [
             ("node/n1", [ExtendedKeyUsage.Usage.clientAuth], "certs/tls.crt is not made for serverAuth"),

@@ -6,12 +6,12 @@ import Testing
 
 @testable import FlotillaSecurity
 
-/// Many connections that nobody knows yet, and bytes that make no sense.
+/// Tests `ConnectionGate` with many unauthenticated connections, and with invalid input.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct CrowdedGateTests {
-    /// The beginning of a handshake, which keeps the node waiting for the rest.
+    /// The first record of an incomplete TLS handshake, after which the node waits for more data.
     private let beginning = ByteBuffer(bytes: [22, 3, 1, 0, 1, 1])
 
-    @Test func `while most connections wait for the node, it accepts no more`() async throws {
+    @Test func `a node stops accepting connections while most handshakes are making progress`() async throws {
         var limits = HandshakeQueue.Limits()
         limits.connections = 8
         let port = GatePort(try await CertificateStage().nodeSettings(), limits: limits)
@@ -23,7 +23,7 @@ import Testing
             channels.append(channel)
         }
         #expect(port.pauses == [true] && channels.allSatisfy(\.isActive))
-        // The node does its part, and nobody answers.
+        // Let the node process the handshakes. The peers never respond, so the node must resume accepting.
         let deadline = ContinuousClock.now + .seconds(20)
         while port.pauses.last == true, ContinuousClock.now < deadline { port.loop.advanceTime(by: .milliseconds(10)) }
         #expect(port.pauses == [true, false])
@@ -31,14 +31,14 @@ import Testing
         #expect(!channels.contains(where: \.isActive) && port.queue.count == 0)
     }
 
-    @Test func `a client gets in among many connections that come to nothing`() async throws {
+    @Test func `a client can connect among many connections that never complete a handshake`() async throws {
         let stage = try CertificateStage()
         var limits = HandshakeQueue.Limits()
         limits.connections = 128
         let port = GatePort(try await stage.nodeSettings(), limits: limits)
         var channels: [EmbeddedChannel] = []
         for number in 0..<1_000 {
-            // As a listener does.
+            // Wait while accepting is paused, as a real listener would.
             while port.pauses.last == true { port.loop.advanceTime(by: .milliseconds(10)) }
             let channel = try port.accept()
             if number % 2 == 0 { try channel.writeInbound(beginning) }
@@ -52,7 +52,7 @@ import Testing
         #expect(port.queue.count == 0 && !channels.contains(where: \.isActive))
     }
 
-    @Test func `random bytes open no connection, neither before a handshake nor in it`() async throws {
+    @Test func `random bytes never open a connection, either before or during a handshake`() async throws {
         let stage = try CertificateStage()
         let port = GatePort(try await stage.nodeSettings(), refusing: FlotillaError(.forbidden, "set certs-dir"))
         let client = try port.client("client/app", stage.authority)
@@ -64,11 +64,11 @@ import Testing
             switch round % 3 {
             case 0: bytes[Int(random.next() % UInt64(hello.count))] ^= 1 << UInt8(random.next() % 8)
             case 1: bytes = (0..<random.next() % 600).map { _ in UInt8(truncatingIfNeeded: random.next()) }
-            // A whole record with anything in it.
+            // Keep the valid record header, and replace the record's contents with random bytes.
             default: for place in 5..<hello.count { bytes[place] = UInt8(truncatingIfNeeded: random.next()) }
             }
             let channel = try port.accept()
-            // An error is fine.
+            // Ignore errors, because rejecting the input is a correct result.
             _ = try? channel.writeInbound(ByteBuffer(bytes: bytes))
             port.loop.advanceTime(by: .milliseconds(10))
             channels.append(channel)
@@ -78,7 +78,7 @@ import Testing
         #expect(port.users.filter(\.isOpen).isEmpty)
     }
 
-    /// The same numbers in each run.
+    /// A pseudo-random generator with a fixed seed, so that every run uses the same numbers.
     private struct Numbers {
         private var state: UInt64 = 7
         mutating func next() -> UInt64 {

@@ -4,9 +4,11 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Files as people and other tools make them.
+/// Tests loading certificate and key files with the formatting variations and mistakes that editors and other tools
+/// produce.
 @Suite(.realTime) struct EncodingTests {
-    /// What reading a good folder complains about after one of its files was changed.
+    /// Applies `change` to one file of a valid `certs-dir`, and returns the error message from loading the directory,
+    /// or "nothing".
     private func complaint(
         _ file: String, _ change: (_ text: String, _ stage: CertificateStage) throws -> String
     ) async throws -> String {
@@ -20,7 +22,7 @@ import Testing
         } catch { return "\(error)".replacing(stage.path, with: "certs") }
     }
 
-    @Test func `what editors and other systems change does no harm`() async throws {
+    @Test func `CRLF line endings, byte order marks, comments and trailing spaces are accepted`() async throws {
         for file in ["ca.crt", "tls.crt", "tls.key"] {
             #expect(try await complaint(file) { text, _ in text.replacing("\n", with: "\r\n") } == "nothing")
             #expect(try await complaint(file) { text, _ in "\u{feff}# mine\n\n" + text + " \n" } == "nothing")
@@ -28,7 +30,7 @@ import Testing
         }
     }
 
-    @Test func `files that were joined lose no certificate, and what is not used is named`() async throws {
+    @Test func `concatenated files keep all certificates, and unused blocks produce warnings`() async throws {
         let stage = try CertificateStage()
         try stage.write("node/n1")
         let (own, other) = (try stage.content("ca.crt"), try CertificateAuthority(days: 1).certificate.pem)
@@ -44,7 +46,7 @@ import Testing
             ])
     }
 
-    @Test func `lines may have any length`() async throws {
+    @Test func `Base64 lines in a PEM file can have any length`() async throws {
         let result = try await complaint("tls.crt") { text, _ in
             let lines = text.split(separator: "\n")
             return "\(lines[0])\n\(lines[1..<lines.count - 1].joined())\n\(lines[lines.count - 1])\n"
@@ -52,7 +54,7 @@ import Testing
         #expect(result == "nothing")
     }
 
-    @Test func `what holds no certificate or no key says so`() async throws {
+    @Test func `a file without a certificate or key is rejected with a specific message`() async throws {
         for text in ["", "hello\n"] {
             #expect(try await complaint("tls.crt") { _, _ in text } == "certs/tls.crt has no certificate in PEM")
             #expect(try await complaint("tls.key") { _, _ in text } == "certs/tls.key has no private key in PEM")
@@ -61,19 +63,19 @@ import Testing
         #expect(swapped == "certs/tls.key has no private key in PEM")
     }
 
-    @Test func `a key in a file for everybody is refused`() async throws {
+    @Test func `a private key in a certificate file is rejected`() async throws {
         for file in ["ca.crt", "tls.crt"] {
             let result = try await complaint(file) { text, stage in try text + stage.content("tls.key") }
             #expect(result == "certs/\(file) must not contain a private key")
         }
     }
 
-    @Test func `a certificate that is no authority's is refused among them`() async throws {
+    @Test func `a certificate that is not a CA is rejected in the CA file`() async throws {
         let result = try await complaint("ca.crt") { text, stage in try text + stage.content("tls.crt") }
         #expect(result.hasPrefix("certs/ca.crt has a certificate that is not a CA certificate: "), "\(result)")
     }
 
-    @Test func `a damaged file says where`() async throws {
+    @Test func `the error for a corrupted PEM file names the line`() async throws {
         let cut = try await complaint("tls.crt") { text, _ in "\n" + text.prefix(text.count / 2) }
         #expect(cut == "certs/tls.crt: the block that begins in line 2 has no END line")
         let broken = try await complaint("tls.crt") { text, _ in text.replacing("M", with: "*") }
@@ -84,7 +86,7 @@ import Testing
         #expect(other.hasPrefix("certs/tls.crt: the certificate in line 1 can't be read: "), "\(other)")
     }
 
-    @Test func `an encrypted key is told, in its old and in its new form`() async throws {
+    @Test func `an encrypted key is reported in both the legacy and the PKCS8 format`() async throws {
         let new = "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n-----END ENCRYPTED PRIVATE KEY-----\n"
         let old = """
             -----BEGIN EC PRIVATE KEY-----
@@ -100,7 +102,7 @@ import Testing
         }
     }
 
-    @Test func `DER, other bytes and folders are told from PEM`() async throws {
+    @Test func `DER files, binary files, oversized files and directories get specific errors`() async throws {
         let stage = try CertificateStage()
         try stage.write("node/n1")
         func complaint(_ bytes: [UInt8]) async throws -> String {

@@ -3,17 +3,19 @@ import FlotillaSecurity
 import Foundation
 import X509
 
-/// A certificate as other tools make them, with its key.
+/// A certificate and its key, built directly to imitate certificates that other tools issue.
 struct ForeignCertificate {
     let certificate: Certificate
     let key: Certificate.PrivateKey
 
     static let day: TimeInterval = 86_400
 
+    /// Creates a certificate with the common name `name`.
+    ///
     /// - Parameters:
-    ///   - signer: `nil` for a root.
-    ///   - valid: from when to when, as seen from now.
-    ///   - twin: a certificate whose key it has too.
+    ///   - signer: The issuing CA, or `nil` for a self-signed root.
+    ///   - valid: The validity period, in seconds relative to now.
+    ///   - twin: A certificate whose key to reuse, to simulate a renewal.
     private init(
         _ name: String, by signer: ForeignCertificate?, valid: ClosedRange<TimeInterval>, twin: ForeignCertificate?,
         _ extensions: Certificate.Extensions
@@ -37,7 +39,7 @@ struct ForeignCertificate {
         return try ForeignCertificate(name, by: signer, valid: valid, twin: twin, Certificate.Extensions([mark] + more))
     }
 
-    /// A certificate for a node or a client.
+    /// Issues a certificate for a node or a client, signed by this CA.
     func issue(
         _ name: String = "node/n1", valid: ClosedRange<TimeInterval> = -day...90 * day,
         with more: Certificate.Extensions = Certificate.Extensions()
@@ -51,7 +53,7 @@ struct ForeignCertificate {
 }
 
 extension CertificateStage {
-    /// A `certs-dir` with these certificates.
+    /// Creates a `certs-dir` with the certificate `leaf`, the intermediate CAs `shown` and the trusted CAs `trusted`.
     convenience init(
         _ leaf: ForeignCertificate, showing shown: [ForeignCertificate] = [], trusting trusted: [ForeignCertificate]
     ) throws {
@@ -67,7 +69,8 @@ extension CertificateStage {
         try SecurityFile.put(leaf.key.pem, at: "\(path)/tls.key", isSecret: true)
     }
 
-    /// Why the files are refused, without the path of the folder.
+    /// Loads the directory, and returns the error message with the path replaced by "certs", or "nothing" if the files
+    /// are valid.
     func refusal(of expected: String? = nil) async -> String {
         do {
             _ = try await credentials(of: expected)

@@ -5,9 +5,9 @@ import NIOSSL
 
 @testable import FlotillaSecurity
 
-/// A port without a network, whose connections pass a `ConnectionGate`.
+/// An in-memory listening port whose connections pass through a `ConnectionGate`.
 final class GatePort {
-    /// What comes through the gate.
+    /// The application handler after the gate, which records the peer's name and the received bytes.
     final class User: ChannelInboundHandler {
         typealias InboundIn = ByteBuffer
         var isOpen = false
@@ -36,7 +36,7 @@ final class GatePort {
     private let limits: HandshakeQueue.Limits
     private(set) lazy var queue = HandshakeQueue(on: loop, limits: limits) { self.pauses.append($0) }
 
-    /// To be used by the thread that makes it.
+    /// Creates a port on an embedded event loop. Only the creating thread may use the port.
     init(
         _ settings: TLSSettings, refusing refusal: FlotillaError? = nil,
         limits: HandshakeQueue.Limits = HandshakeQueue.Limits()
@@ -59,7 +59,7 @@ final class GatePort {
         return channel
     }
 
-    /// The other end of a connection, with a certificate of the same authority.
+    /// Returns an in-memory TLS client with a certificate for `name` from `authority`.
     func client(_ name: String, _ authority: CertificateAuthority) throws -> EmbeddedChannel {
         let files = try CertificateStage(authority: authority)
         try files.write(name)
@@ -76,18 +76,18 @@ final class GatePort {
         return client
     }
 
-    /// Hands on what both ends send, until something holds or 20 seconds are over.
+    /// Forwards data between the client and the node until `holds` returns `true`, for at most 20 seconds.
     func talk(_ client: EmbeddedChannel, _ node: EmbeddedChannel, until holds: () -> Bool) throws {
         let deadline = ContinuousClock.now + .seconds(20)
         while !holds(), ContinuousClock.now < deadline {
             while let bytes = try client.readOutbound(as: ByteBuffer.self) { try node.writeInbound(bytes) }
-            // Steps wait for their time.
+            // Advance the clock, because the handshake queue runs its steps as scheduled tasks.
             loop.advanceTime(by: .milliseconds(10))
             while let bytes = try node.readOutbound(as: ByteBuffer.self) { try client.writeInbound(bytes) }
         }
     }
 
-    /// Closes connections. Each end waits for the other's goodbye, or for its timeout.
+    /// Closes the channels, and advances the clock past the timeout for the peer's TLS `close_notify`.
     func close(_ channels: EmbeddedChannel...) {
         for channel in channels { channel.close(promise: nil) }
         loop.advanceTime(by: .seconds(10))
@@ -95,7 +95,7 @@ final class GatePort {
 }
 
 extension CertificateStage {
-    /// Settings with a new certificate of node n1.
+    /// Issues a certificate for the node `n1`, and returns TLS settings that use the certificate.
     func nodeSettings() async throws -> TLSSettings {
         try write("node/n1")
         return try TLSSettings(try await credentials())

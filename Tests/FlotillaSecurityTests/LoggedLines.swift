@@ -2,7 +2,7 @@ import InMemoryLogging
 import Logging
 import Testing
 
-/// What a node or a client has logged.
+/// Captures the log messages of a node or a client.
 struct LoggedLines: Sendable {
     private let handler = InMemoryLogHandler()
 
@@ -10,7 +10,7 @@ struct LoggedLines: Sendable {
 
     var logger: Logger { Logger(label: "test") { _ in handler } }
 
-    /// Waits for a line that has these words.
+    /// Waits up to 30 seconds for a log message that contains `words`.
     func wait(for words: String, sourceLocation: SourceLocation = #_sourceLocation) async throws {
         let deadline = ContinuousClock.now + .seconds(30)
         while !all.contains(where: { $0.contains(words) }) {

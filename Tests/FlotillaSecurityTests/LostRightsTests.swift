@@ -3,7 +3,7 @@ import TestSupport
 import Testing
 
 @Suite(.timeLimit(.minutes(2)), .realTime) struct LostRightsTests {
-    @Test func `a client that has lost its last right is told by every loop and call`() async throws {
+    @Test func `all calls and running loops fail with forbidden when a client loses its permissions`() async throws {
         let stage = try CertificateStage()
         try stage.write("node/n1")
         try stage.put("client/app admin *\n", "access")

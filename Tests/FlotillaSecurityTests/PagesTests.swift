@@ -5,7 +5,7 @@ import TestSupport
 import Testing
 import X509
 
-/// What the pages of services have of their own.
+/// Tests the password and the certificate of the HTTPS status and metrics pages.
 @Suite(.realTime) struct PagesTests {
     private func password(_ text: String, permissions: mode_t = 0o600) throws -> PagePassword {
         let stage = try CertificateStage()
@@ -18,7 +18,7 @@ import X509
 
     private struct Complaint: Error, Equatable { let text: String }
 
-    @Test func `a password is the line of its file, without what is around it`() throws {
+    @Test func `a password file's surrounding whitespace and byte order mark are ignored`() throws {
         for text in ["open sesame", "open sesame\n", "\u{FEFF} open sesame \r\n\n"] {
             let password = try password(text)
             #expect(password.matches(Array("open sesame".utf8)))
@@ -28,7 +28,7 @@ import X509
         }
     }
 
-    @Test func `a password that everybody can read, or that is none, is refused`() throws {
+    @Test func `a world-readable, empty or multi-line password file is rejected`() throws {
         #expect(throws: Complaint(text: "everybody can read password: chmod 600 password")) {
             try password("secret", permissions: 0o644)
         }
@@ -39,8 +39,9 @@ import X509
         }
     }
 
-    /// Nodes accept what such a client shows. Browsers and Prometheus would refuse each page without a word in the log.
-    @Test func `a certificate that serves for clients only is none for pages`() async throws {
+    /// Nodes accept such a certificate from a client. Browsers and Prometheus would reject it, and the service would
+    /// log nothing.
+    @Test func `a certificate for client authentication only is rejected for HTTPS pages`() async throws {
         let stage = try CertificateStage()
         try stage.write(
             try Certificate.Extensions {

@@ -7,12 +7,12 @@ import TestSupport
 import Testing
 import X509
 
-/// Both sides of a connection that is refused log the cause.
+/// Tests that both sides of a refused connection log the cause.
 @Suite(.timeLimit(.minutes(2)), .realTime, .serialized) struct RefusalLogTests {
     private typealias Made = ForeignCertificate
     private let day = ForeignCertificate.day
 
-    @Test func `a node that is refused says so, and so does the one that refuses`() async throws {
+    @Test func `both nodes log the reason when one rejects the other's certificate`() async throws {
         let (root, other) = (try Made.authority("Root"), try Made.authority("Other"))
         let stages = [
             try CertificateStage(root.issue("node/n1"), trusting: [root]),
@@ -31,7 +31,7 @@ import X509
         try await one.stop()
     }
 
-    @Test func `a root that has expired at the node alone is named on both sides`() async throws {
+    @Test func `both sides report a root CA that has expired only in the node's CA file`() async throws {
         let (root, old) = (try Made.authority("Root"), try Made.authority("Clients", valid: -2 * day...(-day)))
         let new = try Made.authority("Clients", prolonging: old)
         let stage = try CertificateStage(root.issue(), trusting: [root, old])
@@ -44,7 +44,7 @@ import X509
         try await node.stop()
     }
 
-    @Test func `a client that one node refuses logs it once, although another node serves it`() async throws {
+    @Test func `a client logs one node's refusal once, even though another node serves it`() async throws {
         let stage = try CertificateStage()
         try stage.write("node/n1")
         let (strict, open) = (try await SecureNode.start("n1", stage), try await SecureNode.start("n2", nil))
@@ -65,7 +65,7 @@ import X509
     @Test(arguments: [
         (TLSMode.off, "certs-dir and access-file have no effect"), (.accept, "access-file is only tried"),
     ])
-    func `an access file that does not hold is told`(mode: TLSMode, words: String) async throws {
+    func `a node logs that its access file is not enforced`(mode: TLSMode, words: String) async throws {
         let stage = try CertificateStage()
         try stage.write("node/n1")
         try stage.put("client/ops admin *\n", "access")
@@ -74,7 +74,7 @@ import X509
         try await node.stop()
     }
 
-    @Test func `a node starts with an authority that has expired, and its metric and its log say so`() async throws {
+    @Test func `a node starts with an expired CA, and reports it in its log and its metric`() async throws {
         let root = try Made.authority("Root")
         let issuing = try Made.authority("Issuing", by: root, valid: -2 * day...(-day))
         let stage = try CertificateStage(issuing.issue(), showing: [issuing], trusting: [root])

@@ -5,7 +5,7 @@ import FlotillaNode
 import FlotillaWire
 import Foundation
 
-/// A node in the process of the test, on a port that the system chooses.
+/// A node that runs in the test's process, on a port that the operating system assigns.
 struct SecureNode {
     let address: NodeAddress
     let name: NodeName
@@ -13,11 +13,11 @@ struct SecureNode {
     private let directory: String
     private let task: Task<Void, any Error>
 
-    /// Starts a node and waits until it serves.
+    /// Starts a node, and waits until it accepts connections.
     ///
     /// - Parameters:
-    ///   - stage: its certificates; `nil` for a node that has none.
-    ///   - peers: nodes that it is to connect with.
+    ///   - stage: The node's certificate directory, or `nil` for a node without certificates.
+    ///   - peers: The nodes to which the new node connects.
     static func start(
         _ name: String, _ stage: CertificateStage?, tls: TLSMode? = nil, access: String? = nil,
         peers: [SecureNode] = []
@@ -43,18 +43,19 @@ struct SecureNode {
         try FileManager.default.removeItem(atPath: directory)
     }
 
-    /// Connects a client.
+    /// Connects a client to the node.
     ///
-    /// - Parameter stage: its certificates; `nil` for a plain connection.
+    /// - Parameter stage: The client's certificate directory, or `nil` for a plaintext connection.
     func client(_ stage: CertificateStage?) async throws -> FlotillaClient {
         var configuration = ClientConfiguration()
-        // Whoever waits for it has not been told what is wrong.
+        // Use a long timeout, so that tests can detect a client that times out instead of reporting a refusal
+        // immediately.
         configuration.timeout = .seconds(40)
         configuration.certsDirectory = stage?.path
         return try await FlotillaClient.connect(to: [address], configuration: configuration)
     }
 
-    /// Why a client can't connect; `nil` if it can.
+    /// Tries to connect a client, and returns the error message, or `nil` if the client connects.
     func refusal(of stage: CertificateStage?) async throws -> String? {
         do {
             await (try await client(stage)).shutdown()
@@ -64,7 +65,7 @@ struct SecureNode {
 }
 
 extension CertificateStage {
-    /// The certificate of somebody whom the same authority knows.
+    /// Returns a new certificate directory for `name`, with a certificate from the same CA.
     func certificate(of name: String) throws -> CertificateStage {
         let stage = try CertificateStage(authority: authority)
         try stage.write(name)

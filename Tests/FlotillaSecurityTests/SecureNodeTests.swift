@@ -9,7 +9,7 @@ import NIOCore
 import TestSupport
 import Testing
 
-/// Nodes and clients with certificates, and without.
+/// Tests connections between real nodes and clients, with and without certificates.
 @Suite(.timeLimit(.minutes(2)), .realTime, .serialized) struct SecureNodeTests {
     private func stage(_ name: String) throws -> CertificateStage {
         let stage = try CertificateStage()
@@ -17,7 +17,7 @@ import Testing
         return stage
     }
 
-    @Test func `commands and long values pass over encrypted connections`() async throws {
+    @Test func `commands and large values work over TLS connections`() async throws {
         let stage = try stage("node/n1")
         let node = try await SecureNode.start("n1", stage)
         let client = try await node.client(try stage.certificate(of: "client/app"))
@@ -33,7 +33,7 @@ import Testing
         try await node.stop()
     }
 
-    @Test func `a client learns at once why it can't connect`() async throws {
+    @Test func `a client immediately gets the reason why it cannot connect`() async throws {
         let stage = try stage("node/n1")
         let (strict, plain) = (try await SecureNode.start("n1", stage), try await SecureNode.start("n2", nil))
         let app = try stage.certificate(of: "client/app")
@@ -44,7 +44,7 @@ import Testing
         #expect(
             try await plain.refusal(of: app)?.contains(
                 "\(plain.address) does not speak TLS: set certs-dir there, or leave it out here") == true)
-        // It trusts the node's authority, and the node does not know its own.
+        // This client trusts the node's CA, but the node does not trust the client's CA.
         let other = try CertificateStage()
         try other.authority.issue(CertifiedName("client/app"), hosts: [], days: 1).write(
             to: other.path, authorities: stage.authority.certificate.pem + other.authority.certificate.pem)
@@ -59,7 +59,7 @@ import Testing
         try await plain.stop()
     }
 
-    @Test func `a node that only accepts TLS takes both kinds`() async throws {
+    @Test func `a node in the TLS mode accept allows both plaintext and TLS clients`() async throws {
         let stage = try stage("node/n1")
         let node = try await SecureNode.start("n1", stage, tls: .accept)
         #expect(try await node.refusal(of: nil) == nil)
@@ -68,7 +68,7 @@ import Testing
     }
 
     @Test(arguments: [TLSMode.off, .accept, .require], [TLSMode.off, .accept, .require])
-    func `nodes connect unless one takes no plain connections and the other no encrypted ones`(
+    func `two nodes connect unless one requires TLS and the other has TLS off`(
         first: TLSMode, second: TLSMode
     ) async throws {
         let stage = try stage("node/n1")
@@ -88,9 +88,9 @@ import Testing
         try await one.stop()
     }
 
-    @Test func `a wrong certificate cuts no node off while plain connections are taken`() async throws {
+    @Test func `nodes in the TLS mode accept connect even with untrusted certificates`() async throws {
         let one = try await SecureNode.start("n1", stage("node/n1"), tls: .accept)
-        // From an authority that the first node does not know, and the other way round.
+        // The second node's certificate is from a different CA, so neither node trusts the other.
         let two = try await SecureNode.start("n2", stage("node/n2"), tls: .accept, peers: [one])
         let client = try await one.client(nil)
         let deadline = ContinuousClock.now + .seconds(30)
@@ -105,7 +105,7 @@ import Testing
         try await one.stop()
     }
 
-    @Test func `the access file decides what a client may do`() async throws {
+    @Test func `the access file determines a client's permissions`() async throws {
         let stage = try stage("node/n1")
         try stage.put("client/app write kv\nclient/ops admin *\n", "access")
         let node = try await SecureNode.start("n1", stage, access: "\(stage.path)/access")
@@ -127,7 +127,7 @@ import Testing
         try await node.stop()
     }
 
-    @Test func `settings that can't work keep a node from starting`() async throws {
+    @Test func `a node refuses to start with inconsistent TLS settings`() async throws {
         let stage = try stage("node/n2")
         func reason(_ stage: CertificateStage?, tls: TLSMode? = nil, access: String? = nil) async throws -> String? {
             do {

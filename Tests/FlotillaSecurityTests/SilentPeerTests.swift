@@ -7,7 +7,7 @@ import Testing
 @testable import FlotillaSecurity
 
 @Suite(.timeLimit(.minutes(1)), .realTime) struct SilentPeerTests {
-    @Test func `whoever dials does not wait for ever for a handshake`() async throws {
+    @Test func `an outgoing connection times out if the peer does not answer the TLS handshake`() async throws {
         let stage = try CertificateStage()
         try stage.write("client/app")
         let settings = try TLSSettings(try await stage.credentials())

@@ -7,14 +7,14 @@ import NIOSSL
 import TestSupport
 import Testing
 
-/// What swift-nio-ssl and BoringSSL do beyond their documentation, and what nodes and clients are built on. When one of these
-/// fails after an update, look at who relies on it.
+/// Tests undocumented behaviour of swift-nio-ssl and BoringSSL on which nodes and clients rely. If a test fails after a
+/// dependency update, review the code that relies on the behaviour.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct TLSLibraryTests {
-    /// A client and a node without a network.
+    /// A TLS client and a node's TLS handler, connected in memory.
     private struct Pair {
         let client: EmbeddedChannel
         let node: EmbeddedChannel
-        /// The first bytes that each side has sent.
+        /// The first three bytes that each side has sent.
         var firstBytes: [[UInt8]] = []
 
         init(_ settings: TLSSettings, _ client: NIOSSLContext) throws {
@@ -25,9 +25,9 @@ import Testing
             node.connect(to: address, promise: nil)
         }
 
-        /// Hands on what both have to say until they are silent.
+        /// Forwards data between the client and the node until neither has more to send.
         ///
-        /// - Returns: what the client has sent, piece by piece.
+        /// - Returns: The buffers that the client has sent, in order.
         mutating func talk() throws -> [ByteBuffer] {
             var sent: [ByteBuffer] = []
             while true {
@@ -47,7 +47,7 @@ import Testing
         }
     }
 
-    /// A client's context that trusts the node, and has a certificate.
+    /// Returns a client TLS context with the certificate and the trusted CAs from `stage`.
     private func context(
         _ stage: CertificateStage, _ change: (inout TLSConfiguration) -> Void = { _ in }
     ) throws -> NIOSSLContext {
@@ -67,7 +67,7 @@ import Testing
         return (stage, try TLSSettings(try await stage.credentials()))
     }
 
-    @Test func `the third byte tells TLS from today's protocol, in both directions`() async throws {
+    @Test func `the third byte distinguishes TLS from the plaintext protocol in both directions`() async throws {
         let (stage, settings) = try await stage()
         var pair = try Pair(settings, context(stage))
         _ = try pair.talk()
@@ -77,14 +77,14 @@ import Testing
         #expect(Array(plain.readableBytesView.prefix(3)) == [0, 16, 0])
     }
 
-    @Test func `nodes refuse old versions of TLS`() async throws {
+    @Test func `a node rejects a client that supports only old TLS versions`() async throws {
         let (stage, settings) = try await stage()
         var pair = try Pair(settings, context(stage) { $0.maximumTLSVersion = .tlsv12 })
         #expect(throws: NIOSSLError.self) { try pair.talk() }
     }
 
-    /// Whoever reaches the port chooses what a handshake costs the node.
-    @Test func `nodes compute with no slow curve, and others may propose a fast one after that`() async throws {
+    /// Any unauthenticated peer can propose a curve, so a slow curve would let the peer make handshakes expensive.
+    @Test func `a node rejects P-384, but accepts a client that also offers P-256`() async throws {
         let (stage, settings) = try await stage()
         var slow = try Pair(settings, context(stage) { $0.curves = [.secp384r1] })
         #expect(throws: NIOSSLError.self) { try slow.talk() }
@@ -95,7 +95,7 @@ import Testing
         #expect(try both.node.readInbound(as: ByteBuffer.self) == ByteBuffer(string: "x"))
     }
 
-    @Test func `a connection keeps a buffer for the most that was ever flushed at once`() async throws {
+    @Test func `a TLS connection retains a buffer as large as its largest flush`() async throws {
         let (stage, settings) = try await stage()
         let slice = ByteBuffer(repeating: 1, count: 256 << 10)
         func room(flushingEach: Bool) throws -> Int {
@@ -114,9 +114,10 @@ import Testing
         #expect(try room(flushingEach: true) <= 1 << 20)
     }
 
-    /// Nobody verifies it again for up to a week, so a certificate may have expired since.
+    /// TLS does not verify the certificate again when a session is resumed, for up to a week, so the certificate may
+    /// have expired.
     @Test(.requires("openssl"))
-    func `a resumed session still has its certificate, whose time can be looked at`() async throws {
+    func `a resumed TLS session still provides the certificate for an expiry check`() async throws {
         let stage = try CertificateStage()
         try stage.write("node/n1")
         let listener = try await TLSListener(try TLSSettings(try await stage.credentials()))
@@ -135,7 +136,8 @@ import Testing
         }
     }
 
-    /// Runs a client that keeps sessions, until the other side closes.
+    /// Runs `openssl s_client` until the server closes the connection, and returns its output. `session` is the option
+    /// that saves or resumes the TLS session.
     private func openssl(_ stage: CertificateStage, _ address: NodeAddress, _ session: String) throws -> String {
         let process = Process()
         process.executableURL = URL(fileURLWithPath: "/usr/bin/env")

@@ -7,15 +7,18 @@ import NIOSSL
 import NIOTLS
 import Synchronization
 
-/// A port where connections with certificates are accepted. Each gets one byte once it is, and is closed.
+/// A TLS test server that requires client certificates. After each handshake, the server sends one byte and closes the
+/// connection.
 final class TLSListener: Sendable {
     private let channel: any Channel
-    /// Whom the last connection was from, or why nobody knows.
+    /// For each connection, the name in the client's certificate, or the error that ended the handshake.
     let seen: AsyncStream<Result<CertifiedName, any Error>>
 
     var address: NodeAddress { NodeAddress(host: "127.0.0.1", port: UInt16(channel.localAddress?.port ?? 0)) }
 
-    /// - Parameter settings: `nil` for a node that knows no TLS.
+    /// Starts listening on a free local port.
+    ///
+    /// - Parameter settings: The TLS settings, or `nil` to imitate a node without TLS.
     init(_ settings: TLSSettings?) async throws {
         let (seen, sink) = AsyncStream.makeStream(of: Result<CertifiedName, any Error>.self)
         self.seen = seen
@@ -34,13 +37,13 @@ final class TLSListener: Sendable {
     func close() async throws { try await channel.close().get() }
 }
 
-/// What whoever dials gets to know.
+/// The outcome of one outgoing TLS connection, as the client sees it.
 struct Dialled {
-    /// Whom the other side has shown a certificate of; `nil` when the handshake has failed.
+    /// The name in the server's certificate, or `nil` if the handshake failed.
     var name: CertifiedName?
-    /// Why the other side's certificate does not count here.
+    /// The reason why the client rejected the server's certificate, if it did.
     var refusedHere: String?
-    /// What the connection ended with before anything was read.
+    /// The error that ended the connection before any data arrived, if any.
     var error: (any Error)?
 
     /// Connects, and waits for the first byte or for an error.
@@ -61,7 +64,8 @@ struct Dialled {
         reading: for await result in results {
             switch result {
             case .success(let name):
-                // Once after the handshake, and once for the byte.
+                // The name is reported twice, after the handshake and when the first byte arrives. Stop at the second
+                // report.
                 if self.name != nil { break reading }
                 self.name = name
             case .failure(let error):
@@ -78,8 +82,8 @@ struct Dialled {
     }
 }
 
-/// Tells who is on the other side, or what went wrong: where connections are accepted once for each, and where they are dialled
-/// after the handshake, with whatever is read, and in the end.
+/// Reports the name in the peer's certificate, or an error. On the server side, the handler reports once per
+/// connection. On the client side, it reports after the handshake, on every read, and when the connection closes.
 private final class Witness: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
@@ -123,7 +127,7 @@ private final class Witness: ChannelInboundHandler {
     func channelInactive(context: ChannelHandlerContext) { tell(.failure(ChannelError.eof)) }
 }
 
-/// Says what today's nodes say to whoever does not speak their protocol.
+/// Imitates a node without TLS, which responds to a TLS handshake with an error frame.
 private final class PlainNode: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer

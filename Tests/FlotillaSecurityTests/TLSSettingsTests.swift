@@ -7,7 +7,7 @@ import Testing
 @testable import FlotillaSecurity
 
 @Suite(.timeLimit(.minutes(1)), .realTime) struct TLSSettingsTests {
-    /// Settings with a new certificate.
+    /// Issues a certificate for `name`, and returns TLS settings that use the certificate.
     private func settings(
         _ name: String, _ stage: CertificateStage, days: Int = 1, start: TimeInterval = 0,
         signer: CertificateAuthority? = nil
@@ -17,7 +17,7 @@ import Testing
         return try TLSSettings(credentials)
     }
 
-    @Test func `both sides learn who the other is`() async throws {
+    @Test func `both sides of a TLS connection learn the other's certificate name`() async throws {
         let stage = try CertificateStage()
         let listener = try await TLSListener(settings("node/n1", stage))
         let dialled = try await Dialled(settings("client/my%20app", stage), to: listener.address)
@@ -27,7 +27,7 @@ import Testing
         try await listener.close()
     }
 
-    @Test func `whoever dials says itself what is wrong with a node's certificate`() async throws {
+    @Test func `a client explains why it rejects a node's certificate`() async throws {
         let (stage, other) = (try CertificateStage(), try CertificateStage())
         let client = try await settings("client/app", stage)
         let stranger = try await TLSListener(settings("node/n1", other))
@@ -45,7 +45,7 @@ import Testing
         try await late.close()
     }
 
-    @Test func `a node's refusal arrives after the handshake, and is understood`() async throws {
+    @Test func `a client explains a node's rejection, which arrives after the client's handshake`() async throws {
         let (stage, other) = (try CertificateStage(), try CertificateStage())
         let listener = try await TLSListener(settings("node/n1", stage))
 
@@ -69,7 +69,7 @@ import Testing
         try await listener.close()
     }
 
-    @Test func `a node that knows no TLS is told from one that refuses`() async throws {
+    @Test func `a client reports that a node does not use TLS`() async throws {
         let client = try await settings("client/app", try CertificateStage())
         let listener = try await TLSListener(nil)
         let dialled = try await Dialled(client, to: listener.address)
@@ -79,14 +79,14 @@ import Testing
         try await listener.close()
     }
 
-    @Test func `other errors are none of certificates`() async throws {
+    @Test func `an error unrelated to TLS is not reported as a certificate failure`() async throws {
         let stage = try CertificateStage()
         try stage.write("client/app")
         let credentials = try await stage.credentials()
         #expect(credentials.refusal(by: NodeAddress(host: "h", port: 1), CancellationError()) == nil)
     }
 
-    @Test func `a connection that ends in the middle of the handshake is told so in words`() async throws {
+    @Test func `a connection that closes during the handshake gets a readable error`() async throws {
         let stage = try CertificateStage()
         try stage.write("client/app")
         let credentials = try await stage.credentials()

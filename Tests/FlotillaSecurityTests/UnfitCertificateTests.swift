@@ -6,11 +6,12 @@ import TestSupport
 import Testing
 import X509
 
-/// Files with which no connection would open are refused, with the cause.
+/// Tests that certificate files with which no connection could succeed are rejected, with the cause.
 @Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct UnfitCertificateTests {
     private typealias Made = ForeignCertificate
 
-    /// The refusal of a chain with these extensions in its intermediate authority and in its certificate.
+    /// Returns the error message for a chain with the given extensions in its intermediate CA and its leaf certificate,
+    /// or "nothing" if the chain is accepted.
     private func refusal(
         of name: String = "node/n1", issuing: Certificate.Extensions = Certificate.Extensions(),
         leaf: Certificate.Extensions = Certificate.Extensions(), pathLength: Int? = nil
@@ -23,7 +24,7 @@ import X509
 
     private let byIssuing = "certs/tls.crt is from the authority 'CN=Issuing', which"
 
-    @Test(arguments: ["node/n1", "client/app"]) func `what fails only in a handshake is found`(
+    @Test(arguments: ["node/n1", "client/app"]) func `unusable key usages are found at load`(
         name: String
     ) async throws {
         #expect(try await refusal(of: name) == "nothing")
@@ -42,7 +43,7 @@ import X509
         }
     }
 
-    @Test func `an authority for clients only does for nodes, and takes no page's certificate away`() async throws {
+    @Test func `a CA limited to clientAuth works for nodes, but cannot replace an HTTPS certificate`() async throws {
         let root = try Made.authority("Root")
         let issuing = try Made.authority("Issuing", by: root, with: .init { try ExtendedKeyUsage([.clientAuth]) })
         let limited = try await CertificateStage(issuing.issue(), showing: [issuing], trusting: [root]).credentials()
@@ -54,7 +55,7 @@ import X509
         try await PageCertificates(limited).use(limited)
     }
 
-    @Test func `a condition that is not met is named`() async throws {
+    @Test func `the error names a violated constraint or an unsupported critical extension`() async throws {
         let policies = Certificate.Extension(
             oid: [2, 5, 29, 32], critical: true, value: [48, 8, 48, 6, 6, 4, 85, 29, 32, 0])
         #expect(
@@ -77,7 +78,7 @@ import X509
         )
     }
 
-    @Test func `a missing authority is named, in characters that can be seen`() async throws {
+    @Test func `the error names a missing CA, with control characters replaced`() async throws {
         let root = try Made.authority("Root")
         let unknown = "certs/tls.crt is from an authority that is not in certs/ca.crt:"
         let issuing = try Made.authority("Issu\ning", by: root)
@@ -87,7 +88,7 @@ import X509
                 == "\(unknown) 'CN=Root' (the file has a different one of this name)")
     }
 
-    @Test func `two roots of one name are told apart, or named as the cause`() async throws {
+    @Test func `two root CAs with the same name either work or are reported as ambiguous`() async throws {
         let roots = [try Made.authority("Root"), try Made.authority("Root")]
         var refusals: Set<String> = []
         for root in roots { refusals.insert(try await CertificateStage(root.issue(), trusting: roots).refusal()) }
@@ -103,7 +104,7 @@ import X509
             ("rsa:2048 -sigopt rsa_padding_mode:pss", "is signed with RSA-PSS, which is not supported: use ECDSA"),
             ("ec -pkeyopt ec_paramgen_curve:secp256k1", "has a key for secp256k1, which is not supported: use a P-256"),
         ])
-    func `a kind of key or signature that is not supported is named`(key: String, cause: String) async throws {
+    func `the error names an unsupported key type or signature`(key: String, cause: String) async throws {
         let stage = try CertificateStage()
         try stage.write("node/n1")
         try stage.openssl("req -x509 -nodes -subj /CN=Root -keyout other.key -out ca.crt -newkey \(key)")
@@ -111,7 +112,7 @@ import X509
         #expect(refusal.hasPrefix("certs/ca.crt: the certificate in line 1 \(cause)"), "\(refusal)")
     }
 
-    @Test(.requires("openssl")) func `a key in SEC1 needs no public part`() async throws {
+    @Test(.requires("openssl")) func `a SEC1 key without its public part is accepted`() async throws {
         let stage = try CertificateStage()
         try stage.write("node/n1")
         try stage.openssl("ec -in tls.key -no_public -out bare.key")
@@ -121,7 +122,7 @@ import X509
 }
 
 extension CertificateStage {
-    /// Runs `openssl` in the folder.
+    /// Runs `openssl` in the certificate directory, and requires it to succeed.
     fileprivate func openssl(_ arguments: String) throws {
         let process = Process()
         process.executableURL = URL(fileURLWithPath: "/usr/bin/env")

@@ -8,7 +8,7 @@ import Testing
 import X509
 
 @Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct WatchedFilesTests {
-    @Test func `new certificates count once they stay`() async throws {
+    @Test func `new certificates are loaded once they are unchanged for two polls`() async throws {
         let stage = try CertificateStage()
         try stage.write("node/n1", days: 1)
         let (opened, first) = try await WatchedFiles.certificates(in: stage.path)
@@ -21,7 +21,7 @@ import X509
         guard case .same = await files.look() else { throw Wrong() }
     }
 
-    @Test func `files that are replaced one by one are waited for`() async throws {
+    @Test func `files that are replaced one at a time are loaded only after the last change`() async throws {
         let stage = try CertificateStage()
         try stage.write("node/n1")
         var (files, _) = try await WatchedFiles.certificates(in: stage.path)
@@ -34,7 +34,7 @@ import X509
         guard case .renewed = await files.look() else { throw Wrong() }
     }
 
-    @Test func `what is no good is told once, and so is what takes its place`() async throws {
+    @Test func `invalid files are reported once, and valid replacements are then loaded`() async throws {
         let stage = try CertificateStage()
         try stage.write("node/n1")
         let key = try stage.content("tls.key")
@@ -50,8 +50,8 @@ import X509
         guard case .renewed = await files.look() else { throw Wrong() }
     }
 
-    /// Somebody has copied last year's files, or has made new ones with a clock that is ahead.
-    @Test func `a certificate that has expired, or is not valid yet, takes no other's place`() async throws {
+    /// This happens if an operator copies old files, or issues new files on a host whose clock is ahead.
+    @Test func `an expired or not yet valid certificate does not replace a valid certificate`() async throws {
         let stage = try CertificateStage()
         try stage.write("node/n1")
         var (files, _) = try await WatchedFiles.certificates(in: stage.path)
@@ -66,7 +66,7 @@ import X509
         #expect("\(early)".hasPrefix("the certificate of node/n1 is valid from "))
     }
 
-    @Test func `files with which nobody could connect take no other's place`() async throws {
+    @Test func `files that would fail every handshake do not replace working files`() async throws {
         let root = try ForeignCertificate.authority("Root")
         let stage = try CertificateStage(root.issue(), trusting: [root])
         var (files, _) = try await WatchedFiles.certificates(in: stage.path)
@@ -78,7 +78,7 @@ import X509
         #expect("\(error)".hasSuffix("'CN=Issuing', which is not made for clientAuth"))
     }
 
-    @Test func `a certificate that has expired is replaced by whatever fits`() async throws {
+    @Test func `an expired certificate can be replaced by one that is not yet valid`() async throws {
         let stage = try CertificateStage()
         try stage.write("node/n1", days: 1, start: -3 * 86_400)
         var (files, _) = try await WatchedFiles.certificates(in: stage.path)
@@ -87,7 +87,7 @@ import X509
         guard case .renewed = await files.look() else { throw Wrong() }
     }
 
-    @Test func `what was refused is used once it is good, though the files stay as they are`() async throws {
+    @Test func `rejected files are loaded once they become valid, even if they do not change`() async throws {
         let stage = try CertificateStage()
         try stage.put("1", "file")
         let isGood = Mutex(true)
@@ -108,7 +108,7 @@ import X509
         guard case .same = await files.look() else { throw Wrong() }
     }
 
-    @Test func `an access file is followed, and a mistake keeps what was there`() async throws {
+    @Test func `an invalid access file is reported, and a later valid file is loaded`() async throws {
         let stage = try CertificateStage()
         try stage.put("client/app read *\n", "access")
         let (files, _) = try await WatchedFiles.access("\(stage.path)/access")
@@ -127,12 +127,12 @@ import X509
     }
 
     @Test(arguments: [false, true])
-    func `whoever starts while files are being replaced waits for the last of them`(isOneMissing: Bool) async throws {
+    func `the initial load waits for files being replaced`(isOneMissing: Bool) async throws {
         let stage = try CertificateStage()
         try stage.write("node/n1")
         let other = try CertificateStage(authority: stage.authority)
         try other.write("node/n1")
-        // The key comes first.
+        // Simulate a replacement that has written the new key, but not yet the new certificate.
         try stage.put(try other.content("tls.key"), "tls.key")
         if isOneMissing { try FileManager.default.removeItem(atPath: "\(stage.path)/tls.key") }
         let reads = Mutex(0)

@@ -7,23 +7,23 @@ import Testing
         ("100%", "flotilla:node/100%25"), ("a:b*c#d", "flotilla:node/a%3Ab%2Ac%23d"),
         ("\u{1F6A2}-._~", "flotilla:node/%F0%9F%9A%A2-._~"),
     ])
-    func `every name of a node has a URI, and is read from it`(name: String, uri: String) throws {
+    func `every node name round-trips through its certificate URI`(name: String, uri: String) throws {
         let certified = CertifiedName.node(try NodeName(name))
         #expect(certified.uri == uri)
         #expect(try CertifiedName(uri: uri) == certified)
         #expect(certified.name == name)
     }
 
-    @Test func `clients and nodes of one name are not the same`() throws {
+    @Test func `a client and a node with the same name are different certified names`() throws {
         #expect(try CertifiedName("client/n1") == .client(ClientName("n1")))
         #expect(try CertifiedName("client/n1") != CertifiedName("node/n1"))
     }
 
-    @Test func `what other tools leave unencoded is read, in either case`() throws {
+    @Test func `a URI with unescaped characters or lowercase escapes is accepted`() throws {
         #expect(try CertifiedName(uri: "flotilla:client/a:b%c3%a4") == .client(ClientName("a:bä")))
     }
 
-    @Test func `URIs of others are none of ours`() throws {
+    @Test func `a URI with a different scheme is ignored`() throws {
         for uri in ["spiffe://cluster.local/ns/a/sa/b", "https://example.org", "", "flotilla"] {
             #expect(try CertifiedName(uri: uri) == nil)
         }
@@ -36,7 +36,7 @@ import Testing
         ("node/a%0Ab", "control character"), ("node/%", "not percent-encoded"), ("node/%2", "not percent-encoded"),
         ("node/%zz", "not percent-encoded"), ("node/%FF", "not percent-encoded"),
     ])
-    func `what can be no name is refused`(text: String, reason: String) {
+    func `a URI with an invalid name is rejected with the reason`(text: String, reason: String) {
         #expect {
             _ = try CertifiedName(uri: "flotilla:" + text)
         } throws: { error in
@@ -44,7 +44,7 @@ import Testing
         }
     }
 
-    @Test func `whoever says a node's name has that node's certificate, and a client may have any`() throws {
+    @Test func `a handshake as a node needs that node's certificate, but a client can use any`() throws {
         let node = Hello.Node(
             id: NodeID(high: 1, low: 2), name: try NodeName("n1"), incarnation: Incarnation(1),
             address: NodeAddress(host: "h", port: 1))

@@ -2,7 +2,8 @@ import CFlotilla
 import FlotillaWire
 import Testing
 
-/// Both ways to compute CRC32C, compared with the values in RFC 3720, appendix B.4, and with each other.
+/// Compares the table-driven and the hardware CRC32C implementation with the values in RFC 3720, appendix B.4, and with
+/// each other.
 struct ChecksumTests {
     private typealias Form = (UInt32, UnsafeRawPointer?, Int) -> UInt32
 
@@ -27,19 +28,19 @@ struct ChecksumTests {
         return (0..<count).map { _ in UInt8.random(in: 0...255, using: &generator) }
     }
 
-    @Test("The table form gives the published values")
+    @Test("The table-driven implementation gives the published checksums")
     func table() {
         for (bytes, checksum) in Self.published { #expect(flotilla_crc32c_table(0, bytes, bytes.count) == checksum) }
     }
 
-    /// The library chooses the hardware form on every processor that has the instruction.
-    @Test("The form that the library chooses gives the published values")
+    /// The library selects the hardware implementation on every processor that has a CRC32C instruction.
+    @Test("The default implementation gives the published checksums")
     func chosen() {
         for (bytes, checksum) in Self.published { #expect(Checksum.crc32c(bytes) == checksum) }
         #expect(Checksum.crc32c(UnsafeRawBufferPointer(start: nil, count: 0), continuing: 7) == 7)
     }
 
-    @Test("The chosen form agrees with the table form on every length and every offset")
+    @Test("The default and the table-driven implementation agree for all lengths and alignments")
     func agreement() {
         let bytes = random(320)
         bytes.withUnsafeBytes { bytes in
@@ -55,14 +56,14 @@ struct ChecksumTests {
     }
 
     @Test(
-        "The chosen form agrees with the table form on input that is summed in lanes",
+        "The default and the table-driven implementation agree for inputs of several kilobytes",
         arguments: [3_071, 3_072, 3_073, 6_143, 6_144, 100_003])
     func lanes(count: Int) {
         let bytes = random(count)
         #expect(flotilla_crc32c(7, bytes, count) == flotilla_crc32c_table(7, bytes, count))
     }
 
-    @Test("A checksum can be computed in two parts, wherever they meet")
+    @Test("A checksum can be computed incrementally, split at any position")
     func continuing() {
         let bytes = random(64)
         let whole = Checksum.crc32c(bytes)

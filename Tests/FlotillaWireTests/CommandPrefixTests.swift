@@ -26,7 +26,7 @@ struct CommandPrefixTests {
         return try? CommandPrefix(from: &reader)
     }
 
-    @Test("Every prefix is read back, and its length is known without reading it")
+    @Test("Every command prefix round-trips, and its length can be computed without decoding it")
     func roundTrip() {
         for prefix in Self.all {
             let bytes = encoded(prefix)
@@ -39,7 +39,7 @@ struct CommandPrefixTests {
         }
     }
 
-    @Test("The plain prefix is the reply mode and three zeros")
+    @Test("A prefix without optional parts is the reply mode followed by three zero bytes")
     func layout() {
         #expect(encoded(CommandPrefix()) == [1, 0, 0, 0])
         #expect(encoded(CommandPrefix(replyMode: .none)) == [0, 0, 0, 0])
@@ -48,7 +48,7 @@ struct CommandPrefixTests {
                 == [4, 3, 0, 0] + [1, 2, 3, 4, 5].flatMap { [$0, 0, 0, 0, 0, 0, 0, 0] })
     }
 
-    @Test("The length of a prefix is known exactly if the prefix can be decoded")
+    @Test("The length function accepts exactly the prefixes that can be decoded")
     func agreement() {
         for mode in UInt8.min...UInt8.max {
             for parts in UInt8.min...UInt8.max {

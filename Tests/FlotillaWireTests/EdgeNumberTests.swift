@@ -2,12 +2,13 @@ import FlotillaWire
 import NIOCore
 import Testing
 
-/// Every number of every message, at the edges of its range.
+/// Tests decoding with every numeric field of every message set to extreme values.
 struct EdgeNumberTests {
     private static let longEdges: [UInt64] = [0, 1, 1 << 62, 1 << 63, .max]
     private static let shortEdges: [UInt32] = [0, 1, 1 << 30, 1 << 31, .max]
 
-    /// The numbers in a value that only ever rise by one. Code that gets them may add to them without a check.
+    /// Returns the counters in a value, such as indexes and terms. Receivers add to these counters without checking for
+    /// overflow.
     private func risingNumbers(in value: Any, _ label: String? = nil) -> [UInt64] {
         switch value {
         case let index as LogIndex: [index.rawValue]
@@ -19,7 +20,7 @@ struct EdgeNumberTests {
         }
     }
 
-    @Test("A number that only rises is refused if adding to it could overflow", arguments: Sample.all)
+    @Test("A counter is rejected if adding to it could overflow", arguments: Sample.all)
     func edges(sample: Sample) throws {
         let frame = sample.frame
         let type = try #require(FrameType(rawValue: frame.getInteger(at: 4) ?? 0))
@@ -30,7 +31,7 @@ struct EdgeNumberTests {
             for edge in Self.shortEdges {
                 var changed = body
                 changed.setInteger(edge, at: changed.readerIndex + place, endianness: .little)
-                // Reading may fail, but must not trap: that would end the process.
+                // Decoding may throw, but must not trap.
                 _ = try? Message.decode(type, body: changed)
             }
         }
@@ -45,7 +46,7 @@ struct EdgeNumberTests {
         }
     }
 
-    @Test("Start counts, batches and file offsets have the same limit as indexes")
+    @Test("Incarnations, batch numbers and file offsets have the same limit as log indexes")
     func limits() throws {
         func isRead(_ message: Message) -> Bool { (try? Message.decode(frame: message.frame())) == message }
         func hello(starts: UInt64, batch: UInt64) -> Message {

@@ -23,7 +23,7 @@ struct EntryHeaderTests {
         try bytes.withUnsafeBytes { bytes in try EntryHeader.verify(bytes) }
     }
 
-    @Test("Every field stands where the format says")
+    @Test("Every field of an entry header is at its documented offset")
     func layout() {
         let fields: [UInt8] =
             [1, 0, 0, 0, 8, 0, 0, 0, 8, 7, 6, 5, 4, 3, 2, 1]
@@ -34,7 +34,7 @@ struct EntryHeaderTests {
         #expect(Self.header.entryLength == 48)
     }
 
-    @Test func `the mark of a checked command is in the bytes that earlier releases ignore`() throws {
+    @Test func `the validation mark of a command uses header bytes that earlier releases ignore`() throws {
         var header = Self.header
         header.mark = EntryHeader.mark(checkedAt: 0x0201)
         var bytes = encoded
@@ -44,7 +44,7 @@ struct EntryHeaderTests {
         #expect([0, 65_534, 65_535, UInt32.max].allSatisfy { EntryHeader.mark(checkedAt: MachineVersion($0)) != 0 })
     }
 
-    @Test("A whole entry is read back, also from an odd address and with more behind it")
+    @Test("An entry round-trips, also from an unaligned address and with trailing bytes")
     func roundTrip() throws {
         #expect(try verify(encoded) == Self.header)
         #expect(try verify(encoded + [1, 2, 3]) == Self.header)
@@ -55,7 +55,7 @@ struct EntryHeaderTests {
         #expect(read == Self.header)
     }
 
-    @Test("An entry that is cut short anywhere is truncated")
+    @Test("An entry that is cut at any length is reported as truncated")
     func truncation() {
         let bytes = encoded
         for length in 0..<bytes.count {
@@ -65,7 +65,7 @@ struct EntryHeaderTests {
         #expect((try? load(Array(bytes.prefix(EntryHeader.byteCount)))) == Self.header)
     }
 
-    @Test("Damage to any single bit is found, and said to be of the header or of the body")
+    @Test("Every single-bit error is detected and attributed to the header or the body")
     func bits() {
         let bytes = encoded
         for bit in 0..<(bytes.count * 8) {
@@ -76,7 +76,7 @@ struct EntryHeaderTests {
         }
     }
 
-    @Test("An unknown kind is distinguished from damage", arguments: [0, 11, 255] as [UInt8])
+    @Test("An unknown entry kind is distinguished from corruption", arguments: [0, 11, 255] as [UInt8])
     func unknownKind(kind: UInt8) {
         var bytes = encoded
         bytes[0] = kind
@@ -85,14 +85,14 @@ struct EntryHeaderTests {
         #expect(throws: EntryHeader.Damage.unknownKind(kind)) { try verify(bytes) }
     }
 
-    @Test("Every kind keeps its number")
+    @Test("The raw values of the entry kinds are stable")
     func kinds() {
         #expect(EntryKind.allCases.map(\.rawValue) == Array(1...10))
         #expect(EntryKind.command.rawValue == 1 && EntryKind.noop.rawValue == 2)
         #expect(EntryKind.configuration.rawValue == 3 && EntryKind.endOfLife.rawValue == 10)
     }
 
-    @Test("An entry without a body is whole")
+    @Test("An entry with an empty body is valid")
     func emptyBody() throws {
         let bytes = Array(Sample.entry(.endOfLife, index: 1, ByteBuffer()).readableBytesView)
         #expect(bytes.count == EntryHeader.byteCount)

@@ -3,7 +3,7 @@ import NIOCore
 import Testing
 
 struct ErrorTests {
-    @Test("Codes keep their numbers and have names")
+    @Test("Error codes have stable numbers and unique names")
     func codes() {
         let codes: [FlotillaError.Code] = [
             .invalidArgument, .unsupported, .tooLarge, .notLeader, .noLeader, .transferring, .busy, .unknownServer,
@@ -23,7 +23,7 @@ struct ErrorTests {
         #expect(FlotillaError.Code.ambiguousName.description == "ambiguous_name")
     }
 
-    @Test("A code of a newer version keeps its number", arguments: [0, 1_000, .max] as [UInt16])
+    @Test("An unknown error code round-trips with its number", arguments: [0, 1_000, .max] as [UInt16])
     func unknownCodes(number: UInt16) throws {
         let error = FlotillaError(FlotillaError.Code(rawValue: number), "new")
         var buffer = ByteBuffer()
@@ -33,7 +33,7 @@ struct ErrorTests {
         #expect(error.code.description == "error_\(number)")
     }
 
-    @Test("A message that is too long is cut at a character")
+    @Test("An overlong error message is truncated at a character boundary")
     func longMessages() throws {
         for filling in ["x", "ä", "\u{1F6A2}", "e\u{301}"] {
             var buffer = ByteBuffer()
@@ -46,7 +46,7 @@ struct ErrorTests {
         }
     }
 
-    @Test("Cutting a very long message takes no longer than cutting a short one", .timeLimit(.minutes(1)))
+    @Test("Truncating a very long error message is fast", .timeLimit(.minutes(1)))
     func veryLongMessages() throws {
         for filling in ["x", "e\u{301}"] {
             var buffer = ByteBuffer()
@@ -54,13 +54,13 @@ struct ErrorTests {
             for _ in 0..<100 { FlotillaError(.busy, text).encode(into: &buffer) }
             #expect(buffer.readableBytes <= 100 * (Limits.errorMessageBytes + 16))
         }
-        // A single character that is longer than the limit is left out.
+        // A single grapheme cluster that exceeds the limit is omitted entirely, which leaves an empty string.
         var buffer = ByteBuffer()
         buffer.writeText("e" + String(repeating: "\u{301}", count: 600))
         #expect(buffer == ByteBuffer(bytes: [0, 0]))
     }
 
-    @Test("Errors say code and message")
+    @Test("The description of an error contains its code and its message")
     func descriptions() {
         #expect(FlotillaError(.busy, "later").description == "busy: later")
         #expect(WireError(.limit, "too long").description == "limit: too long")

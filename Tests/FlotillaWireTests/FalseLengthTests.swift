@@ -2,7 +2,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
-/// Lengths and counts that are higher than what follows. They must be refused before any memory is reserved.
+/// Tests lengths and counts that exceed the data that follows. The decoder must reject them before it reserves memory.
 struct FalseLengthTests {
     private func check(
         _ type: FrameType, _ code: WireError.Code, _ write: (inout ByteBuffer) -> Void,
@@ -20,7 +20,7 @@ struct FalseLengthTests {
 
     private let most = UInt32.max
 
-    @Test("Counts of lists")
+    @Test("Excessive list counts are rejected")
     func counts() {
         check(.serverStopped, .limit) { $0.writeLittle(most) }
         check(.serverStopped, .truncated) { $0.writeLittle(UInt32(Limits.clustersPerPage)) }
@@ -58,7 +58,7 @@ struct FalseLengthTests {
         }
     }
 
-    @Test("Counts of commands, results, queries and entries")
+    @Test("Excessive counts of commands, results, queries and entries are rejected")
     func batches() {
         check(.results, .truncated) {
             $0.writeIdentifier(Sample.uid(1))
@@ -80,7 +80,7 @@ struct FalseLengthTests {
         }
     }
 
-    @Test("Lengths of replies, queries, settings and texts")
+    @Test("Excessive lengths of replies, queries, settings and strings are rejected")
     func lengths() {
         check(.answers, .limit) {
             ResultBatch.begin(server: Sample.uid(1), term: 1, into: &$0)
@@ -95,7 +95,8 @@ struct FalseLengthTests {
             $0.writeLittle(UInt64(1))
             $0.writeLittle(most >> 1)
         }
-        // The highest bit of the length says that an entry stands before the query.
+        // The highest bit of the length announces a log index and a term before the query, and is not part of the
+        // length.
         check(.queries, .limit) {
             QueryBatch.begin(target: Sample.uid(1), consistency: .local, into: &$0)
             QueryBatch.setCount(1, from: 0, in: &$0)
@@ -124,7 +125,7 @@ struct FalseLengthTests {
         }
     }
 
-    @Test("Every field of every message may be all ones", arguments: Sample.all)
+    @Test("Decoding never traps if any field of a message has all bits set", arguments: Sample.all)
     func allOnes(sample: Sample) throws {
         let frame = sample.frame
         let type = try #require(FrameType(rawValue: frame.getInteger(at: 4) ?? 0))
@@ -134,13 +135,13 @@ struct FalseLengthTests {
             for place in 0...(body.readableBytes - width) {
                 var changed = Array(body.readableBytesView)
                 for offset in place..<place + width { changed[offset] = 0xff }
-                // Reading may fail, but must not trap: that would end the process.
+                // Decoding may throw, but must not trap.
                 _ = try? Message.decode(type, body: ByteBuffer(bytes: changed))
             }
         }
     }
 
-    @Test("Indexes and terms that arithmetic could overflow are refused")
+    @Test("Indexes and terms that could overflow in arithmetic are rejected")
     func positions() throws {
         func reader(_ number: UInt64) -> WireReader {
             WireReader(ByteBuffer(integer: number, endianness: .little))

@@ -11,7 +11,7 @@ struct FrameHeaderTests {
         try bytes.withUnsafeBytes { bytes in try FrameHeader.load(from: bytes, limit: limit) }
     }
 
-    @Test("Every field stands where the format says")
+    @Test("Every field of a frame header is at its documented offset")
     func layout() throws {
         let header = FrameHeader(type: 33, bodyLength: 88, correlation: 0x0807_0605_0403_0201)
         var stored = [UInt8](repeating: 0xee, count: FrameHeader.byteCount)
@@ -21,7 +21,7 @@ struct FrameHeaderTests {
         #expect(header.frameLength == 104)
     }
 
-    @Test("A header that has not arrived whole is waited for, unless its length is wrong already")
+    @Test("An incomplete header returns nil, but an invalid length throws immediately")
     func partial() throws {
         for count in 0..<16 { #expect(try load(Array(bytes(length: 100).prefix(count)), limit: 100) == nil) }
         for count in 4...16 {
@@ -34,7 +34,7 @@ struct FrameHeaderTests {
         }
     }
 
-    @Test("The shortest and the longest frame are taken, one byte less or more is not")
+    @Test("The minimum and maximum frame lengths are accepted, and lengths beyond them are rejected")
     func limits() throws {
         #expect(try load(bytes(length: 12), limit: 12)?.bodyLength == 0)
         let longest = UInt32(Limits.frameBytes)
@@ -49,7 +49,7 @@ struct FrameHeaderTests {
         }
     }
 
-    @Test("Before hello the limit is a small one, and every hello is within it")
+    @Test("The largest hello and error frames fit the frame limit that applies before the handshake")
     func beforeHello() throws {
         let longest = Sample.name(String(repeating: "x", count: Limits.nameBytes))
         let host = String(repeating: "h", count: Limits.nameBytes)
@@ -68,7 +68,7 @@ struct FrameHeaderTests {
         }
     }
 
-    @Test("Frame types keep their numbers")
+    @Test("The raw values of the frame types are stable")
     func types() {
         #expect(
             FrameType.allCases.map(\.rawValue)

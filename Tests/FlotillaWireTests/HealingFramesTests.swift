@@ -2,7 +2,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
-@Suite("What format levels 2 and 3 add to the wire")
+@Suite("Messages and fields that format levels 2 and 3 add")
 struct HealingFramesTests {
     private let id = ClusterID(high: 1, low: 2)
     private let uid = ServerUID(high: 3, low: 4)
@@ -27,7 +27,7 @@ struct HealingFramesTests {
     }
 
     @Test(arguments: [FormatLevel.original, .healing, .histories])
-    func `histories and sizes are read back after any optional fields`(level: FormatLevel) throws {
+    func `history IDs and sizes round-trip after optional fields`(level: FormatLevel) throws {
         let history = HistoryID(rawValue: 7)
         let member = Member(id: try ServerID("c@n1"), uid: uid, nodeID: node, address: NodeAddress(host: "h", port: 1))
         var members = ClusterConfiguration(members: [member])
@@ -60,7 +60,7 @@ struct HealingFramesTests {
         try check(strays, strays.encodeBody, HealingMessage.decode)
     }
 
-    @Test func `messages and requests are read back, and unknown kinds are skipped`() throws {
+    @Test func `healing messages and requests round-trip, and unknown kinds are skipped`() throws {
         let (name, ballot) = (try ClusterName("c"), Ballot(number: 7, catalogue: id))
         let (row, stamp) = (
             Registration(name: name, cluster: id, claimant: node), CatalogueBatch.Stamp(incarnation: 1, number: 2)
@@ -100,7 +100,7 @@ struct HealingFramesTests {
         )
     }
 
-    @Test func `the longest row fits the limit of earlier releases, and survives their copy of it`() throws {
+    @Test func `the largest roster row fits the size limit, and survives a merge with an old copy`() throws {
         let long = String(repeating: "n", count: Limits.nameBytes)
         var old = Roster.Node(id: node, name: try NodeName(long), address: NodeAddress(host: long, port: 1))
         old.zone = long
@@ -111,12 +111,12 @@ struct HealingFramesTests {
         #expect(Roster([old, row]) == Roster([row]) && Roster([row, old]) == Roster([row]) && row.versions["m5"] == 2)
     }
 
-    @Test func `an upgrade asks no release for a format level that it does not know`() {
+    @Test func `each release maps to the highest format level that it supports`() {
         let levels = (2...6).map { Release(major: 0, minor: $0).formatLevel }
         #expect(levels == [.original, .moves, .healing, .histories, .histories])
     }
 
-    @Test func `no user can name a catalogue`() {
+    @Test func `a user cannot create a cluster name that belongs to a catalogue`() {
         #expect(throws: NameError.self) { try ClusterName(ClusterName(catalogue: id).description) }
     }
 }

@@ -12,7 +12,7 @@ struct HelloTests {
         return try Hello(from: &reader)
     }
 
-    @Test("The first bytes of a body spell the protocol's name")
+    @Test("A hello message starts with the magic bytes FLTL")
     func magic() {
         var buffer = ByteBuffer()
         Hello(role: .client(7)).encode(into: &buffer)
@@ -20,7 +20,7 @@ struct HelloTests {
         #expect { try decode { $0[0] = 0x47 } } throws: { ($0 as? WireError)?.code == .malformed }
     }
 
-    @Test("Another major version is refused as such, another minor one and unknown features are not")
+    @Test("A different major version is rejected, but other minor versions and features are accepted")
     func versions() throws {
         for major in [0, 2, 0xff] as [UInt8] {
             #expect { try decode { $0[4] = major } } throws: { ($0 as? WireError)?.code == .version }
@@ -30,7 +30,7 @@ struct HelloTests {
         #expect(FormatVersion.wire.description == "1.0")
     }
 
-    @Test("Unknown roles and lanes are refused")
+    @Test("A hello message with an unknown role or connection kind is rejected")
     func roles() {
         for role in [0, 4, 0xff] as [UInt8] {
             #expect { try decode { $0[16] = role } } throws: { ($0 as? WireError)?.code == .malformed }

@@ -1,4 +1,4 @@
-/// Reads hexadecimal digits, with any white space between them; `nil` for any other text.
+/// Parses pairs of hexadecimal digits into bytes, ignoring whitespace. Returns `nil` for any other text.
 func bytes(inHexadecimal text: some StringProtocol) -> [UInt8]? {
     let digits = String(text.filter { !$0.isWhitespace })
     var bytes: [UInt8] = []

@@ -5,7 +5,7 @@ import Testing
 struct IdentifierTests {
     private let identity = NodeID(high: 0x0123_4567_89ab_cdef, low: 0x0000_0000_0000_00ff)
 
-    @Test("An identity is written as 32 hexadecimal digits and read back")
+    @Test("An ID is formatted as 32 hexadecimal digits and can be parsed again")
     func text() {
         #expect(identity.description == "0123456789abcdef00000000000000ff")
         #expect(NodeID("0123456789abcdef00000000000000ff") == identity)
@@ -15,7 +15,7 @@ struct IdentifierTests {
     }
 
     @Test(
-        "Anything else is no identity",
+        "A string that is not 32 hexadecimal digits is not a valid ID",
         arguments: [
             "", "0", String(repeating: "0", count: 31), String(repeating: "0", count: 33),
             "+123456789abcdef00000000000000ff", "0123456789abcdef-0000000000000ff", "0x23456789abcdef00000000000000ff",
@@ -24,7 +24,7 @@ struct IdentifierTests {
         ])
     func badText(text: String) { #expect(NodeID(text) == nil) }
 
-    @Test("Identities are ordered as 128-bit numbers")
+    @Test("IDs are ordered as 128-bit numbers")
     func order() {
         let ordered = [
             ServerUID(high: 0, low: 1), ServerUID(high: 0, low: .max), ServerUID(high: 1, low: 0),
@@ -33,7 +33,7 @@ struct IdentifierTests {
         #expect(ordered.reversed().sorted() == ordered)
     }
 
-    @Test("Drawn identities differ")
+    @Test("Randomly generated IDs are unique")
     func random() {
         var generator = SeededGenerator(seed: 1)
         let drawn = (0..<1_000).map { _ in ClusterID.random(using: &generator) }
@@ -41,7 +41,7 @@ struct IdentifierTests {
         #expect(!drawn.contains(.none))
     }
 
-    @Test("On the wire the upper half comes first, each half little-endian; zeros stand for none")
+    @Test("An ID is encoded as two little-endian halves, upper half first, and nil as zeros")
     func wire() throws {
         var buffer = ByteBuffer()
         buffer.writeIdentifier(identity)

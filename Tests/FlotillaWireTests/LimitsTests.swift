@@ -2,6 +2,6 @@ import FlotillaWire
 import Testing
 
 struct LimitsTests {
-    @Test("The limits fit together")
+    @Test("The protocol limits are consistent with each other")
     func relations() { Limits.check() }
 }

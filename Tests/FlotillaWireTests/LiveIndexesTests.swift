@@ -11,7 +11,7 @@ import Testing
         return result
     }
 
-    @Test func `they are sorted and have no duplicates`() {
+    @Test func `LiveIndexes sorts its indexes and removes duplicates`() {
         let live = indexes([9, 3, 9, 1, 3, 7])
         #expect(live.ascending.map(\.rawValue) == [1, 3, 7, 9])
         #expect(live.contains(7) && !live.contains(8) && !live.contains(10))
@@ -22,7 +22,7 @@ import Testing
     }
 
     @Test(arguments: [1, 2, 65_535, 65_536, 65_537, 200_000])
-    func `encoded indexes are read back`(count: Int) throws {
+    func `live indexes round-trip through their encoded chunks`(count: Int) throws {
         var generator = SeededGenerator(seed: UInt64(count))
         var index: UInt64 = 0
         let live = indexes(
@@ -34,7 +34,7 @@ import Testing
         #expect(try decoded(live.encodedPieces()) == live)
     }
 
-    @Test func `chunks that are out of order, incomplete or false are refused`() throws {
+    @Test func `reordered, truncated or malformed chunks of live indexes are rejected`() throws {
         let pieces = indexes((1...70_000).map { UInt64($0) }).encodedPieces()
         #expect(throws: WireError.self) { try decoded(pieces.reversed()) }
         #expect(throws: WireError.self) { try decoded([pieces[0], pieces[0]]) }

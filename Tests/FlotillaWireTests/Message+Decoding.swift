@@ -2,7 +2,7 @@ import FlotillaWire
 import NIOCore
 
 extension Message {
-    /// Reads a whole frame; `nil` if it is incomplete or its type is unknown.
+    /// Decodes a whole frame. Returns `nil` if the frame is incomplete or has an unknown type.
     static func decode(frame: ByteBuffer) throws -> Message? {
         let header = try frame.withUnsafeReadableBytes { try FrameHeader.load(from: $0, limit: Limits.frameBytes) }
         guard let header, let type = FrameType(rawValue: header.type),
@@ -51,8 +51,8 @@ extension Message {
         return (server, term, results)
     }
 
-    /// The library has no decoder for commands, since a leader copies them directly into its log. This one is for
-    /// tests.
+    /// Decodes a `commands` frame for the tests. The library has no such decoder, because a leader copies commands
+    /// directly into its log.
     private static func commands(_ body: ByteBuffer) throws(WireError) -> Message {
         var reader = WireReader(body)
         let target: ServerUID = try reader.identifier()

@@ -1,7 +1,7 @@
 import FlotillaWire
 import NIOCore
 
-/// Any message of the protocol, so that one test can cover all of them.
+/// An enumeration of all protocol messages, so that one test can cover every message type.
 enum Message: Equatable {
     case hello(Hello)
     case welcome(Hello)
@@ -20,18 +20,18 @@ enum Message: Equatable {
     struct Item: Equatable {
         var correlation: UInt64
         var body: ByteBuffer
-        /// For a query: the entry that must be applied first.
+        /// For a query, the log entry that the member must apply before it responds.
         var after: AppliedEntry?
     }
 
-    /// A result or an answer.
+    /// The reply to a command, or the result of a query.
     struct Result: Equatable {
         var correlation: UInt64
         var index: LogIndex
         var reply: ByteBuffer
     }
 
-    /// The whole frame.
+    /// Encodes the message as a complete frame, including the header.
     func frame(correlation: UInt64 = 0) -> ByteBuffer {
         var buffer = ByteBuffer()
         func write(_ type: FrameType, _ body: (inout ByteBuffer) -> Void) {

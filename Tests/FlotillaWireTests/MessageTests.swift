@@ -13,7 +13,7 @@ struct MessageTests {
         return (type, try #require(frame.getSlice(at: FrameHeader.byteCount, length: header.bodyLength)))
     }
 
-    @Test("Every message is read back as it was written", arguments: Sample.all)
+    @Test("Every message round-trips through its encoding", arguments: Sample.all)
     func roundTrip(sample: Sample) throws {
         #expect(try Message.decode(frame: sample.frame) == sample.message)
     }
@@ -25,10 +25,10 @@ struct MessageTests {
         #expect(Set(Sample.all.map(\.name)).count == Sample.all.count)
     }
 
-    @Test("A body that is cut short anywhere is refused", arguments: Sample.all)
+    @Test("A truncated message body is rejected unless it matches an older release's format", arguments: Sample.all)
     func truncation(sample: Sample) throws {
         let (type, body) = try body(of: sample)
-        // A message does not check its entries, except that there are enough bytes for their headers.
+        // The decoder does not validate log entries, except that it requires enough bytes for their headers.
         var required = body.readableBytes
         if case .consensus(_, _, let entries) = sample.message { required -= entries.readableBytes }
         let older = sample.older
@@ -47,7 +47,7 @@ struct MessageTests {
         }
     }
 
-    @Test("A frame that has not arrived whole is not read", arguments: Sample.all)
+    @Test("An incomplete frame is not decoded", arguments: Sample.all)
     func incompleteFrames(sample: Sample) throws {
         let frame = sample.frame
         for length in 0..<frame.readableBytes {
@@ -56,7 +56,7 @@ struct MessageTests {
         }
     }
 
-    @Test("What a newer minor version adds at the end is skipped", arguments: Sample.all.filter(\.isWhole))
+    @Test("Trailing fields from a newer minor version are ignored", arguments: Sample.all.filter(\.isWhole))
     func trailingBytes(sample: Sample) throws {
         if case .consensus(.appendEntries, _, _) = sample.message { return }
         var (type, body) = try body(of: sample)
@@ -64,7 +64,7 @@ struct MessageTests {
         #expect(try Message.decode(type, body: body) == sample.message)
     }
 
-    @Test("Decoders return nil for frame types of another kind", arguments: FrameType.allCases)
+    @Test("Each decoder returns nil for frame types that it does not handle", arguments: FrameType.allCases)
     func wrongDecoder(type: FrameType) throws {
         let empty = ByteBuffer()
         let isConsensus = type.isConsensus
@@ -76,7 +76,7 @@ struct MessageTests {
         if type.rawValue < 80, type != .error { #expect(try ClientResponse.decode(type, body: empty) == nil) }
     }
 
-    @Test("A frame is written behind what the buffer already holds, in steps or at once")
+    @Test("Frames are appended after a buffer's existing contents, in one call or in steps")
     func framesInSequence() throws {
         var buffer = ByteBuffer(string: "before")
         let start = buffer.beginFrame(.appendEntries, correlation: 9)

@@ -2,7 +2,8 @@ import FlotillaWire
 import NIOCore
 import Testing
 
-/// Messages with random changes. Each must be refused, or read as something that can be written and read again.
+/// Tests decoding of randomly mutated messages. Each message must either be rejected, or decode to a value that
+/// round-trips.
 struct MutationTests {
     private static let bodies: [(type: FrameType, bytes: [UInt8])] = Sample.all.compactMap { sample in
         let frame = sample.frame
@@ -28,7 +29,7 @@ struct MutationTests {
         }
     }
 
-    @Test("Mutated messages are read or refused", arguments: 0..<8 as Range<UInt64>)
+    @Test("A mutated message is either rejected or round-trips", arguments: 0..<8 as Range<UInt64>)
     func mutations(seed: UInt64) throws {
         var generator = SeededGenerator(seed: seed)
         var read = 0
@@ -41,11 +42,11 @@ struct MutationTests {
             let again = try Message.decode(frame: message.frame())
             if again != message { Issue.record("\(type) \(bytes) is read as \(message), then as \(again as Any)") }
         }
-        // If almost nothing could be read, the test would not test much.
+        // Require that many mutated messages were decoded, because otherwise the round trip above would rarely run.
         #expect(read > 1_000)
     }
 
-    @Test("Mutated frame headers are read within the limit or refused")
+    @Test("A mutated frame header is either rejected or has a length within the limit")
     func headers() {
         var generator = SeededGenerator(seed: 77)
         for _ in 0..<20_000 {
@@ -58,7 +59,7 @@ struct MutationTests {
         }
     }
 
-    @Test("Mutated entries are damaged or the same")
+    @Test("A mutated log entry passes verification only if its bytes are unchanged")
     func entries() {
         var generator = SeededGenerator(seed: 78)
         let entry = Array(Sample.entry(.command, index: 17, Sample.command(Sample.put)).readableBytesView)

@@ -14,7 +14,7 @@ struct NameTests {
         (String(repeating: "ä", count: 128), "256 bytes"),
     ]
 
-    @Test("Good names are taken as they are", arguments: good)
+    @Test("Valid names are accepted unchanged", arguments: good)
     func goodNames(text: String) throws {
         #expect(try NodeName(text).description == text)
         #expect(try ClusterName(text).description == text)
@@ -22,7 +22,7 @@ struct NameTests {
         #expect(try ServerID(cluster: ClusterName(text), node: NodeName("n1")).name == text)
     }
 
-    @Test("Bad names are refused with the rule that they break", arguments: bad)
+    @Test("An invalid name is rejected with the rule that it violates", arguments: bad)
     func badNames(text: String, reason: String) throws {
         func refuses(_ kind: String, _ make: () throws -> Void) {
             #expect {
@@ -39,7 +39,7 @@ struct NameTests {
         refuses("server name") { _ = try ServerID(name: text, node: node) }
     }
 
-    @Test("Bad names are refused on the wire too", arguments: bad)
+    @Test("An invalid name is also rejected when it is decoded", arguments: bad)
     func badNamesOnTheWire(text: String, reason: String) {
         var buffer = ByteBuffer()
         buffer.writeText(text, limit: 1_000)
@@ -59,7 +59,7 @@ struct NameTests {
     }
 
     @Test(
-        "A text that is not UTF-8 is refused",
+        "A string with invalid UTF-8 is rejected",
         arguments: [[0xff], [0xc3], [0xc0, 0x80], [0xed, 0xa0, 0x80]] as [[UInt8]])
     func notUTF8(bytes: [UInt8]) {
         var buffer = ByteBuffer()
@@ -69,7 +69,7 @@ struct NameTests {
         #expect { try reader.string() } throws: { ($0 as? WireError)?.code == .malformed }
     }
 
-    @Test("A server is written name@node")
+    @Test("A member's name is formatted and parsed as name@node")
     func servers() throws {
         let server = try ServerID("kv@n2")
         #expect(server == ServerID(cluster: try ClusterName("kv"), node: try NodeName("n2")))
@@ -77,7 +77,8 @@ struct NameTests {
         for text in ["kv", "kv@", "@n2", "kv@n2@n3", "", "@", "k/v@n2", "kv@n=2"] {
             #expect(throws: NameError.self) { try ServerID(text) }
         }
-        // Each of these scalars forms one character with the `@`.
+        // Each of these scalars combines with the adjacent `@` into one grapheme cluster, and the parser must still
+        // split there.
         #expect(try ServerID("kv\u{600}@n2").name == "kv\u{600}")
         #expect(try ServerID("kv@\u{301}n2").node == NodeName("\u{301}n2"))
         let ordered = try ["a@n1", "a@n2", "b@n1"].map { try ServerID($0) }
@@ -97,7 +98,7 @@ struct NameTests {
     }
 
     @Test(
-        "Anything else is no address",
+        "A string that is not of the form host:port is not a valid address",
         arguments: [
             "", ":", "host", "host:", ":80", "[]:80", "host:65536", "host:-1", "host:+80", "host:80 ", "host:x",
         ])

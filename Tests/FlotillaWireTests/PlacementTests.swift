@@ -8,7 +8,7 @@ struct PlacementTests {
         Dictionary(uniqueKeysWithValues: zip(nodes, ["a", "a", "b", "b", "c", "c"]))
     }
 
-    @Test func `all who place a cluster choose the same nodes, and clusters are spread evenly`() {
+    @Test func `independent placements choose the same nodes, and spread clusters evenly`() {
         var (one, other) = (Placement(on: nodes, zones: [:]), Placement(on: nodes.reversed(), zones: [:]))
         let placed = names.map { one.place($0, size: 3) }
         #expect(placed == names.map { other.place($0, size: 3) })
@@ -20,7 +20,7 @@ struct PlacementTests {
         for name in names.prefix(50) { #expect(Set(placement.place(name, size: 3).map { zones[$0] }).count == 3) }
     }
 
-    @Test func `nodes that are down come last, even if their zone is free`() {
+    @Test func `nodes that are down are chosen last, even if their zone has no member yet`() {
         var placement = Placement(on: nodes, down: Set(nodes[4...]), zones: zones)
         let placed = placement.place(names[0], size: 9)
         #expect(placed.count == 6 && Set(placed[4...]) == Set(nodes[4...]))
@@ -34,13 +34,13 @@ struct PlacementTests {
         #expect(placement.place(names[0], besides: nodes) == nil)
     }
 
-    @Test func `with counts, the emptiest nodes are filled first`() {
+    @Test func `with member counts, the nodes with the fewest members are chosen first`() {
         var placement = Placement(on: nodes, zones: [:], counts: [nodes[0]: 10])
         for name in names.prefix(50) { _ = placement.place(name, size: 1) }
         #expect(nodes.map { placement.counts?[$0] } == [10, 10, 10, 10, 10, 10])
     }
 
-    @Test func `with the host as their zone, no cluster has two members on a host, also after a move`() throws {
+    @Test func `with one zone per host, a cluster never has two members on a host, even after a move`() throws {
         let nodes = try (0..<12).map { try NodeName("host\($0 / 4)-\($0 % 4)") }
         let hosts = Dictionary(uniqueKeysWithValues: nodes.map { ($0, String($0.description.prefix(5))) })
         var placement = Placement(on: nodes, zones: hosts, counts: [:])

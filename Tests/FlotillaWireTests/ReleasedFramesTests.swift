@@ -3,13 +3,13 @@ import Foundation
 import NIOCore
 import Testing
 
-/// This version understands nodes and clients of an earlier release, and they understand it.
+/// Tests wire compatibility with earlier releases, in both directions, using frames that those releases encoded.
 struct ReleasedFramesTests {
     private static let folder = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
         .appendingPathComponent("Released")
 
     @Test(
-        "A released version's frames are read as they were meant, and written the same",
+        "Frames from a released version decode correctly and are encoded identically",
         arguments: ["cce3636", "4a5ec97", "0712b7e", "710bbee"])
     func frames(release: String) throws {
         let file = Self.folder.appendingPathComponent("\(release)/frames.txt")

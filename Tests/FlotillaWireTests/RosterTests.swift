@@ -7,7 +7,8 @@ struct RosterTests {
         Sample.changed(Sample.row(1)) { ($0.mark, $0.markCount) = (mark, count) }
     }
 
-    /// A copy of a row. What a node says about itself follows from its start.
+    /// Returns a random copy of a roster row. The address, zone and offered level depend only on the incarnation, as
+    /// for a real node.
     private func randomRow(_ generator: inout SeededGenerator) -> Roster.Node {
         var row = Sample.row(generator.pick([1, 2, 3]))
         let start: UInt64 = generator.pick([0, 1, 2, 3])
@@ -20,7 +21,7 @@ struct RosterTests {
         return row
     }
 
-    @Test func `copies merge to the same roster in any order, and a repeat changes nothing`() {
+    @Test func `merging roster rows is commutative and idempotent`() {
         var generator = SeededGenerator(seed: 5)
         for _ in 0..<300 {
             let rows = (0..<8).map { _ in randomRow(&generator) }
@@ -33,13 +34,13 @@ struct RosterTests {
         }
     }
 
-    @Test func `the higher count wins, then the later mark, and forgotten is final`() {
+    @Test func `the node mark with the higher count wins, then the higher mark, and forgotten is final`() {
         #expect(Roster([row(.replaced, 1), row(.active, 2)]).nodes.map(\.mark) == [.active])
         #expect(Roster([row(.empty, 2), row(.leaving, 2)]).nodes.map(\.mark) == [.empty])
         #expect(Roster([row(.forgotten, 0), row(.active, 9)]).nodes.map(\.mark) == [.forgotten])
     }
 
-    @Test func `a full roster takes changes, but no new rows`() {
+    @Test func `a full roster accepts changes to existing rows, but no new rows`() {
         var roster = Roster(
             (1...UInt64(Limits.rosterNodes)).map { number in
                 Sample.changed(Sample.row(1)) { $0.id = NodeID(high: 1, low: number) }
@@ -49,7 +50,7 @@ struct RosterTests {
         #expect(roster.merge(used) == used)
     }
 
-    @Test func `a row with the longest name, host and zone can be read`() throws {
+    @Test func `a roster row with the longest name, host and zone round-trips`() throws {
         var row = Sample.row(1)
         row.name = try NodeName(String(repeating: "n", count: Limits.nameBytes))
         row.address = NodeAddress(host: String(repeating: "h", count: Limits.nameBytes), port: 1)

@@ -2,7 +2,8 @@ import FlotillaWire
 import NIOCore
 
 extension Sample {
-    /// The messages between a client and a node, from hello to the first result, in this order.
+    /// The messages of an example exchange between a client and a node, in order from `hello` to the first command
+    /// results.
     static let session: [Sample] = [
         Sample("hello-client", "the first frame of a client", .hello(Hello(role: .client(0x0102_0304_0506_0708)))),
         Sample("welcome-server", "the answer of node n1", .welcome(Hello(role: .server(node(1))))),

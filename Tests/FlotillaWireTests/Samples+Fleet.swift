@@ -2,7 +2,7 @@ import FlotillaWire
 import NIOCore
 
 extension Sample {
-    /// The frames and fields about the roster, names, moves and format levels.
+    /// Sample messages about the fleet's list of nodes, cluster names, member moves and format levels.
     static let fleet = fleetBetweenNodes + fleetRequests + fleetResponses
 
     private static let fleetBetweenNodes: [Sample] = [

@@ -2,12 +2,12 @@ import FlotillaWire
 import NIOCore
 import Testing
 
-/// One message of every kind, with and without its optional parts. They are also the golden vectors, so existing ones
-/// must not be changed. Add new ones beside them.
+/// A sample protocol message. The samples cover every kind of message, with and without its optional parts. They also
+/// define the golden test vectors, so never change an existing sample, and add new samples instead.
 struct Sample: Sendable, CustomTestStringConvertible {
-    /// The name of the vector's file.
+    /// The name of the sample's golden vector file, without the extension.
     let name: String
-    /// What the message is, for the first line of the file.
+    /// A description of the message, which becomes the first line of its golden vector file.
     let comment: String
     let correlation: UInt64
     let message: Message
@@ -84,7 +84,8 @@ struct Sample: Sendable, CustomTestStringConvertible {
         }
     }
 
-    /// Whether it has all fields that this version knows, so that anything after them belongs to a newer one.
+    /// Whether the message has all fields that this version knows, so that any trailing bytes must come from a newer
+    /// version.
     var isWhole: Bool {
         switch message {
         case .peer(.ping(let ping)), .peer(.pong(let ping)): ping.freeCapacity != FreeCapacity()
@@ -111,7 +112,7 @@ struct Sample: Sendable, CustomTestStringConvertible {
     static let cluster = ClusterID(high: 0xc0c1_c2c3_c4c5_c6c7, low: 0xc8c9_cacb_cccd_cecf)
     static let clusterName = clusterName("kv")
 
-    /// The name must be valid. `NameTests` covers invalid ones.
+    /// Creates a node name, and traps if `text` is invalid. `NameTests` covers invalid names.
     static func name(_ text: String) -> NodeName {
         guard let name = try? NodeName(text) else { preconditionFailure("'\(text)' is no name") }
         return name
@@ -155,8 +156,8 @@ struct Sample: Sendable, CustomTestStringConvertible {
         return buffer
     }
 
-    /// A put of `greeting` in the encoding of the key-value machine.
+    /// An encoded key-value command that puts the value `hello` under the key `greeting`.
     static let put: [UInt8] = [1, 8, 0, 0, 0] + Array("greeting".utf8) + [5, 0, 0, 0] + Array("hello".utf8)
-    /// A removal of `farewell` in the same encoding.
+    /// An encoded key-value command that deletes the key `farewell`.
     static let delete: [UInt8] = [3, 8, 0, 0, 0] + Array("farewell".utf8)
 }

@@ -1,11 +1,11 @@
-/// A fixed sequence of random numbers, so that a failure can be repeated.
+/// A seeded random number generator, which makes failures reproducible.
 struct SeededGenerator: RandomNumberGenerator {
     private var state: UInt64
 
     init(seed: UInt64) { state = seed }
 
     mutating func next() -> UInt64 {
-        // SplitMix64.
+        // This is the SplitMix64 algorithm.
         state &+= 0x9e37_79b9_7f4a_7c15
         var word = state
         word = (word ^ (word >> 30)) &* 0xbf58_476d_1ce4_e5b9
@@ -13,7 +13,7 @@ struct SeededGenerator: RandomNumberGenerator {
         return word ^ (word >> 31)
     }
 
-    /// A random element. There must be at least one.
+    /// Returns a random element of `elements`, which must not be empty.
     mutating func pick<Element>(_ elements: [Element]) -> Element {
         elements[Int.random(in: elements.indices, using: &self)]
     }

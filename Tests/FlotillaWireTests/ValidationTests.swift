@@ -2,7 +2,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
-/// Complete fields with impossible values.
+/// Tests that the decoder rejects messages whose fields are complete but have invalid values.
 struct ValidationTests {
     private func refuses(_ message: Message, sourceLocation: SourceLocation = #_sourceLocation) {
         #expect(sourceLocation: sourceLocation) {
@@ -18,7 +18,7 @@ struct ValidationTests {
                     configuration: ClusterConfiguration(members: members))))
     }
 
-    @Test("A configuration has members, each once, and not too many")
+    @Test("A configuration with no members, duplicate members or too many members is rejected")
     func configurations() throws {
         refuses(located([]))
         refuses(located([Sample.member(1), Sample.member(1)]))
@@ -33,15 +33,15 @@ struct ValidationTests {
         #expect(try Message.decode(frame: largest.frame()) == largest)
     }
 
-    @Test("A member has a role that is known")
+    @Test("A member with an unknown role is rejected")
     func roles() throws {
         var frame = located([Sample.member(1)]).frame()
-        // The role is the byte before the last eight.
+        // The role byte precedes the 8-byte promotion target at the end of the frame.
         frame.setInteger(UInt8(3), at: frame.writerIndex - 9)
         #expect(throws: WireError.self) { try Message.decode(frame: frame) }
     }
 
-    @Test("A list of members has a log position for each")
+    @Test("A member list is rejected unless it has log positions for every member")
     func memberLists() {
         for (matched, next) in [([1, 2], [2, 2, 2]), ([1, 2, 1], [2, 2])] as [([LogIndex], [LogIndex])] {
             refuses(
@@ -53,7 +53,7 @@ struct ValidationTests {
         }
     }
 
-    @Test("Unknown truth values, kinds, outcomes and consistencies are refused")
+    @Test("Invalid Booleans, vote kinds, append outcomes and consistency levels are rejected")
     func enumerations() throws {
         func refuses(_ name: String, at place: Int, _ value: UInt8) throws {
             let sample = try #require(Sample.all.first { $0.name == name })

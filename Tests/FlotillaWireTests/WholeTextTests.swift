@@ -3,7 +3,7 @@ import NIOCore
 import Testing
 
 @Suite struct WholeTextTests {
-    @Test(arguments: [0, 255, 256, 70_000]) func `a text of any length is read back whole`(count: Int) throws {
+    @Test(arguments: [0, 255, 256, 70_000]) func `writeWholeText does not truncate`(count: Int) throws {
         let text = String(repeating: "ü", count: count)
         var buffer = ByteBuffer()
         buffer.writeWholeText(text)
@@ -14,7 +14,7 @@ import Testing
     }
 
     @Test(arguments: [[5, 0, 0, 0, 65], [1, 0, 0, 0, 255], [255, 255, 255, 255]] as [[UInt8]])
-    func `bytes that are cut off or no UTF-8 are refused`(bytes: [UInt8]) {
+    func `wholeText rejects truncated input and invalid UTF-8`(bytes: [UInt8]) {
         var reader = WireReader(ByteBuffer(bytes: bytes))
         #expect(throws: WireError.self) { try reader.wholeText() }
     }

@@ -3,9 +3,9 @@ import Testing
 
 @testable import FlotillaWire
 
-/// Writes that bypass those of `ByteBuffer`.
+/// Tests `writeLittle` and `writeRaw`, which write directly into the storage of a `ByteBuffer`.
 @Suite struct WritingInPlaceTests {
-    @Test func `a write to a slice or a shared buffer changes no other`() throws {
+    @Test func `writing to a slice or a copy of a buffer does not change the original`() throws {
         let whole = ByteBuffer(string: "abcdef")
         var (slice, copy) = (try #require(whole.getSlice(at: 1, length: 2)), whole)
         slice.writeLittle(UInt16(0x3231))
@@ -14,7 +14,7 @@ import Testing
         #expect([whole, slice, copy].map { String(buffer: $0) } == ["abcdef", "bc12", "efbc12"])
     }
 
-    @Test func `a buffer grows for what is written`() {
+    @Test func `a buffer grows as needed for in-place writes`() {
         var buffer = ByteBuffer()
         for number in 0..<1_000 as Range<UInt32> { buffer.writeLittle(number) }
         buffer.writeRaw(ByteBuffer())
