@@ -67,7 +67,7 @@ import Testing
         }
     }
 
-    @Test func `a command without a correlation is applied in its order, and only its failure is counted`() async throws
+    @Test func `commands without a correlation number are applied in order, and failures are counted`() async throws
     {
         try await Bench.with {
             [$0.leads(Adder())]

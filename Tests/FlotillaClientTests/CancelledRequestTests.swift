@@ -37,7 +37,7 @@ import Testing
         }
     }
 
-    @Test func `a member that was removed does not count as untouched if its server was not stopped`() async throws {
+    @Test func `leaveAndStop reports an unknown outcome if it is cancelled after the removal`() async throws {
         try await Bench.with { cluster in
             let leads = cluster.leads(Adder())
             return [{ $0.isControl ? [.respond(.error(FlotillaError(.busy, "in a moment")))] : leads($0) }]

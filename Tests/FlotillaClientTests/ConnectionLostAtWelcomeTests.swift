@@ -10,7 +10,7 @@ import Testing
 
 /// Tests a node that completes the handshake, but disconnects before the client has sent the queued requests.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct ConnectionLostAtWelcomeTests {
-    @Test func `all requests that waited for a connection end`() async throws {
+    @Test func `all queued requests complete if the connection closes right after the handshake`() async throws {
         let (first, second) = (try await TestNode.start("n1"), try await TestNode.start("n2"))
         second.follow { received in if case .hello = received { [.bytes(ByteBuffer())] } else { [] } }
         var welcome = ByteBuffer()

@@ -70,7 +70,7 @@ import Testing
         }
     }
 
-    @Test func `a session that only listens finds the next leader before its keep-alive is due`() async throws {
+    @Test func `a client that only listens finds the new leader before its keep-alive is due`() async throws {
         let leader = Counted(0)
         try await Bench.with(nodes: 2, { $0.suspicionTimeout = .milliseconds(100) }) { cluster in
             cluster.nodes.enumerated().map { position, node in

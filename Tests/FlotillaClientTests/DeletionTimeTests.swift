@@ -31,7 +31,7 @@ import Testing
         await again.stop()
     }
 
-    @Test func `an unknown cluster is named so though a later question gets no answer in time`() async throws {
+    @Test func `deleting a nonexistent cluster throws unknownCluster even if a retry times out`() async throws {
         let (first, second) = (try await TestNode.start("n1"), try await TestNode.start("n2"))
         let questions = Mutex(0)
         first.follow { received in

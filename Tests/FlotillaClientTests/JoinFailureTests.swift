@@ -45,7 +45,7 @@ import Testing
         return isStarted
     }
 
-    @Test func `a member of the other store is not mistaken for the node's own store`() async throws {
+    @Test func `a failed join does not mistake a member of the other store for the node's own store`() async throws {
         let isStarted = try await startsAnew(friends: [], isDeleted: true)
         #expect(isStarted, "the node has lost its store, and is no member of the other")
     }

@@ -77,7 +77,7 @@ struct LeaderTests {
     }
 
     @Test(
-        "A node that names an impossible term does not keep the client away from the leader", arguments: [false, true])
+        "A node that reports an impossible term does not keep the client from the leader", arguments: [false, true])
     func falseTerm(isReadLocally: Bool) async throws {
         let isTold = Counted(false)
         try await Bench.with(nodes: 2) { cluster in
@@ -182,7 +182,7 @@ struct LeaderTests {
         }
     }
 
-    @Test("Local queries go to another member when the one that answered is gone, or silent", arguments: [true, false])
+    @Test("Local queries move to another member if their member stops or hangs", arguments: [true, false])
     func localIsGone(_ isClosed: Bool) async throws {
         let silent = Counted<Int?>(nil)
         try await Bench.with(nodes: 2) { cluster in

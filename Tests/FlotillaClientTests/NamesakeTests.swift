@@ -66,7 +66,7 @@ import Testing
         }
     }
 
-    @Test(arguments: [0, 1]) func `an identity chooses one`(number: Int) async throws {
+    @Test(arguments: [0, 1]) func `a cluster ID resolves an ambiguous cluster name`(number: Int) async throws {
         try await withPair(areSingle: false) { pair in
             let meant = pair.clusters[number]
             let client = try await pair.client(of: [0, 1]) { $0.clusterIDs[meant.name] = meant.id }
@@ -79,7 +79,7 @@ import Testing
     }
 
     @Test(arguments: [true, false])
-    func `one endpoint is enough for clusters of single nodes, but not to change them`(areSingle: Bool) async throws {
+    func `one endpoint picks a single-node cluster for commands, but not for deletion`(areSingle: Bool) async throws {
         try await withPair(areSingle: areSingle) { pair in
             let client = try await pair.client(of: [1])
             let name = pair.clusters[1].name

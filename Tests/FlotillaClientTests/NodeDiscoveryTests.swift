@@ -120,7 +120,7 @@ import Testing
         }
     }
 
-    @Test func `an error names the address of a leader that can't be reached, and the setting`() async throws {
+    @Test func `the error for an unreachable leader names its address and the advertise option`() async throws {
         let node = try await TestNode.start("n1")
         var leader = try TestCluster(on: [node]).configuration.members[0]
         leader.address = try NodeAddress("127.0.0.1:1")

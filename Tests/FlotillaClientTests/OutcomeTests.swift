@@ -94,7 +94,7 @@ struct OutcomeTests {
     }
 
     @Test(
-        "A refusal that will not pass is thrown at once", arguments: [FlotillaError.Code.halted, .malformed, .tooLarge])
+        "A permanent rejection is not retried", arguments: [FlotillaError.Code.halted, .malformed, .tooLarge])
     func refused(_ refusal: FlotillaError.Code) async throws {
         try await Bench.with { cluster in
             let leads = cluster.leads(Adder())

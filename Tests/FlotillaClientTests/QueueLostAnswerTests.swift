@@ -115,7 +115,7 @@ import Testing
 
     /// The queue must count the delivery first. Otherwise a message that crashes its worker immediately would never
     /// become a dead letter.
-    @Test func `a worker gets a second message once the queue knows that it counts`() async throws {
+    @Test func `a consumer gets a second message only once the queue will count that delivery`() async throws {
         let (first, losses) = (Counted(1), Counted(1))
         try await Bench.with(Self.isSoonGivenUp) { cluster in
             [queue(of: cluster) { $0 == Self.subscribe && !first.countDown() && losses.countDown() }]
@@ -153,7 +153,7 @@ import Testing
 
     /// A leader of an earlier release responds with `malformed`, and a current leader responds with `unsupported`.
     @Test(arguments: [FlotillaError.Code.malformed, .unsupported])
-    func `a chosen delay is refused until the version is raised`(refusal: FlotillaError.Code) async throws {
+    func `a delayed giveBack throws unsupported on an older queue version`(refusal: FlotillaError.Code) async throws {
         let refusals = Counted(1)
         try await Bench.with { cluster in
             let leads = cluster.leads(Queue())

@@ -8,7 +8,7 @@ import Testing
 /// first delete request removes only the lost member, and the second removes the running member.
 @Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct ResetBesideLostServerTests {
     @Test(arguments: [false, true])
-    func `a store is deleted at the first attempt`(hasLostServer: Bool) async throws {
+    func `one reset deletes the store, even if the node also has a lost member`(hasLostServer: Bool) async throws {
         let node = try await TestNode.start("a")
         let cluster = try TestCluster(on: [node])
         let leads = cluster.leads(Adder())

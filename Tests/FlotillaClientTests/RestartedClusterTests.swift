@@ -43,7 +43,7 @@ import Testing
         }
     }
 
-    @Test func `what the old cluster says late about its session does not end the new one`() async throws {
+    @Test func `a late sessionExpired from a deleted cluster does not drop the new cluster's session`() async throws {
         let isSecond = Counted(false)
         let refusals = Counted(1)
         try await Bench.with { cluster in

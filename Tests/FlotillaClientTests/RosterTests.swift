@@ -78,7 +78,7 @@ import Testing
     }
 
     @Test(arguments: [NodeMark.active, .replaced])
-    func `an unknown cluster may be on two disks that are not mounted`(mark: NodeMark) async throws {
+    func `a cluster is not reported as unknown while two data directories are missing`(mark: NodeMark) async throws {
         try await withNodes(2, endpoints: 2) { bench in
             let earlier = bench.nodes.map { row($0, id: NodeID(high: 1, low: $0.id.low), mark) }
             show(row(bench.nodes[0]), row(bench.nodes[1]), earlier[0], earlier[1])
@@ -115,7 +115,7 @@ import Testing
         }
     }
 
-    @Test func `an empty node is not forgotten while a silent one may know that it has members again`() async throws {
+    @Test func `forgetNode fails while an unreachable node may know that the empty node is in use`() async throws {
         try await withNodes(3, endpoints: 1) { bench in
             let (first, silent, empty) = (bench.nodes[0], bench.nodes[1], bench.nodes[2])
             show(row(first), row(silent), row(empty, .empty))

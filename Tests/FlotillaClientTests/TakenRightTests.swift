@@ -9,7 +9,7 @@ import Testing
     private static let refusal = FlotillaError(.forbidden, "client/app may not write to cluster kv: it has read")
 
     @Test(arguments: [refusal, FlotillaError(.sessionExpired, "it is gone")])
-    func `whoever takes messages learns that there won't be any more`(answer: FlotillaError) async throws {
+    func `a message stream throws forbidden if the client loses its permission`(answer: FlotillaError) async throws {
         let isTaken = Counted(false)
         try await Bench.with { cluster in
             let leads = cluster.leads(Adder())

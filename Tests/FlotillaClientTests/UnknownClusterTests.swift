@@ -36,7 +36,7 @@ import Testing
         }
     }
 
-    @Test func `a cluster is unknown even if a node that is no endpoint is silent`() async throws {
+    @Test func `a nonexistent cluster throws unknownCluster even if a discovered node hangs`() async throws {
         let (first, second) = (try await TestNode.start("n1"), try await TestNode.start("n2"))
         first.follow(Self.stranger(knowing: [first, second]))
         var configuration = ClientConfiguration()
@@ -50,7 +50,7 @@ import Testing
     }
 
     /// The other nodes keep listing a node that was permanently switched off.
-    @Test func `a cluster is unknown even if a node that is no endpoint sends no welcome`() async throws {
+    @Test func `a nonexistent cluster throws unknownCluster even if a node's handshake hangs`() async throws {
         let (first, second) = (try await TestNode.start("n1"), try await TestNode.start("n2"))
         first.follow(Self.stranger(knowing: [first, second]))
         second.follow { received in if case .hello = received { [.bytes(ByteBuffer())] } else { [] } }

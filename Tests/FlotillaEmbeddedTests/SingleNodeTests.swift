@@ -22,7 +22,7 @@ import Testing
         }
     }
 
-    @Test func `a store of one's own machine needs only a directory, and opens again on another port`() async throws {
+    @Test func `a store with a custom state machine needs only a directory, and reopens on a new port`() async throws {
         defer { try? FileManager.default.removeItem(atPath: directory) }
         var members: Set<ServerID> = []
         for _ in 0..<2 {

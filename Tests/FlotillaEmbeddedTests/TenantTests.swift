@@ -59,7 +59,7 @@ import Testing
         }
     }
 
-    @Test func `hosts get new disks in turn, and each is ready only once it votes`() async throws {
+    @Test func `a host that lost its data directory is ready only once its member is a voter again`() async throws {
         try await Fleet.run(3) { fleet in
             try fleet.start(0, 1, 2)
             for number in 0..<3 { try await fleet[number].waitForLeader() }

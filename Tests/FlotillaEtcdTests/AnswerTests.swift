@@ -44,7 +44,7 @@ struct AnswerTests {
         #expect(events.waitingBytes == 0)
     }
 
-    @Test(arguments: [true, false]) func `a long revision is cut only on request`(isCut: Bool) throws {
+    @Test(arguments: [true, false]) func `a watch fragments a large revision only on request`(isCut: Bool) throws {
         var events = WatchMessageBuilder(id: 7, .with { $0.fragment = isCut }, compactedRevision: 0)
         let messages = try add((0..<5).map { (2, $0) }, next: (3, 0), bytes: 900_000, to: &events)
         #expect(messages.map(\.events.count) == (isCut ? [2, 2, 1] : [5]))
@@ -84,7 +84,7 @@ struct AnswerTests {
     }
 
     @Test(arguments: [(0, 9), (4, 4)] as [(Int64, Int64)])
-    func `an early count holds only if it is whole, and only for its revision`(asked: Int64, counted: Int64) throws {
+    func `a prefetched key count is used only if complete and of that revision`(asked: Int64, counted: Int64) throws {
         #expect(EarlyCount(for: Tree.Read(Tree.KeyRange(prefix: []), at: asked)) == nil)
         let count = try #require(EarlyCount(for: Tree.Read(Tree.KeyRange(prefix: []), at: asked, limit: 3)))
         var page = Tree.Page(count: 7, next: Tree.Key("k"))
@@ -95,7 +95,7 @@ struct AnswerTests {
         #expect([counted - 1, counted, counted + 1].map { count.keys(at: $0) } == [nil, 7, nil])
     }
 
-    @Test func `encoded items make the same pairs as decoded ones, and are refused if they are cut off`() throws {
+    @Test func `encoded and decoded items give the same key-value pairs, and a truncated reply is rejected`() throws {
         let lifetimes: [Tree.Lifetime] = [.whileExists("/owner"), .seconds(5), .lease(Tree.Lease(id: -3)), .forever]
         let items = lifetimes.map {
             Tree.Item(

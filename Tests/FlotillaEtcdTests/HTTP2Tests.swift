@@ -47,7 +47,7 @@ struct HTTP2Tests {
         ([frame(1, 0, 1, long), frame(9, 0, 1, long), frame(9, 0, 1, [0])], .excessiveLoad),
     ]
 
-    @Test(arguments: faults.indices) func `a frame that breaks the protocol ends the connection`(number: Int) {
+    @Test(arguments: faults.indices) func `an invalid frame causes the matching connection error`(number: Int) {
         let error = #expect(throws: HTTP2Error.self) { try read(Self.faults[number].0) }
         #expect(error?.code == Self.faults[number].1)
     }

@@ -73,7 +73,7 @@ struct RequestTests {
         }
     }
 
-    @Test(arguments: [0, 110, 111, 238, 239, 1_900]) func `the text of an error stays text in a trailer`(
+    @Test(arguments: [0, 110, 111, 238, 239, 1_900]) func `the grpc-message trailer is percent-encoded`(
         length: Int
     ) throws {
         let more = String(repeating: "x", count: length)

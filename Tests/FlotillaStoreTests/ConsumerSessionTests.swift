@@ -39,7 +39,7 @@ import Testing
         }
     }
 
-    @Test func `a worker that learns late of two new sessions takes no message that another has`() async throws {
+    @Test func `after two session changes, a message is still delivered to only one consumer`() async throws {
         try await withQueue { client, jobs in
             let slow = try await jobs.consume(prefetch: 10)
             let quick = try await jobs.consume(prefetch: 10)

@@ -32,7 +32,7 @@ import Testing
 
     private func put(_ key: String) -> KeyValue.Command { .put(KeyValue.Key(key), ByteBuffer(), ifIndex: nil) }
 
-    @Test func `the leader replies where the member that was asked for is none, or has no vote`() async throws {
+    @Test func `replyFrom falls back to the leader for a missing member or a local non-voter`() async throws {
         try await withNodes(2) { nodes in
             let (node, other) = (nodes[0].store, nodes[1].store)
             let values = node.client.cluster(node.id, of: KeyValue.self)

@@ -74,7 +74,7 @@ import Testing
         }
     }
 
-    @Test func `a cluster is started or goes on, whichever is needed`() async throws {
+    @Test func `startOrRestartCluster starts a new cluster, or restarts a stopped cluster`() async throws {
         try await withNode { node, _ in
             let client = node.store.client
             let name = try ClusterName("other")

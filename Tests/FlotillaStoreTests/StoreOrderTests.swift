@@ -25,7 +25,7 @@ import Testing
     }
 
     @Test(arguments: [[1, 2, 3], [1, 3, 2], [2, 1, 3], [2, 3, 1], [3, 1, 2], [3, 2, 1]])
-    func `they start in any order, and go on as soon as two run`(order: [Int]) async throws {
+    func `a store's nodes can restart in any order, and serve as soon as two are running`(order: [Int]) async throws {
         try await withStopped { directory, addresses in
             func start(_ number: Int) async throws -> StoreNode {
                 // Give the first node a short timeout. It cannot elect a leader alone, but its start must still

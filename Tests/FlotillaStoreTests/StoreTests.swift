@@ -65,7 +65,7 @@ import Testing
         }
     }
 
-    @Test func `a store is started once, stopped often, and holds what it had`() async throws {
+    @Test func `a store keeps its data across repeated starts and stops, and loses it on reset`() async throws {
         try await withNodes(1) { nodes in
             let store = nodes[0].store
             try await put("a", "1", nodes[0])
@@ -194,7 +194,7 @@ import Testing
     }
 
     /// Joining discards the node's own store, so at most one of the two concurrent joins may proceed.
-    @Test(arguments: 1...5) func `two nodes that join each other lose the store of one at most`(round: Int) async throws
+    @Test(arguments: 1...5) func `two nodes that join each other discard at most one store`(round: Int) async throws
     {
         try await withNodes(2) { nodes in
             for node in nodes { try await put(node.store.node.name.description, "precious", node) }

@@ -74,7 +74,7 @@ import Testing
     }
 
     @Test(arguments: [true, false])
-    func `a loss cancels the work while the actor is busy`(isLock: Bool) async throws {
+    func `losing a lock or lease cancels the closure even if the caller's actor is busy`(isLock: Bool) async throws {
         try await withNode("tree", "locks") { node, client in
             let caller = Caller()
             let error = await #expect(throws: (any Error).self) { try await caller.lose(lock: isLock, client, node) }

@@ -3,7 +3,7 @@ import TestSupport
 import Testing
 
 @Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct ContentionTests {
-    @Test(arguments: ["kv", "tree"]) func `600 updates of one key all succeed, with few attempts`(
+    @Test(arguments: ["kv", "tree"]) func `600 concurrent updates of one key all succeed, with few retries`(
         machine: String
     ) async throws {
         try await withNode(machine) { node, client in

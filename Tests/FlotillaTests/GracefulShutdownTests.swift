@@ -45,7 +45,7 @@ import Testing
     }
 
     @Test(arguments: Wait.allCases)
-    func `a wait for new work ends without an error, and delivers nothing afterwards`(kind: Wait) async throws {
+    func `a shutdown ends a wait for new work without an error or further deliveries`(kind: Wait) async throws {
         try await withNode("tree", "queue", "locks") { _, client in
             try await client.tree("tree").put("/a", json: 1)
             try await client.queue("queue").enqueue("job")
@@ -59,7 +59,7 @@ import Testing
         }
     }
 
-    @Test func `a watch delivers the changes that it has received, and a listing is complete`() async throws {
+    @Test func `during a shutdown, a watch delivers its received changes and a listing completes`() async throws {
         try await withNode("tree") { _, client in
             let tree = try client.tree("tree")
             for path in ["/a", "/b"] as [TreePath] { try await tree.put(path, "") }

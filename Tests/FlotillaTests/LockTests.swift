@@ -51,7 +51,7 @@ import Testing
         }
     }
 
-    @Test func `whoever does not want to wait is told that others have it, and leaves nothing behind`() async throws {
+    @Test func `trying a held lock without waiting throws timeout, and leaves no waiter queued`() async throws {
         try await withNode("locks") { node, client in
             let other = try await anotherClient(of: node)
             let locks = try client.locks("locks")
@@ -197,7 +197,7 @@ import Testing
         }
     }
 
-    @Test func `work that shuts its own client down does not wait for itself, and keeps the lock`() async throws {
+    @Test func `a lock's closure can shut down its client without a deadlock, and keeps the lock`() async throws {
         try await withNode("locks") { node, client in
             let other = try await anotherClient(of: node)
             await #expect(throws: LockLost.self) {
@@ -251,7 +251,7 @@ import Testing
         }
     }
 
-    @Test func `work that ends before the client has noticed the loss is no success`() async throws {
+    @Test func `withLock throws LockLost even if the closure returns before the loss is noticed`() async throws {
         try await withNode("locks") { _, client in
             let locks = try client.locks("locks")
             // The first case simulates a suspended process. The second simulates a suspended host, whose clock does not
@@ -273,7 +273,7 @@ import Testing
         try await locks.withLock("b") { _ in try await work() }
     }
 
-    @Test func `the work is cancelled when nothing is heard of the cluster for a lease`() async throws {
+    @Test func `a lock's closure is cancelled if the cluster is unreachable for a whole lease`() async throws {
         try await withNode("locks", lease: .seconds(2)) { node, client in
             let locks = try client.locks("locks")
             await #expect(throws: LockLost.self) {

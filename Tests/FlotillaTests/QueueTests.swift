@@ -5,7 +5,7 @@ import Testing
 
 /// Tests the public API of queues against a real node.
 @Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct QueueTests {
-    @Test func `what was not settled goes to others when the loop is left, though its jobs are kept`() async throws {
+    @Test func `unsettled jobs are redelivered when their loop exits, even if they are still retained`() async throws {
         try await withNode("queue") { node, client in
             let queue = try client.queue("queue")
             for text in ["a", "b", "c"] { try await queue.enqueue(text) }
@@ -101,7 +101,7 @@ import Testing
         }
     }
 
-    @Test func `a message waits for its delay, and limits change while the queue runs`() async throws {
+    @Test func `a delayed message is delivered after its delay, and a queue's limits can be changed`() async throws {
         try await withNode { _, client in
             let queue = try await startQueue("patient", of: client) { $0.deliveriesMax = 3 }
             #expect(try await queue.enqueue("later", key: "1", delay: .milliseconds(300)))

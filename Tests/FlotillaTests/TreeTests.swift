@@ -4,7 +4,7 @@ import Testing
 
 /// Tests the public API for a tree's reads, writes and transactions against a real node.
 @Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct TreeTests {
-    @Test func `paths have versions, a past, conditions and children`() async throws {
+    @Test func `a tree supports past reads, conditional puts, child listings and recursive deletes`() async throws {
         try await withNode("tree") { _, client in
             let tree = try client.tree("tree")
             let first = try await tree.put("/a/x/oak", json: 1, lifetime: .seconds(900))
@@ -32,7 +32,7 @@ import Testing
         }
     }
 
-    @Test func `a long listing has one revision, and a long delete takes steps`() async throws {
+    @Test func `a multi-page listing reads one revision, and a large delete runs in batches`() async throws {
         try await withNode("tree") { _, client in
             let tree = try client.tree("tree")
             func fill(_ part: Int, _ count: Int) async throws {

@@ -6,7 +6,7 @@ import Testing
 
 /// Tests watches, projections, triggers and `answers(to:)` against a real node.
 @Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct WatchTests {
-    @Test func `a watch has the items, then each change, and ends with its cluster`() async throws {
+    @Test func `a watch delivers existing items, then each change, and fails if its tree is deleted`() async throws {
         try await withNode("tree") { _, client in
             let tree = try client.tree("tree")
             try await tree.put("/a/oak", "1")
@@ -138,7 +138,7 @@ import Testing
         }
     }
 
-    @Test func `more loops over answers than the client has slots leave room for commands`() async throws {
+    @Test func `commands succeed even with more query watchers than the limit of operations in flight`() async throws {
         try await withNode("counter") { node, _ in
             var configuration = ClientConfiguration()
             configuration.openCommands = 4

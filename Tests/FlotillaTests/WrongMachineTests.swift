@@ -20,7 +20,7 @@ import Testing
         }
     }
 
-    @Test func `nor does anything by a pipeline, or a consumer`() async throws {
+    @Test func `pipelines and queue consumers are rejected by a cluster with another state machine`() async throws {
         try await withNode("counter") { _, client in
             let pipeline = try client.keyValue("counter").pipeline(openCommands: 10)
             try await pipeline.submit(.delete(KeyValue.Key("a")), correlation: 1)
