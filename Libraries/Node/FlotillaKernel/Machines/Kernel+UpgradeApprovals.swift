@@ -40,7 +40,7 @@ extension Kernel {
         }
     }
 
-    /// Handles approvals that another node has sent.
+    /// Merges the state machine version approvals that another node has sent.
     func receiveApprovals(_ approved: [Approval]) {
         guard configuration.machineUpgrade == .manual, approvals.merge(approved) else { return }
         approvalsChanged()

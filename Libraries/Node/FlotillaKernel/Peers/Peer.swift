@@ -76,9 +76,9 @@ final class Peer {
 
     // MARK: Status reported by the peer
 
-    /// What the node supports, according to its latest hello and ping.
+    /// The protocol features that the peer supports, according to its latest handshake and ping.
     var features = RemoteCapabilities()
-    /// What the current connection supports. No feature is announced while the node is disconnected.
+    /// The protocol features of the current connection to the peer. Empty while the peer is disconnected.
     var linkFeatures: RemoteCapabilities { link?.features ?? RemoteCapabilities() }
     var willingness = Willingness.willing
     /// The names that this node and the peer are known or suspected to use for different clusters. Empty while the peer

@@ -7,7 +7,8 @@ import FlotillaWire
 extension HostedServer: LogOwner {
     package func logChanged() { isPlain = false }
 
-    /// The state machine's estimate of its live data. The bounds prevent overflows in calculations.
+    /// The state machine's estimate of the size of its live data, clamped so that calculations with the value cannot
+    /// overflow.
     var estimatedLiveBytes: Int? { machine.estimatedLiveBytes.map { min(max(0, $0), 1 << 60) } }
 
     /// The approximate number of stored bytes that the member still needs. The value is the state machine's estimate if
