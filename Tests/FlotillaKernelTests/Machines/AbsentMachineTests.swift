@@ -20,7 +20,7 @@ import Testing
             createdAt: 1)
     }
 
-    @Test func `a recovered server without its machine is halted, and the others start`() throws {
+    @Test func `a recovered member with an unregistered state machine halts, and other members start`() throws {
         let node = NodeID(high: 7, low: 1)
         var recovered = RecoveredNode(nodeID: node)
         recovered.servers = [

@@ -5,7 +5,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// What the aux states of members monitor, each for itself.
+/// Tests the session and node monitors of the auxiliary state, which is local to each member.
 @Suite struct AuxMonitorTests {
     private let rig: ScriptedRig
     private let leader: Int
@@ -19,7 +19,7 @@ import Testing
         third = other % 3 + 1
     }
 
-    /// Has a member's aux state monitor something.
+    /// Makes the auxiliary state on the node `number` monitor the session or node `name`.
     private func watch(_ name: String, at number: Int) throws {
         var command = ByteBuffer()
         Text("watch \(name)").encode(into: &command)
@@ -28,13 +28,13 @@ import Testing
         rig.fleet.settle()
     }
 
-    /// The events that a member's aux state has received.
+    /// Returns the events that the auxiliary state on the node `number` has received.
     private func told(_ number: Int) throws -> [String] {
         let reply = try #require(try rig.aux("x", at: number))
         return reply.split(separator: " ").dropFirst(2).joined().split(separator: ",").map(String.init)
     }
 
-    @Test func `a follower tells its aux state of a session's end itself, and not through the log`() throws {
+    @Test func `a follower notifies its auxiliary state of a closed session without using the Raft log`() throws {
         let session = try rig.session(at: leader)
         try watch("\(session)", at: other)
         try watch("999", at: other)
@@ -46,7 +46,7 @@ import Testing
         #expect(try rig.told(other).isEmpty, "the machine did not ask for it")
     }
 
-    @Test func `a node stays monitored while leaders change`() throws {
+    @Test func `an auxiliary state keeps monitoring a node after a leader change`() throws {
         let name = rig.fleet[third].name
         try watch("\(name)", at: other)
         #expect(try told(other) == ["up_\(name)"])
@@ -59,7 +59,7 @@ import Testing
         #expect(rig.fleet.run { (try? told(other))?.last == "up_\(name)" })
     }
 
-    @Test func `the machine makes the aux states of all members monitor a node, and stops them`() throws {
+    @Test func `the state machine can start and stop a node monitor in every member's auxiliary state`() throws {
         let name = rig.fleet[leader].name
         try rig.run("nodeforall \(name)")
         #expect(rig.fleet.run { (1...3).allSatisfy { (try? told($0)) == ["up_\(name)"] } })
@@ -70,7 +70,7 @@ import Testing
         #expect(try told(other) == ["up_\(name)"])
     }
 
-    @Test func `an aux state that monitors again at each event gets one event a turn`() throws {
+    @Test func `an auxiliary state that renews a monitor on each event gets one event per event loop turn`() throws {
         var command = ByteBuffer()
         Text("insist").encode(into: &command)
         let client = rig.client(other)

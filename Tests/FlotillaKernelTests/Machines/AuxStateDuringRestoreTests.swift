@@ -7,9 +7,9 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// A member has started again and still reads its state from its snapshot.
+/// Tests the auxiliary state of a restarted member that is still restoring its state machine from a snapshot.
 @Suite struct AuxStateDuringRestoreTests {
-    @Test func `the aux state is neither asked nor told anything without the machine's state`() async throws {
+    @Test func `auxiliary state requests fail with busy until the state machine is restored`() async throws {
         let rig = try ScriptedRig(3)
         let fleet = rig.fleet
         let files = try await FleetFiles(fleet)

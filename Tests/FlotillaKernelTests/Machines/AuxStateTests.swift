@@ -6,9 +6,10 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Commands and queries to members' aux states, and the effects that these issue.
+/// Tests commands and queries to a member's unreplicated auxiliary state, and the effects that the auxiliary state
+/// requests.
 @Suite struct AuxStateTests {
-    @Test func `each member has a part of its own, which is told and asked`() throws {
+    @Test func `each member has its own auxiliary state, which receives commands and answers queries`() throws {
         let rig = try ScriptedRig()
         let leader = try rig.leader
         try rig.run("aux all")
@@ -37,7 +38,7 @@ import Testing
         }
     }
 
-    @Test func `a member's own part replies from its log`() throws {
+    @Test func `an auxiliary state can build its reply from Raft log entries`() throws {
         let rig = try ScriptedRig()
         try rig.run("say hello")
         let other = try rig.leader % 3 + 1
@@ -45,7 +46,7 @@ import Testing
         #expect(try rig.aux("last", at: other) == "say hello, then nothing")
     }
 
-    @Test func `a member's own part has a command appended, whether its server leads or not`() throws {
+    @Test func `an auxiliary state can append a command on both the leader and a follower`() throws {
         let rig = try ScriptedRig()
         let leader = try rig.leader
         let other = leader % 3 + 1
@@ -59,7 +60,7 @@ import Testing
         #expect(try rig.allAreTold(["one", "two"]))
         let dropped = rig.fleet[other].events.contains { if case .effectDropped = $0 { true } else { false } }
         #expect(dropped, "nobody could be told of the reply")
-        // Without a leader nothing is appended.
+        // Kill the other two nodes, and check that the command is not appended without a leader.
         for number in 1...3 where number != other { rig.fleet.kill(rig.fleet[number]) }
         rig.fleet.run(milliseconds: 2_000)
         var command = ByteBuffer()
@@ -69,7 +70,7 @@ import Testing
         #expect(try rig.told(other) == ["one", "two"])
     }
 
-    @Test func `a member's own part is asked once its server has applied what was acknowledged`() throws {
+    @Test func `a consistent query to the auxiliary state sees all acknowledged commands`() throws {
         let rig = try ScriptedRig()
         let leader = try rig.leader
         let other = leader % 3 + 1
@@ -84,7 +85,7 @@ import Testing
             return
         }
         #expect(try Text(wholePiece: reply) == "follower x one")
-        // Without a majority there is no answer.
+        // Kill the other two nodes, and check that the query fails without a majority.
         for number in 1...3 where number != other { rig.fleet.kill(rig.fleet[number]) }
         let waiting = client.ask(.auxCommand(try rig.uid(other), command, .askConsistently))
         rig.fleet.run(milliseconds: 2_000)
@@ -97,7 +98,7 @@ import Testing
 }
 
 extension ScriptedRig {
-    /// What a member's aux state replies.
+    /// Sends `text` to the auxiliary state on the node `number`, and returns the reply.
     func aux(_ text: String, at number: Int) throws -> String? {
         var command = ByteBuffer()
         Text(text).encode(into: &command)

@@ -4,11 +4,11 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Nodes are killed soon after a machine has issued effects, before it is recorded how far each server has applied its
-/// log.
+/// Tests nodes that are killed soon after a state machine has requested effects, possibly before the members' applied
+/// indexes are recorded.
 @Suite struct EffectsAfterCrashTests {
     @Test(arguments: [(1, 200), (1, 2_000), (3, 200), (3, 2_000)])
-    func `effects from before a restart are not carried out again`(members: Int, milliseconds: Int) throws {
+    func `effects from before a node restart are not executed again`(members: Int, milliseconds: Int) throws {
         let rig = try ScriptedRig(members)
         rig.fleet.run(milliseconds: 1_500)
         #expect(try rig.run("call first") == "did call")
@@ -24,7 +24,7 @@ import Testing
         #expect(told == ["one"])
     }
 
-    @Test func `a server that is stopped and started again carries out no effect twice`() throws {
+    @Test func `a member that is stopped and started again does not execute any effect twice`() throws {
         let rig = try ScriptedRig(1)
         #expect(try rig.run("call first") == "did call")
         #expect(try rig.run("append one") == "did append")

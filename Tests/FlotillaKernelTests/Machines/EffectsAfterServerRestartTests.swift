@@ -8,11 +8,11 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// Effects when single servers are restarted.
+/// Tests that effects are not repeated when a member restarts while its node keeps running.
 @Suite struct EffectsAfterServerRestartTests {
-    /// `flotilla server restart` of the only member, which has a snapshot.
+    /// Simulates `flotilla server restart` of a cluster's only member, with and without a snapshot.
     @Test(arguments: [false, true])
-    func `effects from before a server's restart are not carried out again`(hasSnapshot: Bool) async throws {
+    func `effects from before a member's restart are not executed again`(hasSnapshot: Bool) async throws {
         let rig = try ScriptedRig(1) { if !hasSnapshot { $0.applyBytesPerTurn = 100 } }
         let files = try await FleetFiles(rig.fleet)
         let session = try rig.session(at: 1)

@@ -6,7 +6,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// The machine calls a handler on a node whose member has just been added and has nothing of the log yet.
+/// Tests a state machine that calls a handler on a node whose member has just been added and has no log entries yet.
 @Suite struct EffectsOfJoiningMemberTests {
     private func text(_ text: String) -> ByteBuffer {
         var bytes = ByteBuffer()
@@ -14,7 +14,7 @@ import Testing
         return bytes
     }
 
-    @Test func `a new member does what was asked of its node since it was added`() throws {
+    @Test func `a new member executes only the effects requested for its node after it was added`() throws {
         let fleet = try KernelFleet(3, machines: .scripted(Scripted.Recorder()))
         try fleet.start("c", machine: "scripted", on: [1, 2])
         let leader = try #require(fleet.leader(of: "c"))

@@ -4,11 +4,11 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A member has carried out what the machine asked of its node. Later its files are damaged, and a new member on the
-/// same node applies the log from its beginning.
+/// Tests the replacement of a corrupted member that had already executed an effect addressed to its node. The new
+/// member on the same node applies the Raft log from the beginning.
 @Suite struct EffectsOfReplacedMemberTests {
     @Test(arguments: [false, true])
-    func `a member does not repeat the effects of the member before it`(appends: Bool) throws {
+    func `a replacement member does not repeat the effects of its predecessor`(appends: Bool) throws {
         let rig = try ScriptedRig(3)
         let fleet = rig.fleet
         let leader = try rig.leader

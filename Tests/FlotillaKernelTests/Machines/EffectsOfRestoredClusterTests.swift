@@ -7,11 +7,12 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A cluster is restored from entries by which the machine asked something of the member on a node of the same name.
+/// Tests a cluster that is restored from archived entries whose effects are addressed to a node with the same name as
+/// the restoring node.
 @Suite struct EffectsOfRestoredClusterTests {
     private static let uid = ServerUID(high: 50, low: 50)
 
-    @Test func `effects of restored entries are not carried out again`() throws {
+    @Test func `the effects of entries restored from an archive are not executed again`() throws {
         let fleet = try KernelFleet(1, machines: .scripted(Scripted.Recorder()))
         let client = fleet.client(of: fleet[1])
         let request = ArchiveRequest.RestoreServer(

@@ -8,11 +8,11 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// The effects that machines issue, and the events that they receive.
+/// Tests the effects that state machines request, and the events that state machines receive.
 @Suite struct EffectsTests {
     // MARK: Timers
 
-    @Test func `a timer fires once, through the log, on all members`() throws {
+    @Test func `a timer fires once, and its event reaches all members through the Raft log`() throws {
         let rig = try ScriptedRig()
         #expect(try rig.run("timer t 300") == "did timer")
         rig.fleet.run(milliseconds: 200)
@@ -22,7 +22,7 @@ import Testing
         #expect(try rig.told(2) == ["timeout t"])
     }
 
-    @Test func `a timer is set anew, cancelled, and set for a time of the leader's clock`() throws {
+    @Test func `a timer can be reset, cancelled, or set to an absolute time of the leader's clock`() throws {
         let rig = try ScriptedRig()
         try rig.run("timer a 300")
         rig.fleet.run(milliseconds: 200)
@@ -36,7 +36,7 @@ import Testing
         #expect(try rig.allAreTold(["timeout past", "timeout c", "timeout a"]))
     }
 
-    @Test func `a timer of a leader that is gone does not fire, and the next sets its own`() throws {
+    @Test func `the timers of a crashed leader do not fire, and the next leader sets its own timers`() throws {
         let rig = try ScriptedRig()
         try rig.run("timer lost 2000")
         try rig.run("lead timer kept 2500")
@@ -45,12 +45,12 @@ import Testing
         #expect(try rig.told(next) == ["timeout kept"])
     }
 
-    @Test func `a timer that fires while leadership is handed over reaches the machine afterwards`() throws {
+    @Test func `a timer that fires during a failing leadership transfer is delivered afterwards`() throws {
         let rig = try ScriptedRig()
         let leader = try rig.leader
         let target = leader % 3 + 1
         try rig.run("timer t 50")
-        // The target does not hear the leader, which goes on after a while.
+        // Partition the target, so that the transfer times out and the leader stays in office.
         for other in 1...3 where other != target { rig.fleet.cut(rig.fleet[target], rig.fleet[other]) }
         let client = rig.client(leader)
         _ = client.ask(
@@ -58,7 +58,7 @@ import Testing
         #expect(rig.fleet.run { (try? rig.told(leader)) == ["timeout t"] })
     }
 
-    @Test func `a machine that fails at an event halts at that entry`() throws {
+    @Test func `a state machine that throws while handling an event halts on all members`() throws {
         let rig = try ScriptedRig()
         try rig.run("timer fatal 10")
         #expect(rig.fleet.run { (1...3).allSatisfy { rig.fleet.server("c", on: $0)?.failure != nil } })
@@ -66,7 +66,7 @@ import Testing
 
     // MARK: Monitors
 
-    @Test func `the end of a monitored session is told when it comes, and at once for an unknown session`() throws {
+    @Test func `a session monitor fires when the session closes, and immediately for an unknown session`() throws {
         let rig = try ScriptedRig()
         let leader = try rig.leader
         let (ended, ignored) = (try rig.session(at: leader), try rig.session(at: leader))
@@ -80,18 +80,18 @@ import Testing
         #expect(try rig.allAreTold(["down 999 unknown", "down \(ended) ended"]))
     }
 
-    @Test func `the end of a silent session is told by the leader of that time`() throws {
+    @Test func `the expiry of a monitored session is reported by the leader that is in office then`() throws {
         let rig = try ScriptedRig()
         let session = try rig.session(at: rig.leader)
         try rig.run("lead watch \(session)")
         _ = try rig.moveLeader()
         #expect(rig.fleet.run(atMost: 20_000) { (try? rig.told(rig.leader)) == ["down \(session) ended"] })
-        // A leader that is elected after the session's end monitors a session that does not exist.
+        // A leader that is elected after the session has expired monitors an unknown session.
         let last = try rig.moveLeader()
         #expect(rig.fleet.run { (try? rig.told(last))?.last == "down \(session) unknown" })
     }
 
-    @Test func `a node that is watched is told at once, and whenever it comes or goes`() throws {
+    @Test func `a node monitor reports the node's status immediately, and again after each change`() throws {
         let rig = try ScriptedRig()
         let leader = try rig.leader
         let other = leader % 3 + 1
@@ -113,7 +113,7 @@ import Testing
 
     // MARK: Commands, handlers, the log
 
-    @Test func `a machine appends a command, and a session is told of its reply`() throws {
+    @Test func `a state machine can append a command whose reply is sent to a session`() throws {
         let rig = try ScriptedRig()
         let leader = try rig.leader
         try rig.run("append one")
@@ -128,7 +128,7 @@ import Testing
         #expect(index == rig.fleet.server("c", on: leader)?.applied)
     }
 
-    @Test func `a command that a machine appends waits while leadership is handed over`() throws {
+    @Test func `a command that a state machine appends during a leadership transfer is not lost`() throws {
         let rig = try ScriptedRig()
         let leader = try rig.leader
         let target = leader % 3 + 1
@@ -137,7 +137,8 @@ import Testing
         let server = try #require(rig.fleet.server("c", on: leader))
         var command = ByteBuffer()
         Text("append one").encode(into: &command)
-        // The entry is under way when the transfer begins, and is committed during it.
+        // Send the command without settling, so that its entry is uncommitted when the transfer begins and is committed
+        // during the transfer.
         client.send { buffer in
             buffer.writeFrame(.commands) { buffer in
                 let start = buffer.writerIndex
@@ -154,17 +155,17 @@ import Testing
         #expect(rig.fleet.run { (try? rig.told(leader)) == ["one"] })
     }
 
-    @Test func `a new leader checks all monitored sessions, since the count of ended ones may begin anew`() {
+    @Test func `a new leader rechecks all monitored sessions, as the count of ended sessions may restart`() {
         var monitors = MachineMonitors()
         monitors.endsSeen = 1
         monitors.reset(leads: true)
         #expect(monitors.endsSeen == nil)
     }
 
-    @Test func `a machine goes through a long log entry by entry`() throws {
+    @Test func `a state machine can chain 100,000 log reads without overflowing the stack`() throws {
         let rig = try ScriptedRig(1)
         let server = try #require(rig.fleet.server("c", on: 1))
-        // Each read issues the next one. If they were nested, the stack would overflow.
+        // Each read requests the next read. If the kernel executed the reads recursively, the stack would overflow.
         @Sendable func read(_ left: Int, _ effects: inout Effects) {
             effects.readLog([LogIndex(1)]) { _, effects in
                 if left > 0 { read(left - 1, &effects) } else { effects.append(Text("say end")) }
@@ -176,7 +177,7 @@ import Testing
         #expect(try rig.allAreTold(["end"]))
     }
 
-    @Test func `a handler is called by the leader's node alone, and not again after a restart`() throws {
+    @Test func `a handler is called only on the leader's node, and not again after a restart`() throws {
         let rig = try ScriptedRig()
         let leader = try rig.leader
         try rig.run("call first")
@@ -192,7 +193,7 @@ import Testing
         #expect((1...3).map { rig.fleet[$0].calls.count }.reduce(0, +) == 1)
     }
 
-    @Test func `commands of the log are read, and what is none is left out`() throws {
+    @Test func `a log read returns commands, and returns nil for other entries and missing indexes`() throws {
         let rig = try ScriptedRig()
         let leader = try rig.leader
         try rig.run("collect")
@@ -201,7 +202,7 @@ import Testing
         #expect(try rig.allAreTold(["collect+nothing+nothing"]))
     }
 
-    @Test func `the log is read by the member of a node that is named`() throws {
+    @Test func `a log read that names a node is performed only by the member on that node`() throws {
         let rig = try ScriptedRig()
         let leader = try rig.leader
         let other = leader % 3 + 1
@@ -215,7 +216,7 @@ import Testing
 
     // MARK: Snapshots from other members
 
-    @Test func `a machine is told that another member's snapshot has taken its place`() throws {
+    @Test func `a state machine is notified when another member's snapshot has replaced its state`() throws {
         let rig = try ScriptedRig()
         try rig.run("say a")
         let number = try rig.leader % 3 + 1
@@ -254,7 +255,7 @@ import Testing
 
     // MARK: Roles
 
-    @Test func `machines are told what their servers become, and time passes for the leader's`() throws {
+    @Test func `state machines are notified of role changes, and only the leader's receives ticks`() throws {
         let rig = try ScriptedRig()
         #expect(rig.recorder.count("recovered") == 3 && rig.recorder.count("follower") >= 3)
         #expect(rig.recorder.count("leader") == 1)

@@ -8,9 +8,9 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// A leader whose machine is told late that it leads.
+/// Tests a member that becomes leader before its state machine is restored, so that the role notification is delayed.
 @Suite struct LateMachineRoleTests {
-    @Test func `a machine that is told late that its server leads acts on it once`() async throws {
+    @Test func `a state machine restored after two elections runs its leader effects only once`() async throws {
         let rig = try ScriptedRig(3)
         let fleet = rig.fleet
         let files = try await FleetFiles(fleet)
@@ -18,7 +18,7 @@ import Testing
         for number in 1...3 { await files.snapshot(on: number) }
         await files.run(milliseconds: 1_500)
         for number in 1...3 { fleet.kill(fleet[number]) }
-        // The first member takes long to read its state.
+        // Restart all nodes with slow restores, so that a leader is elected before its state machine exists.
         for number in 1...3 { try await files.restart(number) }
         files.duration = { job in if case .restore = job.work { 4_000 } else { 0 } }
         #expect(await files.run { fleet.leader(of: "c") != nil })

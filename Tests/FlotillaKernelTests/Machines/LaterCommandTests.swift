@@ -6,12 +6,12 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// What the code of a purse is made for.
+/// Defines the state machine versions that one release of `Purse` supports.
 private protocol Code { static var versions: ClosedRange<MachineVersion> { get } }
 private enum OldCode: Code { static let versions: ClosedRange<MachineVersion> = 0...0 }
 private enum NewCode: Code { static let versions: ClosedRange<MachineVersion> = 0...1 }
 
-/// Adds numbers. Negative ones are known from version 1 on, and 0 is no number.
+/// A state machine that sums its commands. Negative numbers are valid from version 1 on, and 0 is never valid.
 private struct Purse<Release: Code>: StateMachine {
     static var versions: ClosedRange<MachineVersion> { Release.versions }
     var sum: Int64 = 0
@@ -29,7 +29,7 @@ private struct Purse<Release: Code>: StateMachine {
 }
 
 @Suite struct LaterCommandTests {
-    @Test func `a command of a later version is unsupported until the cluster runs that, and nonsense malformed`()
+    @Test func `a command of a future version fails as unsupported, and an invalid command as malformed`()
         throws
     {
         var configuration = KernelConfiguration()
@@ -38,7 +38,8 @@ private struct Purse<Release: Code>: StateMachine {
         machines.register(Purse<OldCode>.self, as: "purse")
         let fleet = try KernelFleet(1, machines: machines, configuration: configuration)
         try fleet.start("c", machine: "purse", on: [1])
-        // Its node gets new code, and waits for an operator's approval to use it.
+        // Restart the node with new code. The cluster keeps running the old version until an operator approves the
+        // upgrade.
         fleet.kill(fleet[1])
         machines.register(Purse<NewCode>.self, as: "purse")
         fleet.machinesOfNodes[fleet[1].name] = machines

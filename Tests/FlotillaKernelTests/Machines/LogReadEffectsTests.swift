@@ -5,16 +5,17 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// The member on a certain node reads its log, and carries out the effects that follow although it does not lead.
+/// Tests log reads that are addressed to the member on a particular node. That member executes the resulting effects
+/// even if it is a follower.
 @Suite struct LogReadEffectsTests {
-    @Test func `a member that does not lead has a command appended`() throws {
+    @Test func `a follower can append a command as the result of its log read`() throws {
         let rig = try ScriptedRig()
         let other = try rig.leader % 3 + 1
         #expect(try rig.run("appendon n\(other) hello") == "did appendon")
         #expect(try rig.allAreTold(["hello"]))
     }
 
-    @Test func `a handler is called at the node that is named, and nowhere else`() throws {
+    @Test func `a handler call that names a node runs only on that node`() throws {
         let rig = try ScriptedRig()
         for number in 1...3 { #expect(try rig.run("callon n\(number) hello\(number)") == "did callon") }
         rig.fleet.run(milliseconds: 500)
@@ -25,7 +26,7 @@ import Testing
         }
     }
 
-    @Test func `a session whose client is connected to a follower gets its message`() throws {
+    @Test func `a follower can send a message to a session whose client is connected to the follower`() throws {
         let rig = try ScriptedRig()
         let other = try rig.leader % 3 + 1
         let session = try rig.session(at: try rig.leader, home: "n\(other)")

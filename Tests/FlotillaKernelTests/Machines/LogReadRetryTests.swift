@@ -7,8 +7,8 @@ import Testing
 @testable import FlotillaLog
 @testable import FlotillaStorage
 
-/// A machine or a client reads an entry of the log that is only in a segment, and the file can't be read or is replaced
-/// meanwhile.
+/// Tests reads of a log entry that exists only in a segment, when the segment is unreadable or is replaced during the
+/// read.
 @Suite struct LogReadRetryTests {
     private let rig: ScriptedRig
     private let node: KernelFleet.Node
@@ -17,7 +17,8 @@ import Testing
     private let index: LogIndex
     private let entry: ByteBuffer
 
-    /// A cluster with the command "say hello". The kernel takes the leader's log to be in a segment.
+    /// Creates a cluster with the command "say hello", and simulates that the leader's log was moved from memory to a
+    /// segment.
     init() throws {
         rig = try ScriptedRig()
         let leader = try rig.leader
@@ -35,7 +36,7 @@ import Testing
         node.jobs = []
     }
 
-    /// Ends the read that was begun last.
+    /// Completes the most recently started segment read with `result`.
     private func endRead(with result: Result<StorageOutcome.Value, StorageError>) throws {
         let place = node.jobs.lastIndex { if case .lookUp = $0.work { true } else { false } }
         let job = node.jobs.remove(at: try #require(place, "nothing is read"))
@@ -43,12 +44,12 @@ import Testing
         rig.fleet.settle()
     }
 
-    /// Puts another segment in the place of the first one, as a compaction does.
+    /// Replaces the first segment with a new segment, as a compaction does.
     private func compact() {
         server.log.simulateCompaction(into: Samples.segment(of: server.uid, 1...server.log.flushed, number: 2))
     }
 
-    @Test func `a machine gets an entry although its segment has to be repaired first`() throws {
+    @Test func `a state machine's log read is retried while the corrupted segment is repaired`() throws {
         #expect(try rig.run("read \(index)") == "did read")
         let damage = Damage(
             file: "/servers/x/0000000000000001.seg", offset: 4_096, kind: .entryBody, server: server.uid,
@@ -60,7 +61,7 @@ import Testing
         #expect(try rig.allAreTold(["hello", "say_hello"]))
     }
 
-    @Test func `a machine gets an entry that was moved to another segment during the read`() throws {
+    @Test func `a state machine receives an entry that was moved to another segment during the read`() throws {
         #expect(try rig.run("read \(index)") == "did read")
         compact()
         try endRead(with: .success(.lookedUp([nil])))

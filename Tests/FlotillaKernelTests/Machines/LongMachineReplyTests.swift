@@ -6,7 +6,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// So many bytes.
+/// A value whose encoding consists of `count` arbitrary bytes.
 private struct Bytes: WireCodable {
     var count: Int
     init(_ count: Int) { self.count = count }
@@ -14,8 +14,8 @@ private struct Bytes: WireCodable {
     func encode(into buffer: inout ByteBuffer) { buffer.writeRepeatingByte(1, count: count) }
 }
 
-/// A machine whose replies are too long for a client. Only that to a command of a session is short: it has another
-/// command appended, whose reply is for the session.
+/// A state machine whose replies exceed the size that a client accepts. The exception is a command within a session,
+/// which gets a short reply and appends another command whose oversized reply is addressed to the session.
 private struct Wordy: StateMachine {
     typealias Aux = Int
     typealias AuxReply = Bytes
@@ -40,7 +40,8 @@ private struct Wordy: StateMachine {
     func answer(_ query: Nothing, at context: QueryContext) -> Int64 { 0 }
 }
 
-/// A client closes its connection, with all that is open on it, when something is longer than it accepts.
+/// Tests that oversized replies are never sent, because a client that receives an oversized frame closes its connection
+/// and fails all of its open requests.
 @Suite struct LongMachineReplyTests {
     private let fleet: KernelFleet
     private let server: HostedServer
@@ -55,7 +56,7 @@ private struct Wordy: StateMachine {
         client = fleet.client(of: fleet[1])
     }
 
-    @Test func `a reply of the aux state that is too long is an error`() {
+    @Test func `an oversized reply from the auxiliary state is replaced with an error`() {
         let response = client.response(client.ask(.auxCommand(server.uid, ByteBuffer(), .ask)))
         guard case .error(let error)? = response else {
             Issue.record("\(response == nil ? "nothing that a client can read" : "another response")")
@@ -64,7 +65,7 @@ private struct Wordy: StateMachine {
         #expect(error.code == .replyGone)
     }
 
-    @Test func `a reply to the machine's own command that is too long for a session is dropped and reported`() throws {
+    @Test func `an oversized reply to a command that the state machine appended is dropped and logged`() throws {
         let opened = client.response(client.ask(.openSession(server.uid, home: nil, timeoutMilliseconds: 5_000)))
         guard case .sessionOpened(let session)? = opened else {
             Issue.record("\(String(describing: opened))")

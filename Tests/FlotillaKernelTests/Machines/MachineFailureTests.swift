@@ -7,7 +7,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A machine that fails at a certain number.
+/// A state machine that sums its commands, throws on the command 13, and appends another command on the command 5.
 private struct Fragile: StateMachine {
     struct Broken: Error {}
     private var sum: Int64 = 0
@@ -21,7 +21,7 @@ private struct Fragile: StateMachine {
     func answer(_ query: Nothing, at context: QueryContext) -> Int64 { sum }
 }
 
-/// A machine that issues a command longer than the limit.
+/// A state machine that tries to append a command that exceeds the size limit.
 private struct Greedy: StateMachine {
     struct Long: WireCodable {
         init() {}
@@ -43,7 +43,7 @@ private struct Greedy: StateMachine {
         return try KernelFleet(count, machines: machines)
     }
 
-    @Test func `a machine that fails halts its own server only`() throws {
+    @Test func `a failing state machine halts only its own member, not other members on the node`() throws {
         let fleet = try fleet(1)
         try fleet.start("bad", machine: "fragile", on: [1])
         try fleet.start("good", machine: "fragile", on: [1])
@@ -66,22 +66,23 @@ private struct Greedy: StateMachine {
         #expect(overview.servers[0].note.contains("index 3"))
     }
 
-    @Test func `a server that halts because of a later entry answers all whose commands it won't apply`() throws {
+    @Test func `a member that halts because of a later entry fails all of its unapplied commands`() throws {
         let fleet = try fleet(1)
         try fleet.start("c", machine: "fragile", on: [1])
         let server = try #require(fleet.server("c", on: 1))
         let client = fleet.client(of: fleet[1])
-        // They are in the log, and not applied yet.
+        // Stall the disk, so that the commands are appended to the Raft log but not applied.
         fleet[1].hasPromptDisk = false
         let numbers = client.add(1, 2, 3, to: server.uid)
-        // An entry of another member's log may contradict any that is committed here.
+        // Report the failure at the last index, as happens when another member's log contradicts an entry that is
+        // committed here.
         let failure = MachineFailure(index: server.core.lastIndex, message: "some member has lost its data")
         fleet[1].kernel.halt(server, failure)
         fleet.settle()
         #expect(numbers.filter { client.rejections[$0] == nil } == [])
     }
 
-    @Test func `a command that a machine appends beyond the limit is dropped and reported`() throws {
+    @Test func `an oversized command that a state machine appends is dropped and logged`() throws {
         var machines = MachineRegistry()
         machines.register(Greedy.self, as: "greedy")
         var configuration = KernelConfiguration()
@@ -98,7 +99,7 @@ private struct Greedy: StateMachine {
             })
     }
 
-    @Test func `a command that a machine appends is appended once, by the leader`() throws {
+    @Test func `a command that a state machine requests is appended once, by the leader`() throws {
         let fleet = try fleet(3)
         try fleet.start("c", machine: "fragile", on: [1, 2, 3])
         let leader = try #require(fleet.leader(of: "c"))

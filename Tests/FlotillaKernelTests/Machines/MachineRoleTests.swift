@@ -7,13 +7,13 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// The roles that machines are told of.
+/// Tests the notifications that state machines receive when their member's role changes.
 @Suite struct MachineRoleTests {
     private let rig: ScriptedRig
 
     init() throws { rig = try ScriptedRig() }
 
-    /// The roles that machines were told while something happened.
+    /// Returns the roles that were reported to the state machines while `body` ran.
     private func roles(during body: () throws -> Void) rethrows -> [String] {
         let before = rig.recorder.all.count
         try body()
@@ -21,7 +21,7 @@ import Testing
         return rig.recorder.all.dropFirst(before).filter { names.contains($0) }
     }
 
-    @Test func `the machine of a deposed leader is told that it follows`() throws {
+    @Test func `the state machine of a deposed leader is notified of the follower role`() throws {
         let leader = try rig.leader
         let target = leader % 3 + 1
         let told = try roles {
@@ -33,14 +33,15 @@ import Testing
         #expect(told.sorted() == ["candidate", "follower", "leader"])
     }
 
-    @Test func `a machine is told that a snapshot is being received, and that it follows again if that fails`()
+    @Test func `a state machine sees receivingSnapshot, and then follower if the snapshot transfer fails`()
         throws
     {
         let leader = try rig.leader
         let other = leader % 3 + 1
         let server = try #require(rig.fleet.server("c", on: other))
         let told = try roles {
-            // There is no such snapshot, which the leader says when it is asked for it.
+            // Offer a snapshot that does not exist, so that the transfer fails when the follower requests it from the
+            // leader.
             rig.fleet[other].kernel.logs.receiveOffer(
                 of: SnapshotName(index: server.applied + 10, term: server.core.term), from: try rig.uid(leader),
                 for: server)
@@ -50,7 +51,7 @@ import Testing
         #expect(told == ["receivingSnapshot", "follower"])
     }
 
-    @Test func `a leader that was elected while its machine was made from a snapshot is not told that it follows`()
+    @Test func `a leader elected during a snapshot installation is not notified of the follower role`()
         throws
     {
         let leader = try rig.leader

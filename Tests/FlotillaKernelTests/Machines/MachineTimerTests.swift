@@ -4,12 +4,13 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// The timers of a machine, also when the log's clock and the steady one differ.
+/// Tests the timers of a state machine, including cases in which the clock of the log's timestamps diverges from the
+/// monotonic clock.
 @Suite struct MachineTimerTests {
     private static let start = LeaderTime(nanosecondsSince1970: 1_000_000_000)
     private static let now = Instant(nanoseconds: 5)
 
-    @Test func `timers that a clock step makes due fire in the order of their times`() {
+    @Test func `timers that become due because the clock jumps fire in the order of their times`() {
         var timers = MachineTimers()
         timers.set("c", at: Self.start.advanced(by: .seconds(10)), while: Self.start, Self.now)
         timers.set("b", at: Self.start.advanced(by: .seconds(20)), while: Self.start, Self.now)
@@ -21,7 +22,7 @@ import Testing
         #expect(timers.next == nil)
     }
 
-    @Test func `a timer waits for a log clock at half speed, and is checked a few times meanwhile`() {
+    @Test func `a timer does not fire early if the log clock runs at half speed, and needs few checks`() {
         var timers = MachineTimers()
         timers.set("t", at: Self.start.advanced(by: .seconds(3_600)), while: Self.start, Self.now)
         var looks = 0
@@ -34,14 +35,14 @@ import Testing
         #expect(looks < 50)
     }
 
-    @Test func `a timer for a time that is never reached does no harm`() throws {
+    @Test func `a timer set to the maximum time neither fires nor overflows`() throws {
         var timers = MachineTimers()
         timers.set("t", at: LeaderTime(nanosecondsSince1970: .max), while: Self.start, Self.now)
         let due = try #require(timers.next)
         #expect(due > Self.now && timers.removeDue(due, Self.start).isEmpty)
     }
 
-    @Test func `a timer that is set again fires once, at its last time, whichever clock that is of`() {
+    @Test func `a timer that is reset fires once, at the time that was set last, on either clock`() {
         var timers = MachineTimers()
         for seconds in [1, 2, 1, 2] { timers.set("a", at: Self.now + .seconds(seconds)) }
         timers.set("b", at: Self.now + .seconds(1))
@@ -53,7 +54,7 @@ import Testing
         #expect(timers.next == nil)
     }
 
-    /// With a scan of all timers for each, this would take an hour.
+    /// Checks that timers scale. If each operation scanned all timers, this test would take an hour.
     @Test(.timeLimit(.minutes(1))) func `two hundred thousand timers are set and fire one by one`() {
         var timers = MachineTimers()
         let count = 200_000

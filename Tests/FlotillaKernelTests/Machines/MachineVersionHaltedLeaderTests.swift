@@ -6,7 +6,8 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A member whose code can't run the cluster's version is halted, and may lead for a moment if no other member can.
+/// Tests members that are halted because their code does not support the cluster's state machine version. Such a member
+/// may briefly become leader if no other member can.
 @Suite struct MachineVersionHaltedLeaderTests {
     private func started() throws -> KernelFleet {
         let fleet = try KernelFleet(3, machines: .versioned(FirstCode.self))
@@ -20,7 +21,7 @@ import Testing
         try fleet.restart(fleet[number])
     }
 
-    /// The reply to a command at the leader.
+    /// Sends a command to the leader, and returns the reply that arrives within one second.
     private func add(_ fleet: KernelFleet) throws -> Int64? {
         let leader = try #require(fleet.leader(of: "c"))
         let client = fleet.client(of: fleet[leader])
@@ -29,9 +30,10 @@ import Testing
         return client.number(number)
     }
 
-    /// As in HaltedMemberElectionTests: node 3 is halted, and has acknowledged a command that node 2 has not received
-    /// when the leader is killed. So it must lead, bring node 2 up to date, and hand over.
-    @Test func `one node with the wrong code does not halt the others once it leads`() throws {
+    /// Node 3 is halted, and has acknowledged a command that node 2 has not received when the leader is killed. Node 3
+    /// must therefore become leader, bring node 2 up to date, and transfer leadership. `HaltedMemberElectionTests` uses
+    /// the same scenario.
+    @Test func `a member with incompatible code does not halt the other members when it becomes leader`() throws {
         let fleet = try started()
         #expect(fleet.leader(of: "c") == 1)
         try restart(3, with: ThirdCode.self, fleet)
@@ -55,9 +57,9 @@ import Testing
         #expect(try add(fleet) == 6)
     }
 
-    /// The new code can't run the version that the cluster runs. That shows when the last node is stopped for the
-    /// upgrade, and all nodes go back.
-    @Test func `an upgrade to code that can't run the cluster's version can be taken back`() throws {
+    /// The new code does not support the cluster's version. The problem becomes apparent when the last node is stopped
+    /// for the upgrade, and all nodes are then rolled back.
+    @Test func `an upgrade to code that does not support the cluster's version can be rolled back`() throws {
         let fleet = try started()
         #expect(try add(fleet) == 1)
         for number in 1...2 {

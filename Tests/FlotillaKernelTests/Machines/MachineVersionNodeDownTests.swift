@@ -6,7 +6,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Nodes that are down when the last of the other nodes gets new code.
+/// Tests a state machine upgrade in which one node is down when the last of the other nodes receives the new code.
 @Suite struct MachineVersionNodeDownTests {
     private func upgrade(_ number: Int, _ fleet: KernelFleet) throws {
         fleet.kill(fleet[number])
@@ -16,8 +16,8 @@ import Testing
         #expect(fleet.leader(of: "c") != nil)
     }
 
-    /// Node 5 was the first with the new code, and goes back to the old code while the last of the others is upgraded.
-    @Test func `a version does not rise while a node is down that may come back with old code`() throws {
+    /// Node 5 is upgraded first, and is rolled back to the old code while the last of the other nodes is upgraded.
+    @Test func `the version is not upgraded while a node is down, as the node may return with old code`() throws {
         let fleet = try KernelFleet(5, machines: .versioned(FirstCode.self))
         try fleet.start("c", machine: "versioned", on: [1, 2, 3, 4, 5])
         for number in [5, 1, 2, 3] { try upgrade(number, fleet) }
@@ -29,7 +29,7 @@ import Testing
         try fleet.restart(fleet[5])
         fleet.run(milliseconds: 5_000)
         #expect(fleet.server("c", on: 5)?.failure == nil, "no member ever falls back (MachineUpgrade.all)")
-        // Once node 5 has the new code too, the cluster's version rises.
+        // The cluster upgrades its version when node 5 has the new code again.
         try upgrade(5, fleet)
         #expect(fleet.run { (1...5).allSatisfy { fleet.server("c", on: $0)?.machineVersion == 2 } })
     }

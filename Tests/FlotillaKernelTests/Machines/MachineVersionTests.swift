@@ -6,7 +6,8 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A machine whose code comes in several versions. Each adds the command multiplied by its version plus one.
+/// Defines the versions that one release of the `Versioned` state machine supports. The state machine multiplies each
+/// command by its version plus one, and adds the product to a sum.
 private protocol Code: Sendable { static var range: ClosedRange<MachineVersion> { get } }
 private enum Old: Code { static let range: ClosedRange<MachineVersion> = 0...0 }
 private enum New: Code { static let range: ClosedRange<MachineVersion> = 0...2 }
@@ -80,7 +81,7 @@ private struct Versioned<Kind: Code>: StateMachine {
         return try Int64(wholePiece: answer)
     }
 
-    @Test func `a new cluster runs the highest version that all its members have`() throws {
+    @Test func `a new cluster runs the highest state machine version that all its members support`() throws {
         let fleet = try started { fleet in
             for number in 1...3 { fleet.machinesOfNodes[fleet[number].name] = Self.registry(New.self) }
         }
@@ -102,14 +103,14 @@ private struct Versioned<Kind: Code>: StateMachine {
         #expect(fleet.run { (1...3).allSatisfy { version($0, fleet) == 2 } })
         #expect(try add(1, fleet) == 5)
         #expect(try (1...3).map { try rises($0, fleet) } == [2, 2, 2], "told once, from 0 to 2")
-        // The same after a restart from the log.
+        // Restart all nodes, and check that replaying the log gives the same results.
         for number in 1...3 { fleet.kill(fleet[number]) }
         for number in 1...3 { try fleet.restart(fleet[number]) }
         #expect(try add(1, fleet) == 8)
         #expect(try (1...3).map { try rises($0, fleet) } == [2, 2, 2])
     }
 
-    @Test func `a node that has said nothing holds an upgrade up`() throws {
+    @Test func `a node that is down blocks the upgrade of the state machine version`() throws {
         let fleet = try started()
         fleet.kill(fleet[3])
         try upgrade2(fleet)
@@ -129,12 +130,12 @@ private struct Versioned<Kind: Code>: StateMachine {
         #expect(fleet.run { fleet.leader(of: "c") != nil })
     }
 
-    @Test func `with a quorum, a member with old code stores the log, and applies it once it has new code`() throws {
+    @Test func `with the quorum policy, a member with old code stores entries and applies them later`() throws {
         let fleet = try started(.quorum)
         let old = try #require(fleet.leader(of: "c"))
         let others = (1...3).filter { $0 != old }
         for other in others { try upgrade(other, to: New.self, fleet) }
-        // A leader with the new code raises the version.
+        // Kill the old leader, so that a member with the new code becomes leader and upgrades the version.
         fleet.kill(fleet[old])
         #expect(fleet.run { fleet.leader(of: "c").map { $0 != old } ?? false })
         try fleet.restart(fleet[old])
@@ -144,7 +145,7 @@ private struct Versioned<Kind: Code>: StateMachine {
         #expect(failed.failure?.message.contains("version 2") ?? false)
         let leader = try #require(fleet.leader(of: "c"))
         #expect(fleet.run { failed.core.lastIndex == fleet.server("c", on: leader)?.core.lastIndex })
-        // This node makes a majority, but does not lead.
+        // Kill the leader. The halted member is needed for a majority, but must not remain leader.
         fleet.kill(fleet[leader])
         #expect(fleet.run { fleet.leader(of: "c").map { $0 != old && $0 != leader } ?? false })
         #expect(try add(1, fleet) == 6)
@@ -156,7 +157,7 @@ private struct Versioned<Kind: Code>: StateMachine {
     }
 
     @Test
-    func `code that only runs later versions starts a log with its lowest, and does not run a log of earlier ones`()
+    func `code without support for old versions can start a new log, but halts on a log of an old version`()
         throws
     {
         let fleet = try started { fleet in

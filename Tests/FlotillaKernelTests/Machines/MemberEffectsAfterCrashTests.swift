@@ -4,11 +4,11 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A member has applied an entry that is not on its own disk yet. Its node is killed, comes back, and gets the entry
-/// again.
+/// Tests a member that has applied an entry that is not durable on its own disk yet. The member's node is killed and
+/// restarted, and receives the entry again.
 @Suite struct MemberEffectsAfterCrashTests {
     @Test(arguments: [false, true], [false, true])
-    func `effects for one member are carried out once`(leads: Bool, appends: Bool) throws {
+    func `effects addressed to one member run once despite a crash`(leads: Bool, appends: Bool) throws {
         let rig = try ScriptedRig(3)
         let fleet = rig.fleet
         fleet.run(milliseconds: 1_500)

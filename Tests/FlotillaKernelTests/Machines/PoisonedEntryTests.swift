@@ -5,7 +5,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Servers with entries that have crashed their node.
+/// Tests members whose log entries have crashed their node while being applied.
 @Suite struct PoisonedEntryTests {
     private let fleet: KernelFleet
 
@@ -18,7 +18,7 @@ import Testing
         try fleet.start("good", on: [1, 2, 3])
     }
 
-    /// Ends the second node as if a machine had trapped.
+    /// Kills and restarts node 2 as if the state machine of `uid` had trapped while applying `indexes`.
     private func trap(_ uid: ServerUID, _ indexes: ClosedRange<LogIndex>) throws {
         fleet[2].kernel.applyMark.begin(uid, from: indexes.lowerBound, through: indexes.upperBound)
         fleet.kill(fleet[2])
@@ -33,7 +33,7 @@ import Testing
         return overview.servers.first { $0.cluster.description == cluster }
     }
 
-    @Test func `a server that has crashed its node twice is halted, others go on, and it retries on request`() throws {
+    @Test func `a member that crashed its node twice is the only one halted, and retries on request`() throws {
         let uid = try #require(fleet.server("bad", on: 2)).uid
         fleet.run(milliseconds: 2_000)
         let before = try #require(fleet.server("bad", on: 2)).applied
@@ -44,7 +44,7 @@ import Testing
         #expect(try state("bad")?.state == "halted")
         let note = try #require(try state("bad")).note
         #expect(note.contains("95") && note.contains("--retry-apply") && note.contains("bad@n2"))
-        // The server keeps the entries that it is sent, and does not lead.
+        // The halted member still stores the entries that it receives, and is not leader.
         let leader = try #require(fleet.leader(of: "bad"))
         #expect(leader != 2)
         let client = fleet.client(of: fleet[leader])
@@ -54,7 +54,7 @@ import Testing
             fleet.run { fleet.server("bad", on: 2)?.core.lastIndex == fleet.server("bad", on: leader)?.core.lastIndex })
         #expect(fleet.server("bad", on: 2)?.applied == 0)
         #expect(fleet.run { fleet.server("good", on: 2)?.core.leader != nil })
-        // Restarts of the node or of the server don't change that.
+        // The member stays halted after a restart of the node or of the member.
         fleet.kill(fleet[2])
         try fleet.restart(fleet[2])
         #expect(try state("bad")?.state == "halted")
@@ -64,13 +64,13 @@ import Testing
         #expect(try state("bad")?.state == "halted")
         #expect(own.response(own.ask(.controlServer(name, .retryApply, timeoutMilliseconds: 500))) == .done)
         let applied = try #require(fleet.server("bad", on: leader)).applied
-        // Effects of entries that were applied before, according to the log, are not carried out again.
+        // The member still knows its recorded applied index, so the effects of earlier entries are not executed again.
         #expect(try #require(fleet.server("bad", on: 2)).restart.applied >= before)
         #expect(fleet.run { fleet.server("bad", on: 2)?.applied == applied })
         #expect(try state("bad")?.state == "follower")
     }
 
-    @Test func `two unrelated crashes halt nothing`() throws {
+    @Test func `two crashes with a normal run in between do not halt the member`() throws {
         let bad = try #require(fleet.server("bad", on: 2)).uid
         try trap(bad, 90...99)
         fleet.kill(fleet[2])

@@ -3,9 +3,10 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Wall clocks that are set by less than a second again and again, as by a job that synchronises them now and then.
+/// Tests timers when the wall clock is repeatedly advanced by less than a second, as a periodic synchronization job
+/// would do.
 @Suite struct TimerAfterClockStepsTests {
-    @Test func `a timer for a log time is not late by the sum of small clock steps`() throws {
+    @Test func `a timer set to an absolute time does not fire late after many small clock jumps`() throws {
         let rig = try ScriptedRig(1)
         let start = rig.fleet.trueTime
         try rig.run("alarm t \(start + 60_000_000_000)")

@@ -6,8 +6,8 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Nodes that wait for an operator's approval before clusters run newer versions, so that they can return to the
-/// release before.
+/// Tests `MachineUpgrade.manual`, in which clusters switch to a newer state machine version only after an operator's
+/// approval, so that nodes can be rolled back until then.
 @Suite struct UpgradeApprovalTests {
     private static let name = "versioned"
     private let fleet: KernelFleet
@@ -56,7 +56,7 @@ import Testing
 
     private func known(on number: Int) -> Approval? { fleet[number].approvals?.first { $0.machine == Self.name } }
 
-    @Test func `nodes go forward, back and forward again, and nothing is lost`() throws {
+    @Test func `nodes can be upgraded, rolled back and upgraded again without losing data`() throws {
         try start()
         var sum: Int64 = 0
         for machines in [MachineRegistry.versioned(SecondCode.self), .versioned(FirstCode.self)] {
@@ -95,7 +95,7 @@ import Testing
         #expect(known(on: 3) == Approval(machine: Self.name, version: 2))
     }
 
-    @Test func `a node that joins with an empty disk and newer code approves nothing`() throws {
+    @Test func `a node that joins with an empty disk and newer code does not approve a newer version`() throws {
         try start()
         for number in 1...2 { try restart(number, with: .versioned(SecondCode.self)) }
         fleet.kill(fleet[3])
@@ -107,7 +107,7 @@ import Testing
         #expect(versions(of: "d") == [0, 0, 0])
     }
 
-    @Test func `an operator's first upgrade begins with the versions that clusters ran before`() throws {
+    @Test func `switching to manual upgrades approves the versions that clusters already run`() throws {
         fleet.configuration.machineUpgrade = .all
         for number in 1...3 { try restart(number, with: .versioned(SecondCode.self)) }
         try start()
@@ -120,8 +120,9 @@ import Testing
         #expect(fleet.run { versions() == [3, 3, 3] })
     }
 
-    /// The first release saves no approvals. Clusters run version 2 of one machine there, and none runs the other.
-    @Test func `without saved approvals, the versions that servers run count, and the lowest of the rest`() throws {
+    /// The first release does not save approvals. Under that release, a cluster runs version 2 of one state machine,
+    /// and no cluster runs the other state machine.
+    @Test func `without saved approvals, running versions are approved, and otherwise the lowest version`() throws {
         var machines = MachineRegistry.versioned(SecondCode.self)
         machines.register(VersionedSum<SecondCode>.self, as: "other")
         fleet.configuration.machineUpgrade = .all
@@ -142,7 +143,7 @@ import Testing
         #expect(known(on: 1) == Approval(machine: Self.name, version: 2))
     }
 
-    @Test func `an approval waits for a minute at most until it is saved`() {
+    @Test func `an approval request times out after a minute if the approval is not saved`() {
         fleet.run(milliseconds: 100)
         fleet[1].hasPromptDisk = false
         let client = fleet.client(of: fleet[1])
@@ -185,7 +186,7 @@ import Testing
         #expect(client.response(second) == .done)
     }
 
-    @Test func `nodes come to the same approvals in whatever order they learn of them`() {
+    @Test func `version approvals converge regardless of the order in which they are merged`() {
         let told = [(3, true), (1, true), (0, false), (2, false)].map {
             Approval(machine: Self.name, version: MachineVersion($0.0), isAssumed: $0.1)
         }

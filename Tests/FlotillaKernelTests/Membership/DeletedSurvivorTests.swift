@@ -4,12 +4,14 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// An operator has made one of three members the only one, although the others run and only the connections between them
-/// are broken. To undo that, its server is deleted before they are connected again.
+/// Tests undoing a mistaken shrink. An operator shrinks a three-member cluster to one member, although the other two
+/// members are only partitioned from it. The operator then deletes the surviving member before the partition heals.
 @Suite struct DeletedSurvivorTests {
-    /// - Parameter isRestarted: whether the node of the deleted server is restarted before that.
+    /// Deletes the surviving member of a shrink, and then heals the partition.
+    ///
+    /// - Parameter isRestarted: Whether the deleted member's node is restarted before the partition heals.
     @Test(arguments: [false, true])
-    func `the members that a deleted server has left behind go on`(isRestarted: Bool) throws {
+    func `members excluded by a shrink continue after the survivor is deleted`(isRestarted: Bool) throws {
         let fleet = try KernelFleet(3)
         let name = try ClusterName("c")
         try fleet.start("c", on: [1, 2, 3])

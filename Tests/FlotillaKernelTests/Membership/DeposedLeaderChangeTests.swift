@@ -6,10 +6,11 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Clients take `unknownMember` and `alreadyMember` for success. A leader that is cut off may not know the members any more.
+/// Tests that only a confirmed leader returns `unknownMember` or `alreadyMember`. Clients treat these errors as
+/// success, but a partitioned leader may have an outdated configuration.
 @Suite struct DeposedLeaderChangeTests {
     @Test(arguments: [false, true])
-    func `a leader that is cut off does not say that a change is needless`(isRemoval: Bool) throws {
+    func `a partitioned leader does not report a membership change as already made`(isRemoval: Bool) throws {
         let fleet = try KernelFleet(4)
         try fleet.start("c", on: [1, 2, 3])
         fleet.run(milliseconds: 500)
@@ -29,8 +30,8 @@ import Testing
         #expect(errorOfChange() == .notLeader)
     }
 
-    /// Otherwise a removal could not be repeated in a halted cluster.
-    @Test func `a leader needs no machine to say that a member is unknown`() throws {
+    /// If the response needed a state machine, a client could not retry a removal in a halted cluster.
+    @Test func `a halted leader can still report that a member is unknown`() throws {
         let fleet = try KernelFleet(2)
         try fleet.start("c", on: [1])
         let server = try #require(fleet.server("c", on: 1))

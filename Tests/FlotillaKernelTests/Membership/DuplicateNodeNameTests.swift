@@ -5,10 +5,10 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Somebody starts a second machine under the name of a node. That node still runs, but the leader's node can't hear it
-/// any more.
+/// Tests a second node that is started with the name of an existing node. The existing node is still running, but is
+/// partitioned from the leader's node.
 @Suite struct DuplicateNodeNameTests {
-    @Test func `a member is not replaced while the others hear its node`() throws {
+    @Test func `a member is not replaced while the other voters can still reach its node`() throws {
         var configuration = KernelConfiguration()
         configuration.rebuildAfter = .seconds(20)
         let fleet = try KernelFleet(3, configuration: configuration)

@@ -4,9 +4,9 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A machine was off for longer than the waiting time for empty nodes, and starts before its disk is mounted.
+/// Tests a node that was offline for longer than `rebuildAfter`, and then starts before its data directory is mounted.
 @Suite struct EmptyNodeAfterLongPauseTests {
-    @Test func `the waiting time begins when the machine is back`() throws {
+    @Test func `the wait before a rebuild begins when the empty node comes up, not when it went down`() throws {
         var configuration = KernelConfiguration()
         configuration.rebuildAfter = .seconds(20)
         let fleet = try KernelFleet(3, configuration: configuration)

@@ -5,14 +5,15 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A node has lost its disk. The cluster also has a new member that its node refuses to host.
+/// Tests a node that has lost its data directory while the cluster also has a new member that another node refuses to
+/// host.
 @Suite struct EmptyNodeBesideRefusedMemberTests {
-    @Test func `the member on the lost disk is replaced all the same`() throws {
+    @Test func `a member on a wiped node is replaced although another new member was rejected`() throws {
         var configuration = KernelConfiguration()
         configuration.rebuildAfter = .seconds(20)
         let fleet = try KernelFleet(4, configuration: configuration)
         try fleet.start("c", on: [1, 2, 3])
-        // Node 4 has another cluster of the same name.
+        // Give node 4 another cluster with the same name, so that the node rejects the new member.
         try fleet.start("c", on: [4])
         let leader = try #require(fleet.leader(of: "c"))
         let server = try #require(fleet.server("c", on: leader))

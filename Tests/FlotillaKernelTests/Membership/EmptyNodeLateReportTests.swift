@@ -4,9 +4,10 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Two nodes are empty. Only a single node knows of one of them, and its report is late for a moment.
+/// Tests two nodes with empty data directories. Only one node knows that the first of them is empty, and that node's
+/// messages are briefly delayed.
 @Suite struct EmptyNodeLateReportTests {
-    @Test func `the members of the other node stay, since two nodes are still empty`() throws {
+    @Test func `no member is rebuilt while two nodes are empty, even if a report of one is delayed`() throws {
         var configuration = KernelConfiguration()
         configuration.rebuildAfter = .seconds(20)
         let fleet = try KernelFleet(5, configuration: configuration)

@@ -4,17 +4,17 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// An operator says that a disk is gone, and finds it before any member was replaced. Much later the disk is not
-/// mounted again.
+/// Tests an operator who runs `node rebuild`, but finds the data directory before any member was replaced. Later, the
+/// node again starts without the directory mounted.
 @Suite struct EmptyNodeLostDiskFoundTests {
-    @Test func `the operator's word does not count for the next time`() throws {
+    @Test func `an earlier rebuild request does not apply when the node is empty a second time`() throws {
         let fleet = try KernelFleet(5)
         fleet.run(milliseconds: 50)
         try fleet.start("c", on: [1, 2, 3, 4, 5])
         let disk = fleet[5].id
         fleet.kill(fleet[5])
         fleet.run(milliseconds: 1_000)
-        // No member is replaced on a node that can't be reached.
+        // Make the node's address unreachable, which prevents its member from being replaced.
         fleet.closedAddresses = [fleet[5].address]
         try fleet.wipe(fleet[5], as: NodeID(high: 9, low: 1))
         fleet.run(milliseconds: 3_000)

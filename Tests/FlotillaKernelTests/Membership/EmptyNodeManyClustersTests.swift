@@ -4,9 +4,9 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A node that came back empty had members of many clusters. One node leads them all.
+/// Tests rebuilding a node that had members of many clusters, all of which have their leader on the same node.
 @Suite struct EmptyNodeManyClustersTests {
-    @Test func `the members are replaced over a second, not in one turn`() throws {
+    @Test func `the members of an empty node are replaced a few at a time, not all at once`() throws {
         var configuration = KernelConfiguration()
         configuration.rebuildAfter = .seconds(5)
         let fleet = try KernelFleet(3, configuration: configuration)

@@ -4,9 +4,10 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A node came back with an empty directory and the wrong address. It can reach the others, and they can't reach it.
+/// Tests a node that restarts with an empty data directory and a wrong advertised address. The node can connect to the
+/// other nodes, but they cannot connect to it.
 @Suite struct EmptyNodeOutOfReachTests {
-    @Test func `the log says why its members are not replaced, and the leader rarely retries`() throws {
+    @Test func `an empty node with an unreachable address is logged once, and is dialled only rarely`() throws {
         let fleet = try KernelFleet(3)
         fleet.run(milliseconds: 50)
         try fleet.start("c", on: [1, 2, 3])

@@ -4,7 +4,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Nodes that come back with an empty data directory: their disk is gone, or not mounted.
+/// Tests nodes that restart with an empty data directory, because their disk has failed or is not mounted.
 @Suite struct EmptyNodeTests {
     private let fleet: KernelFleet
 
@@ -58,17 +58,17 @@ import Testing
         #expect(leader.core.configuration.members.count == 5)
     }
 
-    @Test func `while two nodes are empty, members are replaced only if an operator says that a disk is gone`() throws {
+    @Test func `while two nodes are empty, members are replaced only after an operator's rebuild request`() throws {
         for number in [4, 5] { try empty(number) }
         fleet.run(milliseconds: 60_000)
         #expect(fleet.server("c", on: 4) == nil && fleet.server("c", on: 5) == nil)
         #expect(say(that: 4, isGoneTo: 4) == .done, "any one node tells the others")
         #expect(fleet.run { (try? hasVote(4)) == true })
-        // Now only node 5 is empty.
+        // Node 5 is now the only empty node, so its member is replaced automatically.
         #expect(fleet.run(atMost: 60_000) { (try? hasVote(5)) == true })
     }
 
-    @Test func `nothing is replaced if the right disk comes back in time`() throws {
+    @Test func `no member is replaced if the original data directory returns in time`() throws {
         let old = fleet[5].id
         let server = try #require(fleet.server("c", on: 5)).uid
         try empty(5)
@@ -80,7 +80,7 @@ import Testing
         #expect(missingMembers(5, on: 1) == 0)
     }
 
-    @Test func `a member on a disk that comes back too late has no vote`() throws {
+    @Test func `a member whose data directory returns after its replacement stays removed`() throws {
         let old = fleet[5].id
         try empty(5)
         #expect(fleet.run(atMost: 60_000) { (try? hasVote(5)) == true })
@@ -94,7 +94,7 @@ import Testing
         #expect(fleet.server("c", on: 5)?.core.role != .leader)
     }
 
-    @Test func `a member is not replaced because one other node can't reach its node`() throws {
+    @Test func `no member is rebuilt on an empty node whose advertised address is unreachable`() throws {
         fleet.closedAddresses.insert(fleet[5].address)
         try empty(5)
         fleet.run(milliseconds: 60_000)

@@ -5,10 +5,10 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A container is started without its volume and from the wrong image, whose program lacks the state machine of a
-/// cluster.
+/// Tests a container that is started without its volume and from the wrong image, whose executable lacks a cluster's
+/// state machine.
 @Suite struct EmptyNodeWithoutMachineTests {
-    @Test func `a member is not replaced by one that its node can't run`() throws {
+    @Test func `a member is not rebuilt on an empty node that lacks its state machine`() throws {
         var configuration = KernelConfiguration()
         configuration.rebuildAfter = .seconds(20)
         let fleet = try KernelFleet(3, configuration: configuration)

@@ -4,11 +4,11 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Two nodes came back before their disks were mounted. An operator stops one, mounts its disk and starts it again, and
-/// then does the same with the other.
+/// Tests two nodes that restarted before their disks were mounted. An operator stops the first node, mounts its disk
+/// and starts it again, and then does the same for the second node.
 @Suite struct EmptyNodesMountedInTurnTests {
     private let fleet: KernelFleet
-    /// The identities of the nodes on their old disks.
+    /// The node IDs that belong to the original data directories, indexed by node number.
     private let disks: [Int: NodeID]
 
     init() throws {
@@ -24,14 +24,14 @@ import Testing
         fleet.run(milliseconds: 30_000)
     }
 
-    @Test func `nothing is replaced on one node while the other is stopped to mount its disk`() throws {
+    @Test func `an empty node is not rebuilt while a second empty node is stopped to mount its disk`() throws {
         #expect(fleet.server("c", on: 5) == nil)
         fleet.kill(fleet[4])
         fleet.run(milliseconds: 60_000)
         #expect(fleet.server("c", on: 5) == nil, "both disks may still exist")
     }
 
-    @Test func `the waiting time for the second node begins when the first is back`() throws {
+    @Test func `the wait before rebuilding an empty node restarts when another empty node has recovered`() throws {
         let old = try #require(fleet.server("c", on: 1)).core.configuration
         fleet.kill(fleet[4])
         fleet.run(milliseconds: 3_000)

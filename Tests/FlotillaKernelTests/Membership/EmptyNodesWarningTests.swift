@@ -4,9 +4,9 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Two nodes are empty, and no other node has clusters with both.
+/// Tests two nodes with empty data directories, when no other node shares clusters with both of them.
 @Suite struct EmptyNodesWarningTests {
-    @Test func `the log names both, since that is why nothing is replaced`() throws {
+    @Test func `the warning about empty nodes also names a node that only other nodes have reported`() throws {
         let fleet = try KernelFleet(5)
         fleet.run(milliseconds: 50)
         try fleet.start("c", on: [2, 3, 5])

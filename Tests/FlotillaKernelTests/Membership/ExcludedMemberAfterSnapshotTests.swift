@@ -5,10 +5,10 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// One of three members was made the only one. Its log begins behind that by now, and its node was restarted, before
-/// the others come back.
+/// Tests a three-member cluster that was shrunk to one member. Before the excluded members return, a snapshot compacts
+/// the shrink's log entry and the surviving member's node restarts.
 @Suite(.serialized) struct ExcludedMemberAfterSnapshotTests {
-    @Test func `members that were left behind are told after a snapshot and a restart, too`() async throws {
+    @Test func `members excluded by a shrink are notified even after a snapshot and a restart`() async throws {
         let fleet = try KernelFleet(3)
         let name = try ClusterName("c")
         try fleet.start("c", machine: "kv", on: [1, 2, 3])
@@ -18,7 +18,7 @@ import Testing
             #expect(fleet.run { fleet.leader(of: "c") == 2 })
         }
         let files = try await FleetFiles(fleet)
-        // The others have committed more entries than the only member ever gets.
+        // Partition node 1, so that the other members commit more entries than the surviving member will ever have.
         for number in 2...3 { fleet.cut(fleet[1], fleet[number]) }
         for number in 1...20 { #expect(await files.put("k", "\(number)")) }
         await files.run(milliseconds: 2_000)

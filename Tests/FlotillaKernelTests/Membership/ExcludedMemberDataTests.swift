@@ -6,9 +6,10 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// One of three members was made the only one, and the others come back. They may have entries that it lacks.
+/// Tests that the members excluded by a shrink keep their data when they return, because they may have entries that the
+/// surviving member lacks.
 @Suite(.serialized) struct ExcludedMemberDataTests {
-    @Test func `a member that was left behind keeps its whole log in its own files`() async throws {
+    @Test func `a member excluded by a shrink flushes its whole Raft log to its own segments`() async throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", machine: "kv", on: [1, 2, 3])
         let files = try await FleetFiles(fleet)
@@ -27,7 +28,7 @@ import Testing
         #expect(kept?.segments.lookUp(last) != nil, "the log files of the node are released without it")
     }
 
-    @Test func `the log files of a member that was left behind stay until its entries are in segments`() async throws {
+    @Test func `WAL files are retained until an excluded member's entries are in segments`() async throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", machine: "kv", on: [1, 2, 3])
         let files = try await FleetFiles(fleet)

@@ -6,12 +6,14 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// One of three members was made the only one, and the others come back. It reaches only the follower of them, which is
-/// writing a segment at that moment.
+/// Tests a three-member cluster that was shrunk to one member, after which the two excluded members return and elect
+/// their own leader. The surviving member reaches only their follower, which is writing a segment at that time.
 @Suite struct ExcludedMemberDuringFlushTests {
-    /// - Parameter isStopped: whether an operator has stopped the follower's server.
+    /// Notifies an excluded follower of the shrink while the follower is flushing.
+    ///
+    /// - Parameter isStopped: Whether an operator has stopped the follower.
     @Test(arguments: [false, true])
-    func `a member that hears during a flush that it was left behind goes by that`(isStopped: Bool) throws {
+    func `a member excluded during a flush is quarantined when the flush finishes`(isStopped: Bool) throws {
         let fleet = try KernelFleet(3)
         let name = try ClusterName("c")
         try fleet.start("c", on: [1, 2, 3])

@@ -5,8 +5,8 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// One of three members was made the only one. It had removed another one just before, and nobody else has heard of
-/// that.
+/// Tests a shrink to a member that had just appended the removal of another member. No other member has received that
+/// removal.
 @Suite struct ExcludedMemberDuringRemovalTests {
     private let fleet: KernelFleet
     private let name: ClusterName
@@ -16,8 +16,12 @@ import Testing
         name = try ClusterName("c")
     }
 
-    /// - Parameter isCutOff: whether the only member's node loses power before its records of the others are on disk.
-    @Test(arguments: [false, true]) func `the others do not go on beside it`(isCutOff: Bool) throws {
+    /// Restarts the excluded members while they are partitioned from the surviving member, and then heals the
+    /// partition.
+    ///
+    /// - Parameter isCutOff: Whether the surviving member's node loses power before its records of the excluded members
+    ///   are durable.
+    @Test(arguments: [false, true]) func `both excluded members are quarantined`(isCutOff: Bool) throws {
         try fleet.start("c", on: [1, 2, 3])
         fleet.run(milliseconds: 2_000)
         let first = try #require(fleet.leader(of: "c"))
@@ -38,7 +42,7 @@ import Testing
             #expect(fleet.run { fleet.leader(of: "c") == first })
         }
 
-        // By their own logs the others are two of three.
+        // According to their own logs, the excluded members are a majority of two out of three, so they elect a leader.
         for number in others { fleet.cut(fleet[first], fleet[number]) }
         for number in others { try fleet.restart(fleet[number]) }
         #expect(fleet.run { others.contains { fleet.server("c", on: $0)?.core.role == .leader } })

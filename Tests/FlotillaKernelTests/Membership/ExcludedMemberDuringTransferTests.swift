@@ -6,9 +6,10 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// One of three members was made the only one. Another one hears that while it receives a snapshot of the third.
+/// Tests a member that learns of its exclusion by a shrink while it is receiving a snapshot from another excluded
+/// member.
 @Suite(.serialized) struct ExcludedMemberDuringTransferTests {
-    @Test func `a member that is left behind during a transfer keeps its log in its own files`() async throws {
+    @Test func `a member excluded during a snapshot transfer flushes its Raft log to segments`() async throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", machine: "kv", on: [1, 2, 3])
         let files = try await FleetFiles(fleet)
@@ -25,7 +26,7 @@ import Testing
         await files.run(milliseconds: 100)
         let second = try #require(fleet.server("c", on: 2))
         let (last, term) = (second.core.lastIndex, second.core.term)
-        // The third member's node dies right after this offer.
+        // Deliver a snapshot offer from the third member, as if its node had crashed right after sending the offer.
         let offer = InstallSnapshot(term: term, index: last + 100, indexTerm: term)
         fleet[2].kernel.step(second, .message(.installSnapshot(offer), from: third))
         let isFlushed = second.log.work.isWritingSegments || second.log.flushed >= last

@@ -4,7 +4,8 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Members that were left behind have had several leaders before they meet the only member.
+/// Tests members that a shrink has excluded, and that elect several leaders before they reconnect to the surviving
+/// member.
 @Suite struct ExcludedMemberLeadersTests {
     private let fleet: KernelFleet
 
@@ -18,7 +19,7 @@ import Testing
         try #require(fleet.run(atMost: 400) { leads(new) && !leads(old) })
     }
 
-    @Test func `their last messages do not halt the only member`() throws {
+    @Test func `messages from members excluded by a shrink do not halt the surviving member`() throws {
         try fleet.start("c", on: [1, 2, 3])
         fleet.run(milliseconds: 2_000)
         fleet.kill(fleet[2])
@@ -29,7 +30,7 @@ import Testing
         #expect(try fleet.add(1, at: 1) == 1)
         #expect(try fleet.add(1, at: 1) == 2)
 
-        // The others are started while they can't reach the only member.
+        // Start the excluded members while they are partitioned from the surviving member.
         fleet.cut(fleet[1], fleet[2])
         fleet.cut(fleet[1], fleet[3])
         try fleet.restart(fleet[2])
@@ -43,13 +44,15 @@ import Testing
         try handOver(from: 3, to: 2)
         fleet.run(milliseconds: 200)
 
-        // Otherwise both logs could have different entries with the same index and term.
+        // Check that the two histories use different terms. Otherwise their logs could have different entries with the
+        // same index and term.
         let server = try #require(fleet.server("c", on: 1))
         let before = second.core.lastIndex.previous
         #expect(server.core.logTerms.term(at: before) != second.core.logTerms.term(at: before))
         #expect(second.core.term < server.core.term)
 
-        // The only member's node connects first. Otherwise the others are told before they send anything.
+        // Let the surviving member's node dial first. Otherwise the excluded members would be quarantined before they
+        // send any message.
         for number in 2...3 {
             fleet[number].kernel.peersByID[fleet[1].id]?.nextDial = fleet.now + .seconds(60)
         }

@@ -4,14 +4,14 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// The only voter of a cluster was thought to be lost, and its learner was made the only member. Then the voter comes
-/// back.
+/// Tests a cluster that was shrunk to its non-voter because its only voter was believed lost. The voter then returns.
 @Suite struct ExcludedMemberOnlyVoterTests {
     private let fleet: KernelFleet
 
     init() throws { fleet = try KernelFleet(2) }
 
-    /// Has the learner go on alone with a value of 101. The voter's has 1, and its node is down.
+    /// Kills the voter's node when the counter is 1, shrinks the cluster to the non-voter, and raises that member's
+    /// counter to 101.
     private func goOnAlone() throws {
         try fleet.start("c", on: [1])
         let first = try #require(fleet.server("c", on: 1))
@@ -38,10 +38,10 @@ import Testing
         }
     }
 
-    /// Each start of a single voter raises its term. After two starts it leads the same term as the other member, after
-    /// three a later one.
+    /// Restarts the excluded voter several times while it is partitioned. Each start of a single voter increases its
+    /// term, and the voter must still not remain leader beside the surviving member.
     @Test(arguments: [2, 3])
-    func `a voter that was left behind does not lead beside the member that went on alone`(starts: Int) throws {
+    func `an excluded voter does not stay leader beside the survivor of a shrink`(starts: Int) throws {
         try goOnAlone()
         fleet.cut(fleet[1], fleet[2])
         for number in 1...starts {
@@ -58,12 +58,13 @@ import Testing
         #expect(try fleet.add(1, at: 2) == 102)
     }
 
-    /// The learner's node dies, too. The voter is found and leads again, and an operator removes the learner. When its
-    /// node is back, the voter gets a new member there.
+    /// The surviving member's node also crashes. The old voter returns and becomes leader, and an operator removes the
+    /// surviving member from the voter's configuration. When the crashed node is back, the voter adds a new member on
+    /// that node.
     ///
-    /// - Parameter isDeleted: whether the learner's server is deleted before that.
+    /// - Parameter isDeleted: Whether the surviving member is deleted before the new member is added.
     @Test(arguments: [false, true])
-    func `a voter that has removed the member that went on alone is not left behind`(isDeleted: Bool) throws {
+    func `a voter that has removed the survivor of a shrink is not quarantined`(isDeleted: Bool) throws {
         try goOnAlone()
         fleet.run(milliseconds: 2_000)
         fleet.kill(fleet[2])

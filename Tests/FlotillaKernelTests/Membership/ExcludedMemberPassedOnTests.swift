@@ -3,11 +3,11 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// One of five members was made the only one, and the others come back. It reaches only one of them, and the other
-/// three are a majority of the old members.
+/// Tests a five-member cluster that was shrunk to one member, after which the excluded members return. The surviving
+/// member reaches only one of them, and the other three form a majority of the old configuration.
 @Suite struct ExcludedMemberPassedOnTests {
     @Test(arguments: [false, true])
-    func `a member that hears that it was left behind tells the others`(restarts: Bool) throws {
+    func `a member excluded by a shrink forwards the news to other excluded members`(restarts: Bool) throws {
         let fleet = try KernelFleet(5)
         try fleet.start("c", on: [1, 2, 3, 4, 5])
         #expect(fleet.run { fleet.leader(of: "c") != nil })

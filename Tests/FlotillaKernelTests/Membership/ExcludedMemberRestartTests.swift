@@ -5,10 +5,10 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// One of three members was made the only one. Another one comes back, hears that, and its node is restarted before the
-/// member's last entries are in segments. Only the log files have them then.
+/// Tests a member that learns of its exclusion by a shrink, and whose node restarts before the member's last entries
+/// are flushed to segments. At that time, only the write-ahead log has those entries.
 @Suite(.serialized) struct ExcludedMemberRestartTests {
-    @Test func `a restart before the last flush has ended costs a member that was left behind no entries`() async throws
+    @Test func `an excluded member loses no entries if its node restarts during its final flush`() async throws
     {
         let fleet = try KernelFleet(3)
         try fleet.start("c", machine: "kv", on: [1, 2, 3])

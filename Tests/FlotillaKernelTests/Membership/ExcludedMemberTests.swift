@@ -4,16 +4,16 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// One of three members was made the only one, and the others come back.
+/// Tests a three-member cluster that was shrunk to one member, after which the two excluded members return.
 @Suite struct ExcludedMemberTests {
     enum Case: CaseIterable {
-        /// The only member runs when the nodes of the others are started.
+        /// The surviving member is running when the nodes of the excluded members start.
         case isThere
-        /// The only member lacks the last entries that the others had committed.
+        /// The surviving member lacks the last entries that the excluded members had committed.
         case wasBehind
-        /// The only member's node is being restarted at that moment.
+        /// The surviving member's node is down when the nodes of the excluded members start.
         case isDown
-        /// The only member was stopped and started while its node went on.
+        /// The surviving member was stopped and started again while its node kept running.
         case wasStopped
     }
 
@@ -36,7 +36,7 @@ import Testing
     }
 
     @Test(arguments: Case.allCases)
-    func `members that come back make no second history, and can be added again`(what: Case) throws {
+    func `members excluded by a shrink are quarantined on return, and can be added again`(what: Case) throws {
         let first = try #require(fleet.leader(of: "c"))
         #expect(try fleet.add(1, at: first) == 1)
         if what == .wasBehind {
@@ -66,7 +66,7 @@ import Testing
             #expect(fleet[number].kernel.lost.count == 1, "its data stays")
             #expect(fleet[number].events.contains(.serverLeftBehind(try ServerID("c@n\(number)"), by: fleet[1].name)))
         }
-        // Another start does not change that.
+        // An excluded member stays quarantined after another restart of its node.
         fleet.kill(fleet[2])
         try fleet.restart(fleet[2])
         fleet.run(milliseconds: 2_000)

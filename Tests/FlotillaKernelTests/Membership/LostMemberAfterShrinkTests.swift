@@ -4,10 +4,11 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A cluster has gone on with one member and has three again. Then one of them loses some of its data.
+/// Tests a cluster that was shrunk to one member and has grown to three members again, after which one member's data is
+/// corrupted.
 @Suite struct LostMemberAfterShrinkTests {
-    /// Node 1 has told the others that they were left behind, and node 2 has passed that on.
-    @Test(arguments: [1, 2]) func `a lost member is replaced, though others were left behind before`(hurt: Int) throws {
+    /// Both nodes under test hold records of the exclusion: node 1 performed the shrink, and node 2 forwarded the news.
+    @Test(arguments: [1, 2]) func `a lost member is replaced even after an earlier shrink`(hurt: Int) throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         fleet.run(milliseconds: 2_000)

@@ -4,7 +4,8 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// One of three members is down. Without the vote of another one the cluster could commit nothing.
+/// Tests membership changes while one of three voters is down. If another voter were removed, the cluster could not
+/// commit any entry.
 @Suite struct MemberChangeNeedsMajorityTests {
     private let fleet: KernelFleet
     private let leader: Int
@@ -33,7 +34,7 @@ import Testing
         ServerID(cluster: try ClusterName("c"), node: fleet[number].name)
     }
 
-    @Test func `a change is refused if no majority would be up, and the error names the missing member`() throws {
+    @Test func `a change that would leave no live majority is rejected, naming the offline member`() throws {
         for refused in [
             .remove(try id(well)), .remove(try id(leader)), .add(on: fleet[well].name, .nonVoter),
         ] as [MemberChange] {
@@ -47,7 +48,7 @@ import Testing
         #expect(client.number(client.add(1, to: server.uid)[0]) == 1)
     }
 
-    @Test func `the member that is down can be removed, and then another one`() throws {
+    @Test func `the offline member can be removed, after which a healthy member can be removed`() throws {
         for removed in [down, well] {
             guard case .memberChanged? = change(.remove(try id(removed))) else {
                 Issue.record("n\(removed) stays")

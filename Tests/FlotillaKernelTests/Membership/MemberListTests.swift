@@ -5,7 +5,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// What a leader reports about the members of its cluster, and what servers report about their own membership.
+/// Tests the member list that a leader reports, and the state that each member reports about itself.
 @Suite struct MemberListTests {
     private let fleet: KernelFleet
     private let leader: Int
@@ -33,12 +33,12 @@ import Testing
         return list
     }
 
-    @Test func `the list shows each member's role and progress, and the first members stay known`()
+    @Test func `the member list shows each member's role and progress, and the initial members`()
         throws
     {
         try add(4, .nonVoter)
         #expect(fleet.run { state(4) == "nonVoter" && server.core.committedConfiguration.members.count == 4 })
-        // Until this change is committed there can be no other, so the new member keeps waiting for its vote.
+        // Stall the followers' disks, so that the addition stays uncommitted and the new member cannot be promoted yet.
         let followers = (1...3).filter { $0 != leader }
         for number in followers { fleet[number].hasPromptDisk = false }
         try add(5, .promotable(target: .zero))

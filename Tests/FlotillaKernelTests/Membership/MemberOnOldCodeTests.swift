@@ -4,9 +4,9 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// New members on nodes whose code is older than what a cluster runs.
+/// Tests adding a member on a node whose code is too old for the cluster's state machine version.
 @Suite struct MemberOnOldCodeTests {
-    @Test func `a node that can't run the cluster's version of the machine gets no member until it is upgraded`() throws
+    @Test func `no member is added on a node until it supports the cluster's state machine version`() throws
     {
         let fleet = try KernelFleet(4, machines: .versioned(SecondCode.self))
         fleet.kill(fleet[4])

@@ -4,10 +4,10 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// The disk refuses to read a member's file at one start of its node, while nobody can replace the member, and reads it
-/// at the next.
+/// Tests a member whose file is unreadable at one start of its node and readable at the next start. In between, the
+/// cluster has no leader that could replace the member.
 @Suite struct MemberReadableAgainTests {
-    @Test func `a member that is whole again is not replaced by an empty one`() throws {
+    @Test func `a member whose files are readable again is not replaced with an empty member`() throws {
         let fleet = try KernelFleet(2)
         try fleet.start("c", on: [1, 2])
         #expect(try fleet.add(7, at: try #require(fleet.leader(of: "c"))) == 7)
@@ -15,7 +15,7 @@ import Testing
         let first = try #require(fleet.server("c", on: 1))
         let uid = try #require(fleet.server("c", on: 2)).uid
         fleet.kill(fleet[2])
-        // One of two can't lead, and so can't replace the other.
+        // Wait until the remaining member has lost leadership, so that it cannot replace the unreadable member.
         fleet.run(milliseconds: 2_000)
         try fleet.restart(fleet[2], refusing: uid)
         fleet.run(milliseconds: 2_000)
@@ -28,7 +28,7 @@ import Testing
         if fleet.leader(of: "c") == 2, let second = fleet.server("c", on: 2) {
             fleet[2].kernel.transferLeadership(of: second, to: first.uid)
         }
-        // Only this node has heard that the other member was lost.
+        // Node 1 must be leader, because only node 1 has received the report that the other member was `lost`.
         #expect(fleet.run { fleet.leader(of: "c") == 1 })
         fleet.run(milliseconds: 5_000)
         #expect(first.core.configuration.member(uid) != nil, "one of two copies is thrown away")

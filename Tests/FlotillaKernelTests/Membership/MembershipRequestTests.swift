@@ -4,13 +4,14 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// What clients hear about the changes of members that they ask for.
+/// Tests the responses that clients receive to their requests for membership changes.
 @Suite struct MembershipRequestTests {
     private let cluster: ClusterName
 
     init() throws { cluster = try ClusterName("c") }
 
-    /// A fleet with a cluster on its first nodes, and the number of the leader's node.
+    /// Returns a fleet of `count` nodes with a cluster on its first `members` nodes, and the number of the leader's
+    /// node.
     private func fleet(_ count: Int, members: Int) throws -> (KernelFleet, leader: Int) {
         let fleet = try KernelFleet(count)
         try fleet.start("c", on: Array(1...members))
@@ -28,12 +29,12 @@ import Testing
         if case .error(let error)? = client.response(correlation) { error } else { nil }
     }
 
-    @Test func `a client's change is answered once it is committed`() throws {
+    @Test func `a membership change is confirmed when appended, or when committed if the client waits`() throws {
         let (fleet, leader) = try fleet(4, members: 3)
         let client = fleet.client(of: fleet[leader])
         let others = (1...3).filter { $0 != leader }
         for other in others { fleet.cut(fleet[leader], fleet[other]) }
-        // So that they can't elect another leader before they hear this one again.
+        // Also partition the followers from each other, so that they cannot elect a new leader.
         fleet.cut(fleet[others[0]], fleet[others[1]])
         let add = MemberChange.add(on: fleet[4].name, .nonVoter)
         let quick = try ask(add, waits: false, of: leader, client, in: fleet)
@@ -60,7 +61,7 @@ import Testing
         #expect(removed.member == changed.member && removed.index <= server.core.commitIndex)
     }
 
-    @Test func `a client that waits for its change also waits for the one before it`() throws {
+    @Test func `a waiting request for a membership change is queued behind the previous change`() throws {
         let (fleet, leader) = try fleet(5, members: 3)
         let client = fleet.client(of: fleet[leader])
         let asked = try (4...5).map { number in
@@ -76,7 +77,7 @@ import Testing
         #expect(fleet.server("c", on: leader)?.core.configuration.members.count == 5)
     }
 
-    @Test func `a change that has to wait for too long is refused with the reason`() throws {
+    @Test func `a membership change that waits too long is rejected with the reason`() throws {
         let (fleet, leader) = try fleet(4, members: 3)
         let client = fleet.client(of: fleet[leader])
         let others = (1...3).filter { $0 != leader }
@@ -92,7 +93,7 @@ import Testing
         #expect(refusal.message.contains("another change is not committed"))
     }
 
-    @Test func `an error says why a change is refused`() throws {
+    @Test func `an invalid membership change is rejected with a specific error code`() throws {
         let (fleet, leader) = try fleet(4, members: 3)
         let client = fleet.client(of: fleet[leader])
         let stranger = try NodeName("nowhere")
@@ -110,7 +111,7 @@ import Testing
         #expect(refusal?.code == .notLeader && refusal?.leader?.node == fleet[leader].name)
     }
 
-    @Test func `a change that is not committed in time has an unknown outcome, and an overwritten one has not`()
+    @Test func `an uncommitted change times out with outcomeUnknown, and an overwritten one says so`()
         throws
     {
         let (fleet, leader) = try fleet(4, members: 3)

@@ -5,13 +5,14 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Members that are added to and removed from a running cluster.
+/// Tests adding members to and removing members from a running cluster.
 @Suite struct MembershipTests {
     private let cluster: ClusterName
 
     init() throws { cluster = try ClusterName("c") }
 
-    /// A fleet with a cluster on its first nodes, and the number of the leader's node.
+    /// Returns a fleet of `count` nodes with a cluster on its first `members` nodes, and the number of the leader's
+    /// node.
     private func fleet(_ count: Int, members: Int) throws -> (KernelFleet, leader: Int) {
         let fleet = try KernelFleet(count)
         try fleet.start("c", on: Array(1...members))
@@ -33,7 +34,8 @@ import Testing
         _ = try fleet[leader].kernel.removeMember(id, from: cluster).get()
     }
 
-    /// Whether a node's server has its vote and all entries of the leader.
+    /// Returns whether the member on the node `number` is a committed voter and has applied all of the leader's
+    /// entries.
     private func isVoter(_ number: Int, in fleet: KernelFleet) -> Bool {
         guard let leader = fleet.leader(of: "c").flatMap({ fleet.server("c", on: $0) }),
             let server = fleet.server("c", on: number)
@@ -58,7 +60,7 @@ import Testing
             && fleet.nodes.allSatisfy { $0.healingFramesSent == 0 }
     }
 
-    @Test func `a fourth member joins, catches up and gets its vote, and an idle cluster sends nothing`() throws {
+    @Test func `a fourth member catches up and becomes a voter, and the idle cluster sends only pings`() throws {
         let (fleet, _) = try fleet(4, members: 3)
         #expect(try count(5, in: fleet) == 5)
         let uid = try add(4, in: fleet)
@@ -71,7 +73,7 @@ import Testing
         #expect(isQuiet(fleet))
     }
 
-    @Test func `a cluster can move to other nodes, one by one, and survives the end of the first nodes`() throws {
+    @Test func `a cluster can move to other nodes one member at a time, and outlives its original nodes`() throws {
         let (fleet, _) = try fleet(6, members: 3)
         for (old, new) in [(1, 4), (2, 5), (3, 6)] {
             _ = try count(1, in: fleet)
@@ -92,7 +94,7 @@ import Testing
         #expect(isQuiet(fleet))
     }
 
-    @Test func `a leader that is removed answers what it took, and hands over at once`() throws {
+    @Test func `a leader that removes itself answers accepted commands and transfers leadership promptly`() throws {
         let (fleet, leader) = try fleet(3, members: 3)
         let server = try #require(fleet.server("c", on: leader))
         let client = fleet.client(of: fleet[leader])
@@ -114,7 +116,7 @@ import Testing
         #expect(isQuiet(fleet))
     }
 
-    @Test func `the others elect a leader if a removed one dies before it has handed over`() throws {
+    @Test func `the remaining members elect a leader if a removed leader crashes before the transfer`() throws {
         let (fleet, leader) = try fleet(3, members: 3)
         for node in fleet.nodes { node.hasPromptDisk = false }
         try remove(leader, in: fleet)
@@ -127,7 +129,7 @@ import Testing
         #expect(fleet.run(atMost: 3_000) { fleet.leader(of: "c") != nil })
     }
 
-    @Test func `changes that can't be are refused with a code`() throws {
+    @Test func `invalid membership changes are rejected with specific error codes`() throws {
         let (fleet, leader) = try fleet(4, members: 3)
         let kernel = fleet[leader].kernel
         func code(_ number: Int, _ name: String, _ role: MemberRole = .voter) throws -> FlotillaError.Code? {
@@ -152,7 +154,7 @@ import Testing
         #expect(kernel.membership(of: cluster)?.isCommitted == false)
     }
 
-    @Test func `a member whose node was away is invited once it is there`() throws {
+    @Test func `a member added while its node is partitioned is started when the node reconnects`() throws {
         let (fleet, leader) = try fleet(4, members: 3)
         for other in 1...3 { fleet.cut(fleet[other], fleet[4]) }
         try add(4, in: fleet)
@@ -162,7 +164,7 @@ import Testing
         #expect(fleet.leader(of: "c") == leader)
     }
 
-    @Test func `a member whose invitation was lost is invited by the next leader`() throws {
+    @Test func `the next leader starts a new member whose start request was lost`() throws {
         let (fleet, leader) = try fleet(4, members: 3)
         fleet.cut(fleet[leader], fleet[4])
         try add(4, in: fleet)
@@ -172,11 +174,11 @@ import Testing
         #expect(fleet.leader(of: "c").map { $0 != leader } ?? false)
     }
 
-    /// If only a leader could invite it, the cluster would stay without one for ever.
-    @Test func `a member whose vote is needed for an election is invited without a leader`() throws {
+    /// If only a leader could ask for the member to be started, the cluster would never elect a leader again.
+    @Test func `a member whose vote is needed for an election is started even without a leader`() throws {
         let (fleet, _) = try fleet(2, members: 1)
-        // The only member counts the new one at once, as leaders of the first release do. The new member dies before it
-        // has heard of that.
+        // Add the new member directly as a voter, as leaders of the first release do. Its node crashes before it learns
+        // of the change.
         let server = try #require(fleet.server("c", on: 1))
         let new = Member(
             id: ServerID(cluster: cluster, node: fleet[2].name), uid: ServerUID(high: 8, low: 2), nodeID: fleet[2].id,
@@ -210,13 +212,14 @@ import Testing
         #expect(throws: Never.self) { try add(2, .nonVoter, in: fleet) }
     }
 
-    /// If each went on to exclude the cluster because the other did, a member would count as down for ever.
-    @Test func `two nodes that exclude each other for a moment share their cluster again`() throws {
+    /// If each node kept excluding the cluster from its digest because the other node did, a member would be considered
+    /// down forever.
+    @Test func `two nodes that both exclude a cluster from their ping digests later include it again`() throws {
         let (fleet, leader) = try fleet(3, members: 2)
         try add(3, .nonVoter, in: fleet)
         fleet.run(milliseconds: 200)
         let (left, right) = (fleet[leader], fleet[3])
-        // Each node has just heard from the other that it does not share the cluster.
+        // Simulate that each node has just received a leadership list from the other node that lacks the cluster.
         for (node, other) in [(left, right), (right, left)] {
             let server = try #require(node.kernel.servers[cluster])
             let peer = try #require(node.kernel.peersByID[other.id])
@@ -243,7 +246,7 @@ import Testing
         #expect(try count(1, in: fleet) == 8)
     }
 
-    @Test func `a wiped node counts as a new node: its old member is removed, and a new one joins`() throws {
+    @Test func `a wiped node gets a new member only after its old member has been removed`() throws {
         let (fleet, leader) = try fleet(3, members: 3)
         let lost = leader % 3 + 1
         let old = try #require(fleet.server("c", on: lost)).uid
@@ -280,7 +283,7 @@ import Testing
     }
 
     @Test(arguments: [MemberRole.voter, .nonVoter])
-    func `a removed member hears of its removal, and both nodes send nothing more`(role: MemberRole) throws {
+    func `a removed member learns of its removal, and its traffic then stops`(role: MemberRole) throws {
         let (fleet, _) = try fleet(4, members: 3)
         try add(4, role, in: fleet)
         fleet.run(milliseconds: 500)
@@ -290,8 +293,9 @@ import Testing
         #expect(fleet.server("c", on: 4)?.members.isEmpty == true)
     }
 
-    /// The member's log is longer than what is committed, and only a leader could tell it that it was removed.
-    @Test func `a removed member that can't be told costs few messages`() throws {
+    /// The removed member's log is longer than the committed log, so only a leader could notify the member, and the
+    /// cluster has no leader.
+    @Test func `a removed member that cannot be notified of its removal causes little traffic`() throws {
         let (fleet, out) = try fleet(3, members: 3)
         let client = fleet.client(of: fleet[out])
         for other in 1...3 where other != out { fleet.cut(fleet[out], fleet[other]) }
@@ -314,7 +318,7 @@ import Testing
         #expect((1...60).contains(lists), "\(lists) lists in ten seconds")
     }
 
-    @Test func `a new member whose change was lost is replaced by the next one`() throws {
+    @Test func `a new member whose addition was overwritten is replaced when the node is added again`() throws {
         let (fleet, leader) = try fleet(4, members: 3)
         let others = (1...3).filter { $0 != leader }
         for other in others { fleet.cut(fleet[leader], fleet[other]) }

@@ -6,7 +6,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A member is moved to another node. The configuration records that, so any leader finishes it.
+/// Tests moving a member to another node. The configuration records the move, so any leader can finish it.
 @Suite struct MoveTests {
     private let fleet: KernelFleet
 
@@ -22,7 +22,7 @@ import Testing
         try fleet.changeMembers(.move(try server(old).uid, to: fleet[new].name))
     }
 
-    /// Begins a move whose new member can't catch up, since its disk hangs.
+    /// Begins a move to node 4, whose disk is stalled so that the new member cannot catch up.
     private func beginStalledMove(_ old: Int) throws {
         fleet[4].hasPromptDisk = false
         #expect(try move(old, to: 4)?.changed != nil)
@@ -34,7 +34,8 @@ import Testing
         fleet.sync(fleet[4])
     }
 
-    /// Waits until the cluster is on these nodes. Its size must be three all the time.
+    /// Waits until the cluster has members on exactly the given nodes, and checks that its configured size stays three
+    /// throughout.
     private func expectEnd(on numbers: [Int], sourceLocation: SourceLocation = #_sourceLocation) throws {
         var sizes: Set<Int> = []
         let isOver = fleet.run(atMost: 20_000) {
@@ -47,7 +48,7 @@ import Testing
             try leader.core.configuration.move == nil && fleet.add(1, at: number) == 8, sourceLocation: sourceLocation)
     }
 
-    @Test func `the old member goes only after the new one votes`() throws {
+    @Test func `a move removes the old member only after the new member has become a voter`() throws {
         try beginStalledMove(3)
         let list = fleet.ask(.members(try server(1).uid), at: 1)
         guard case .memberList(let members)? = list else { throw FlotillaError(.internalError, "no list") }
@@ -59,14 +60,14 @@ import Testing
         #expect(try fleet[1].events.contains(.memberMoved(ServerID("c@n3"), to: fleet[4].name)))
     }
 
-    @Test func `a leader that is moved hands over before it is removed`() throws {
+    @Test func `a leader that is moved transfers leadership before it is removed`() throws {
         #expect(try move(1, to: 4)?.changed != nil)
         try expectEnd(on: [2, 3, 4])
         #expect(try fleet[4].events.contains(.memberMoved(ServerID("c@n1"), to: fleet[4].name)))
     }
 
     @Test(arguments: [3, 4])
-    func `a move goes on after all nodes have restarted`(voters: Int) throws {
+    func `a move continues after all nodes have restarted`(voters: Int) throws {
         #expect(try move(3, to: 4)?.changed != nil)
         let leader = try server(1)
         #expect(fleet.run { leader.core.configuration.voters.count == voters && leader.core.configuration.move != nil })
@@ -74,21 +75,21 @@ import Testing
         try expectEnd(on: [1, 2, 4])
     }
 
-    @Test func `another leader finishes a move`() throws {
+    @Test func `a new leader finishes a move that the crashed leader began`() throws {
         try beginStalledMove(1)
         fleet.kill(fleet[1])
         releaseDisk()
         try expectEnd(on: [2, 3, 4])
     }
 
-    @Test func `the only member of a cluster is moved`() throws {
+    @Test func `the only member of a cluster can be moved to another node`() throws {
         for number in 2...3 { #expect(try fleet.changeMembers(.remove(server(number).creation.id))?.changed != nil) }
         #expect(try move(1, to: 4)?.changed != nil)
         #expect(fleet.run { fleet.isWhole(on: [4]) })
         #expect(try fleet.add(1, at: 4) == 8)
     }
 
-    @Test func `a member without a vote is moved as one`() throws {
+    @Test func `a non-voter that is moved remains a non-voter`() throws {
         #expect(try fleet.changeMembers(.add(on: fleet[3].name, .nonVoter))?.changed != nil)
         #expect(try move(3, to: 4)?.changed != nil)
         let leader = try server(1)
@@ -97,7 +98,7 @@ import Testing
         #expect(leader.core.configuration.members.last?.nodeID == fleet[4].id)
     }
 
-    @Test func `a cluster has one move at a time, and a repeat changes nothing`() throws {
+    @Test func `a second move and a repeated move are rejected while a move is unfinished`() throws {
         try beginStalledMove(3)
         let before = try server(1).core.configurationIndex
         #expect(try move(3, to: 4)?.failure?.code == .alreadyMember)
@@ -105,12 +106,12 @@ import Testing
         #expect(try server(1).core.configurationIndex == before)
     }
 
-    @Test func `no move begins to a node that is down`() throws {
+    @Test func `a move to a node that is down is rejected`() throws {
         fleet.kill(fleet[4])
         #expect(try move(3, to: 4)?.failure?.code == .unreachable)
     }
 
-    @Test func `a new member that applies nothing gets no vote`() throws {
+    @Test func `the new member of a move is not promoted while it is halted`() throws {
         try beginStalledMove(3)
         let new = try server(4)
         fleet[4].kernel.halt(new, MachineFailure(index: new.applied.next, message: "it has failed"), isLocal: true)
@@ -121,7 +122,7 @@ import Testing
         #expect(leader.core.configuration.voters.map(\.nodeID) == (1...3).map { fleet[$0].id })
     }
 
-    @Test func `the old member stays while the new voter is down`() throws {
+    @Test func `the old member of a move is not removed while the new voter is down`() throws {
         #expect(try move(3, to: 4)?.changed != nil)
         let leader = try server(1)
         #expect(fleet.run { leader.core.configuration.voters.count == 4 })
@@ -132,13 +133,13 @@ import Testing
         try expectEnd(on: [1, 2, 4])
     }
 
-    @Test func `a move to the member's own node cancels the open one`() throws {
+    @Test func `moving a member to its current node cancels its unfinished move`() throws {
         try beginStalledMove(3)
         #expect(try move(3, to: 3)?.changed != nil)
         try expectEnd(on: [1, 2, 3])
     }
 
-    @Test func `a move is cancelled when the new member's node is leaving`() throws {
+    @Test func `a move is cancelled when the new member's node is being decommissioned`() throws {
         try beginStalledMove(3)
         fleet.mark(4, .leaving, at: 2)
         try expectEnd(on: [1, 2, 3])
@@ -146,7 +147,7 @@ import Testing
         #expect(fleet.run { fleet.hosts == [1, 2, 3] }, "the node must be able to become empty")
     }
 
-    @Test func `a damaged old member keeps its vote while the new one catches up`() throws {
+    @Test func `a corrupted member that is being moved keeps its vote while its successor catches up`() throws {
         try beginStalledMove(3)
         let damaged = try fleet.damageSnapshot(on: 3)
         fleet.run(milliseconds: 2_000)
@@ -156,7 +157,7 @@ import Testing
     }
 
     @Test(arguments: [(3, true), (4, true), (4, false)])
-    func `a lost or damaged member of a move is removed, and none is added`(broken: Int, isLost: Bool) throws {
+    func `a move ends early by removing whichever member is lost or corrupted`(broken: Int, isLost: Bool) throws {
         if broken == 3 { try beginStalledMove(3) } else { #expect(try move(3, to: 4)?.changed != nil) }
         if isLost {
             let uid = try server(broken).uid
@@ -170,7 +171,7 @@ import Testing
         try expectEnd(on: [1, 2, 7 - broken])
     }
 
-    @Test func `a leaving node becomes empty when its lost member is moved away`() throws {
+    @Test func `a node being decommissioned becomes empty after its lost member is moved and deleted`() throws {
         fleet.mark(3, .leaving, at: 1)
         let uid = try server(3).uid
         fleet.kill(fleet[3])

@@ -4,12 +4,11 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Learners that are to become voters, and lag.
+/// Tests the promotion of lagging non-voters to voters.
 @Suite struct PromotionOfLaggingMemberTests {
-    /// A cluster of one member, with a learner that lags or was stopped. Then a client wants the learner to become a
-    /// voter.
+    /// A client asks to promote a non-voter that is lagging or stopped, in a cluster with a single voter.
     @Test(arguments: [false, true])
-    func `a lagging member gets no vote that the cluster would have to wait for`(isStopped: Bool) throws {
+    func `a lagging member is not promoted, so it cannot block commits`(isStopped: Bool) throws {
         let fleet = try KernelFleet(2)
         try fleet.start("c", on: [1])
         let server = try #require(fleet.server("c", on: 1))
@@ -21,7 +20,7 @@ import Testing
         if isStopped {
             #expect(fleet[2].kernel.stopServer(of: try ClusterName("c")) == nil)
         } else {
-            // Like a member that has gigabytes to catch up.
+            // Stall the disk to simulate a member that lags by gigabytes.
             fleet[2].hasPromptDisk = false
         }
         fleet.run(milliseconds: 100)
@@ -36,7 +35,7 @@ import Testing
         #expect(client.number(last) == 3)
     }
 
-    /// A hundred entries may be in flight, limited by their number or by their bytes.
+    /// Two settings that each allow 100 entries in flight, the first limited by entry count and the second by bytes.
     private static let windows: [RaftSettings] = {
         let bytes = 100 * (EntryHeader.byteCount + CommandPrefix.shortByteCount + 8)
         return [
@@ -44,10 +43,10 @@ import Testing
         ]
     }()
 
-    /// A member joins a cluster of one. It can receive a thousand entries a second, 500 are written meanwhile, and it
-    /// has 20,000 to catch up.
+    /// A member joins a single-member cluster and lags by 20,000 entries. The member can receive 1,000 entries per
+    /// second, while clients write 500 entries per second.
     @Test(arguments: windows)
-    func `commands do not wait when a member gets its vote`(window: RaftSettings) throws {
+    func `commands are not delayed when a new member is promoted to voter`(window: RaftSettings) throws {
         var configuration = KernelConfiguration()
         configuration.raft = window
         let fleet = try KernelFleet(2, configuration: configuration)

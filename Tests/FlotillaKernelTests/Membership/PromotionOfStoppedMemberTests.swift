@@ -4,10 +4,10 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A learner is stopped for a while. Meanwhile a client wants it to become a voter.
+/// Tests a client that asks to promote a non-voter while the non-voter is stopped.
 @Suite struct PromotionOfStoppedMemberTests {
     @Test(arguments: [false, true])
-    func `a failed promotion does not remove an old member`(changesLeader: Bool) throws {
+    func `a failed promotion does not remove the existing non-voter`(changesLeader: Bool) throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2])
         let name = try ClusterName("c")

@@ -4,7 +4,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A member is added on a node that refuses to host it.
+/// Tests adding a member on a node that rejects the request to host the member.
 @Suite struct RefusedMemberTests {
     enum Cause: CaseIterable {
         /// The node has another cluster of the same name.
@@ -49,7 +49,7 @@ import Testing
         fleet.run(milliseconds: 10_000)
         #expect(client.number(client.add(1, to: server.uid)[0]) == 2)
         if role == .voter {
-            // A client that wants a voter hears why there is none, and the new member is removed again.
+            // A client that asked for a voter receives the node's reason, and the leader removes the new member again.
             guard case .error(let error)? = client.response(change) else {
                 Issue.record("not refused: \(String(describing: client.response(change)))")
                 return
@@ -66,8 +66,9 @@ import Testing
         #expect(server.core.committedConfiguration.members.allSatisfy { $0.id.node != fleet[4].name })
     }
 
-    /// Clients repeat a request after `unknownServer`, and each time the member would be added and removed again.
-    @Test func `the reason of the member's node is passed on as a refusal`() throws {
+    /// The error must not be `unknownServer`, because clients retry after that error, and each retry would add and
+    /// remove the member again.
+    @Test func `a node's rejection of a new member reaches the client with the code refused`() throws {
         let fleet = try KernelFleet(2)
         try fleet.start("c", on: [1, 2])
         #expect(try fleet.changeMembers(.remove(ServerID("c@n2")))?.changed != nil)

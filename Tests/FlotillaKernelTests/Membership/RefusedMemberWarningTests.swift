@@ -4,14 +4,14 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A node refuses to host a member, and is asked again every second.
+/// Tests the log output when a node rejects a member, and the leader repeats its request every second.
 @Suite struct RefusedMemberWarningTests {
-    @Test func `the reason is logged once, not every second`() throws {
+    @Test func `the reason why a node rejects a member is logged once, not every second`() throws {
         let fleet = try KernelFleet(2)
         fleet.run(milliseconds: 50)
         let name = try ClusterName("c")
         try fleet.start("c", on: [1])
-        // The node has another cluster of that name.
+        // Give node 2 another cluster with the same name, so that the node rejects the member.
         try fleet.start("c", on: [2])
         _ = try fleet[1].kernel.addMember(to: name, on: fleet[2].name, role: .nonVoter).get()
         fleet.run(milliseconds: 20_000)

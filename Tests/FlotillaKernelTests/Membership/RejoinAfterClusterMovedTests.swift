@@ -4,8 +4,8 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A node was down while its cluster moved to other nodes, which it has never heard of as members. Those that it knows
-/// no longer exist.
+/// Tests a node that was down while its cluster moved entirely to other nodes. All members that the node knows have
+/// been removed, and the node knows none of the current members.
 @Suite struct RejoinAfterClusterMovedTests {
     private let fleet: KernelFleet
     private let name: ClusterName
@@ -44,7 +44,7 @@ import Testing
         }
     }
 
-    @Test func `the node can get a member again`() throws {
+    @Test func `a node can rejoin a cluster that has replaced all members that the node knew`() throws {
         try fleet.start("c", on: [1, 2, 3])
         let first = try #require(fleet.leader(of: "c"))
         let away = first % 3 + 1

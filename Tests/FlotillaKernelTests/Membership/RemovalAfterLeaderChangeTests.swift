@@ -4,9 +4,9 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// One client removes a member. Another one moves the leadership away and back meanwhile.
+/// Tests a removal that is waiting while leadership is transferred to another member and back.
 @Suite struct RemovalAfterLeaderChangeTests {
-    @Test func `a removal needs answers of the current term from the remaining members`() throws {
+    @Test func `a removal needs acknowledgements from the remaining voters in the current term`() throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         let leader = try #require(fleet.leader(of: "c"))
@@ -23,7 +23,8 @@ import Testing
 
         let id = ServerID(cluster: try ClusterName("c"), node: fleet[well].name)
         let asked = client.ask(.changeMembers(server.uid, .remove(id), waits: true, timeoutMilliseconds: 5_000))
-        // All of this takes less time than waiting removals are checked in.
+        // Transfer leadership away and back without advancing the clock, so that no periodic check of the waiting
+        // removal runs in between.
         fleet[leader].kernel.transferLeadership(of: server, to: other.uid)
         fleet.settle()
         try #require(other.core.role == .leader, "not as planned")

@@ -4,7 +4,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A client removes the only member of a cluster.
+/// Tests a client's request to remove the only member of a cluster.
 @Suite struct RemovalOfLastVoterTests {
     @Test func `the last voter can't be removed, and the error says why`() throws {
         let fleet = try KernelFleet(1)

@@ -4,7 +4,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A voter has just died, and no node has noticed yet.
+/// Tests removals just after one of three voters has crashed, before any node has detected the failure.
 @Suite struct RemovalWithSilentVoterTests {
     private let fleet: KernelFleet
     private let leader: Int
@@ -30,7 +30,7 @@ import Testing
         return client.response(asked)
     }
 
-    @Test func `the other follower can't be removed, and the cluster goes on`() throws {
+    @Test func `removing the healthy follower is rejected, and the cluster keeps working`() throws {
         guard case .error(let error)? = try remove(well) else {
             Issue.record("a majority of those that are left does not live")
             return

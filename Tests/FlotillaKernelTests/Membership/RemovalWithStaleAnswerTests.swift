@@ -4,10 +4,11 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// One of three members dies. Its earlier answers are still on their way when a client removes the other follower.
+/// Tests a three-member cluster in which one follower crashes. That follower's earlier responses are still in transit
+/// when a client asks to remove the other follower.
 @Suite struct RemovalWithStaleAnswerTests {
     @Test(arguments: [0, 300])
-    func `answers from before the request for a removal do not count`(milliseconds: Int) throws {
+    func `responses sent before a removal request do not prove that a voter is alive`(milliseconds: Int) throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         let leader = try #require(fleet.leader(of: "c"))

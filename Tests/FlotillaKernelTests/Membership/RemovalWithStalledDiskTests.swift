@@ -4,11 +4,12 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// The disk of one of three members hangs. Its node still answers, until it ends because of that.
+/// Tests removals while the disk of one of three members hangs. The member's node still responds to messages until the
+/// hang makes the node exit.
 @Suite struct RemovalWithStalledDiskTests {
-    /// The error names the sick member, however long the client would wait.
+    /// The error names the member with the hung disk, regardless of the client's timeout.
     @Test(arguments: [5_000, 30_000] as [UInt32])
-    func `a member is not removed if the disk of a remaining one hangs`(timeout: UInt32) throws {
+    func `a member is not removed while the disk of a remaining voter hangs`(timeout: UInt32) throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         let leader = try #require(fleet.leader(of: "c"))
@@ -30,7 +31,7 @@ import Testing
             return
         }
         #expect(error.code == .clusterChangeNotPermitted && error.message.contains("c@n\(sick)"), "\(error)")
-        // After ten seconds the node ends, and its disk has to be replaced.
+        // After ten seconds, the node with the hung disk exits and does not return.
         _ = fleet.run(atMost: 15_000) { fleet[sick].failure != nil }
         #expect(fleet[sick].failure != nil)
         fleet.kill(fleet[sick])

@@ -4,9 +4,10 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// An operator has stopped one of five members. Another one has just died, and no node has noticed yet.
+/// Tests a five-member cluster in which one member is stopped, and another member has just crashed without being
+/// detected yet.
 @Suite struct RemovalWithStoppedMemberTests {
-    @Test func `a member is not removed if of the remaining four one is stopped and one is dead`() throws {
+    @Test func `a member is not removed if one of the other four voters is stopped and another is dead`() throws {
         let fleet = try KernelFleet(5)
         try fleet.start("c", on: [1, 2, 3, 4, 5])
         let leader = try #require(fleet.leader(of: "c"))

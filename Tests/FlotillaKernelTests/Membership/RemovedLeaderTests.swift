@@ -5,10 +5,11 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Clients of a leader that was removed while it was cut off.
+/// Tests leaders that are removed from their cluster during a network partition or a crash.
 @Suite struct RemovedLeaderTests {
-    /// A leader is cut off with a command, and the others remove it before they hear it again.
-    @Test func `a removed leader answers its waiting clients`() throws {
+    /// A leader with a pending command is partitioned, and the other members remove the leader before the partition
+    /// heals.
+    @Test func `a removed leader fails its pending commands with an unknown outcome`() throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         let uid = try #require(fleet.server("c", on: 1)).uid
@@ -31,9 +32,9 @@ import Testing
         #expect(client.rejection(command)?.code == .outcomeUnknown)
     }
 
-    /// n2 gets its vote, leads, and appends its own removal. Its node crashes when only its own disk has that entry, and
-    /// before it has noted that its promotion is committed.
-    @Test func `two whole members elect a leader after a crash during a removal`() throws {
+    /// The member on `n2` is promoted, becomes leader and appends its own removal. Its node crashes while only its own
+    /// disk has that entry, and before the member has recorded that its promotion is committed.
+    @Test func `two intact members elect a leader after a crash during a removal`() throws {
         let fleet = try KernelFleet(2)
         try fleet.start("c", on: [1])
         fleet.run(milliseconds: 1_100)

@@ -5,8 +5,9 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// One of three members was made the only one, and its node died, too. Then another one was found and made the only
-/// one. Now the node of the first survivor is back.
+/// Tests two independent shrinks of the same three-member cluster. The cluster is shrunk to the member on node 2 (the
+/// *first survivor*), whose node then crashes. The cluster is shrunk again to the member on node 1 (the *second
+/// survivor*), and node 2 then returns.
 @Suite struct SecondSurvivorTests {
     private let fleet: KernelFleet
     private let name: ClusterName
@@ -39,7 +40,7 @@ import Testing
         fleet.run(milliseconds: 1_000)
     }
 
-    /// Adds a voter to the second survivor's cluster.
+    /// Adds a voter on the node `number` to the cluster that resulted from the second shrink.
     private func add(on number: Int) throws {
         let first = try #require(fleet.server("c", on: 1))
         let client = fleet.client(of: fleet[1])
@@ -52,9 +53,12 @@ import Testing
         }
     }
 
-    /// - Parameter isRestarted: whether the node is restarted, and does not only connect again.
+    /// Replaces the survivor of the first shrink with a new member of the second shrink's cluster, and then reconnects
+    /// the nodes.
+    ///
+    /// - Parameter isRestarted: Whether the first survivor's node is restarted instead of only reconnecting.
     @Test(arguments: [false, true])
-    func `the node of the first survivor does not call the second one left behind`(isRestarted: Bool) throws {
+    func `records of an earlier shrink do not quarantine a later shrink's survivor`(isRestarted: Bool) throws {
         try deleteFirst()
         try add(on: 2)
         if isRestarted {
@@ -73,9 +77,11 @@ import Testing
         #expect(try fleet.add(1, at: leader) == 8)
     }
 
-    /// - Parameter isDeleted: whether the first survivor was deleted, or is still there.
+    /// Adds a member on the node of the first shrink's survivor while that node is partitioned.
+    ///
+    /// - Parameter isDeleted: Whether the first shrink's survivor was deleted beforehand.
     @Test(arguments: [false, true])
-    func `a member may be added there while the nodes are not connected`(isDeleted: Bool) throws {
+    func `a member can be added on the partitioned node of an earlier shrink's survivor`(isDeleted: Bool) throws {
         if isDeleted { try deleteFirst() }
         fleet.cut(fleet[1], fleet[2])
         _ = try fleet[1].kernel.addMember(to: name, on: fleet[2].name, role: .nonVoter).get()
@@ -86,9 +92,9 @@ import Testing
         #expect(try fleet.add(1, at: 1) == 8)
     }
 
-    /// An operator ends the first survivor's cluster as a whole. That log is the longer one. Then the second survivor gets a
-    /// member on that node.
-    @Test func `the end of the first survivor's cluster is not that of the second one's`() throws {
+    /// An operator deletes the cluster that resulted from the first shrink, which has the longer log. The survivor of
+    /// the second shrink then adds a member on the same node.
+    @Test func `deleting the cluster of one shrink does not delete the cluster of a rival shrink`() throws {
         for _ in 1...10 { _ = try fleet.add(1, at: 2) }
         let end = try fleet[2].kernel.deleteCluster(named: name).get()
         #expect(fleet.run { fleet.server("c", on: 2) == nil })
@@ -102,8 +108,9 @@ import Testing
         #expect(try fleet.add(1, at: 1) == 8)
     }
 
-    /// Both have led the same term. The node of the first survivor remembers that its cluster has ended there.
-    @Test func `the second survivor gets a member where the first one's cluster has ended`() throws {
+    /// Both survivors have been leader in the same term, and the first survivor's node has a record that its cluster
+    /// was deleted.
+    @Test func `a shrunk cluster can add a member on a node that has deleted a rival shrink's cluster`() throws {
         _ = try fleet[2].kernel.deleteCluster(named: name).get()
         #expect(fleet.run { fleet.server("c", on: 2) == nil })
         fleet.run(milliseconds: 5_000)
@@ -111,8 +118,9 @@ import Testing
         #expect(try fleet.add(1, at: 1) == 8)
     }
 
-    /// The second survivor has two voters, so its terms alone do not show that it is another history that has ended.
-    @Test func `the end of the first survivor's cluster deletes no members of the second one`() throws {
+    /// The second shrink's cluster has two voters, so its terms alone do not prove that the deletion belongs to another
+    /// history.
+    @Test func `deleting a rival shrink's cluster deletes no member of a cluster that has grown again`() throws {
         for _ in 1...20 { _ = try fleet.add(1, at: 2) }
         fleet.cut(fleet[1], fleet[2])
         try fleet.restart(fleet[3])
@@ -132,8 +140,9 @@ import Testing
         #expect(try fleet.add(1, at: try #require(fleet.leader(of: "c"))) == 8)
     }
 
-    /// Each end is in a later term than all that the second survivor's cluster has had, but not in its log.
-    @Test func `the ends of two other histories delete no members of the second survivor`() throws {
+    /// Each reported deletion has a later term than any term of the second shrink's cluster, and is not in that
+    /// cluster's log.
+    @Test func `deletions reported for two other histories do not delete a shrunk cluster's members`() throws {
         try fleet.restart(fleet[3])
         #expect(fleet.run { fleet.server("c", on: 3) == nil })
         try add(on: 3)
@@ -152,8 +161,8 @@ import Testing
         #expect(fleet[1].events.count { $0 == .endRefused(first.creation.id, toldBy: fleet[3].name) } == 1)
     }
 
-    /// Without that member the second survivor can elect no leader.
-    @Test func `the end of the first survivor's cluster deletes nothing while a member of the second one is down`()
+    /// While its other voter is down, the second shrink's cluster cannot elect a leader.
+    @Test func `deleting a rival shrink's cluster deletes no member of a cluster without a majority`()
         throws
     {
         try addThird()
@@ -167,8 +176,8 @@ import Testing
         #expect(try fleet.add(1, at: try #require(fleet.leader(of: "c"))) == 8)
     }
 
-    /// The second survivor is down, so the stopped member can reach none of those that it knows.
-    @Test func `the end of the first survivor's cluster deletes no stopped member of the second one`() throws {
+    /// The second shrink's survivor is down, so the stopped member cannot reach any member that it knows.
+    @Test func `deleting a rival shrink's cluster does not delete a stopped member of the other history`() throws {
         try addThird()
         #expect(fleet[3].kernel.stopServer(of: name) == nil)
         fleet.run(milliseconds: 1_000)
@@ -177,13 +186,14 @@ import Testing
         fleet.run(milliseconds: 5_000)
         #expect(fleet[3].kernel.startServer(of: name) == nil, "a member of the second survivor was deleted")
         try fleet.restart(fleet[1])
-        // It is told of that end too.
+        // Give the restarted node time to receive the report of the other history's deletion too.
         fleet.run(milliseconds: 3_000)
         #expect(fleet.waitForLeader())
         #expect(try fleet.add(1, at: try #require(fleet.leader(of: "c"))) == 8)
     }
 
-    /// Gives the second survivor another voter. The first one's log is the longer one.
+    /// Adds a second voter to the second shrink's cluster, after making the log of the first shrink's survivor the
+    /// longer log.
     private func addThird() throws {
         for _ in 1...20 { _ = try fleet.add(1, at: 2) }
         try fleet.restart(fleet[3])
@@ -192,7 +202,7 @@ import Testing
         fleet.run(milliseconds: 1_000)
     }
 
-    /// Deletes the first survivor's cluster as a whole.
+    /// Deletes the cluster that resulted from the first shrink.
     private func endFirst() throws {
         let end = try fleet[2].kernel.deleteCluster(named: name).get()
         #expect(fleet.run { fleet.server("c", on: 2) == nil })
@@ -202,9 +212,9 @@ import Testing
         }
     }
 
-    /// The second survivor is to have a member on the first one's node too early. So its members send that node what they
-    /// know. The first survivor, whose log is longer, does not know them.
-    @Test func `the first survivor does not tell members of the second one that they were removed`() throws {
+    /// The second shrink's cluster adds a member on the first survivor's node while the first survivor still exists.
+    /// Its members therefore send their state to the first survivor, which has a longer log and does not know them.
+    @Test func `the survivor of a shrink does not tell a rival history's members that they were removed`() throws {
         for _ in 1...20 { _ = try fleet.add(1, at: 2) }
         try fleet.restart(fleet[3])
         #expect(fleet.run { fleet.server("c", on: 3) == nil })
@@ -217,8 +227,9 @@ import Testing
         #expect(!member.core.isRemoved && member.core.leader == fleet.server("c", on: 1)?.uid)
     }
 
-    /// The same while the only member that the first survivor knows is down, so that the other one has no leader.
-    @Test func `the first survivor does not tell members without a leader that they were removed`() throws {
+    /// Repeats the previous test while the second shrink's survivor is down. The remaining member of that cluster has
+    /// no leader, and is unknown to the first shrink's survivor.
+    @Test func `the survivor of a shrink does not tell a leaderless rival member that it was removed`() throws {
         try addThird()
         _ = try fleet[1].kernel.addMember(to: name, on: fleet[2].name, role: .nonVoter).get()
         fleet.run(milliseconds: 3_000)
@@ -232,8 +243,8 @@ import Testing
         #expect(fleet.waitForLeader())
     }
 
-    /// Nodes of the first release do not understand that their members were left behind, but that they were removed.
-    @Test func `a member that was left behind and follows another one is told that it was removed`() throws {
+    /// Nodes of the first release do not understand an exclusion by a shrink, but do understand a removal.
+    @Test func `an excluded member that follows another excluded member is told that it was removed`() throws {
         let survivor = try #require(fleet.server("c", on: 1))
         let member = try #require(fleet.server("c", on: 2))
         let leader = try #require(survivor.leftBehind.first { $0.uid != member.uid })
@@ -247,9 +258,9 @@ import Testing
         #expect(fleet[1].sentToPeers.contains(.removed))
     }
 
-    /// The new member on its node is the third one that goes on alone. It leaves the second one behind, which the first
-    /// one did, too.
-    @Test func `the second survivor believes a third one`() throws {
+    /// A third shrink keeps the new member on the first survivor's node. That shrink excludes the second survivor, for
+    /// which the node already has an exclusion record from the first shrink.
+    @Test func `the survivor of a shrink accepts its exclusion by a later shrink of its own cluster`() throws {
         try deleteFirst()
         try add(on: 2)
         try fleet.restart(fleet[3])
@@ -266,7 +277,7 @@ import Testing
         try fleet.restart(fleet[2])
         fleet.run(milliseconds: 1_000)
         try fleet.restart(fleet[1])
-        // It has not campaigned yet, so it hears that on connecting.
+        // The member must learn of its exclusion when its node connects, before its election timeout expires.
         #expect(fleet.run(atMost: 450) { fleet.server("c", on: 1) == nil })
         try fleet.restart(fleet[3])
         fleet.run(milliseconds: 5_000)

@@ -4,7 +4,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Two of five members are left, and they are connected.
+/// Tests shrinks of a five-member cluster in which only two members are still running, and are connected to each other.
 @Suite struct ShrinkRaceTests {
     private let fleet: KernelFleet
     private let name: ClusterName
@@ -27,7 +27,7 @@ import Testing
         fleet[1].hasPromptDisk = false
         _ = try fleet[1].kernel.shrink(name)
         fleet.run(milliseconds: 1_000)
-        // The shrink was never written to disk, and never will be.
+        // Kill the node before the shrink is durable, so that the shrink is lost.
         fleet.kill(fleet[1])
         fleet.run(milliseconds: 2_000)
         #expect(fleet.server("c", on: 2) != nil, "the last intact copy was quarantined")
@@ -35,13 +35,13 @@ import Testing
         #expect(fleet.run { fleet.leader(of: "c") == 2 })
     }
 
-    @Test func `a member that is stopped before its shrink is on disk tells the other one afterwards`() throws {
+    @Test func `a member stopped before its shrink is durable notifies excluded members only afterwards`() throws {
         let node = fleet[1]
         node.hasPromptDisk = false
         _ = try node.kernel.shrink(name)
         fleet.settle()
         #expect(node.kernel.stopServer(of: name) == nil)
-        // The nodes lose their connection for a moment.
+        // Reconnect the nodes, because a node sends its exclusion records on each new connection.
         fleet.cut(node, fleet[2])
         fleet.heal()
         #expect(fleet.run { node.kernel.isConnected(to: fleet[2].name) })
@@ -52,7 +52,7 @@ import Testing
         #expect(fleet.run(atMost: 1_000) { fleet.server("c", on: 2) == nil })
     }
 
-    @Test func `two members that are made the only one at the same moment do not quarantine each other`() throws {
+    @Test func `two members that are shrunk at the same time do not quarantine each other`() throws {
         _ = try fleet[1].kernel.shrink(name)
         _ = try fleet[2].kernel.shrink(name)
         fleet.run(milliseconds: 5_000)

@@ -5,21 +5,22 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Servers that can't be made the only member of their cluster.
+/// Tests the cases in which a shrink to a member is rejected.
 @Suite struct ShrinkRefusalTests {
     private let fleet: KernelFleet
 
     init() throws { fleet = try KernelFleet(1) }
 
-    /// Why the server of a cluster can't be made the only member; `nil` if it was.
+    /// Shrinks the cluster to its member on node 1, and returns the error, or `nil` if the shrink succeeded.
     private func refusal(_ name: String) throws -> FlotillaError? {
         let cluster = try ClusterName(name)
         do { _ = try fleet[1].kernel.shrink(cluster) } catch { return error }
         return nil
     }
 
-    /// Its restore was cut off. The cluster has no leader, like one that has lost its majority.
-    @Test func `a server with only a part of a restored state never leads`() throws {
+    /// The member's restore from an archive was interrupted, so its cluster has no leader, just like a cluster that has
+    /// lost its majority.
+    @Test func `a shrink to a partially restored member is rejected, and the member never becomes leader`() throws {
         let client = fleet.client(of: fleet[1])
         let request = ArchiveRequest.RestoreServer(
             cluster: ClusterID(high: 60, low: 60), name: try ClusterName("r"), uid: ServerUID(high: 50, low: 50),
@@ -31,7 +32,7 @@ import Testing
         #expect(fleet.server("r", on: 1) != nil && fleet.leader(of: "r") == nil)
     }
 
-    @Test func `the error says that the server is stopped`() throws {
+    @Test func `a shrink to a stopped member is rejected with an error that says so`() throws {
         try fleet.start("c", on: [1])
         #expect(fleet[1].kernel.stopServer(of: try ClusterName("c")) == nil)
         fleet.run(milliseconds: 100)
@@ -40,7 +41,7 @@ import Testing
     }
 
     @Test(arguments: [1, 2])
-    func `a server that sees a majority or a leader must be forced`(number: Int) throws {
+    func `a shrink must be forced if the member reaches a majority or a leader`(number: Int) throws {
         let (fleet, name) = (try KernelFleet(3), try ClusterName("c"))
         try fleet.start("c", on: [1, 2, 3])
         #expect(

@@ -5,7 +5,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Two clusters have one name. They are reported, and both go on.
+/// Tests two clusters with the same name. The duplicate is reported, and both clusters keep running.
 @Suite struct DuplicateNameTests {
     private let fleet: KernelFleet
 
@@ -23,7 +23,7 @@ import Testing
         fleet[number].events.compactMap { if case .duplicateName(_, _, _, _, let single) = $0 { single } else { nil } }
     }
 
-    @Test func `a namesake is reported once the nodes connect, and until it is deleted`() throws {
+    @Test func `a duplicate cluster name is reported from when the nodes connect until it is deleted`() throws {
         let first = try fleet.start("c", on: [1, 2]).cluster
         try fleet.startNamesake("c", on: [3])
         let second = try #require(fleet.server("c", on: 3))
@@ -38,13 +38,13 @@ import Testing
         #expect(try alerts() == [0, 0, 0] && namesakes(at: 1) == [])
     }
 
-    @Test func `private stores are logged, and raise no alert`() throws {
+    @Test func `single-node stores with the same name are logged, but are not counted as duplicates`() throws {
         for number in 1...2 { try fleet.start("c", on: [number]) }
         #expect(fleet.run { reports(at: 1) == [true] && reports(at: 2) == [true] })
         #expect(try alerts() == [0, 0, 0] && namesakes(at: 1)?.map(\.isSingle) == [true])
     }
 
-    @Test func `a member that has missed the deletion of its cluster is no namesake of the next`() throws {
+    @Test func `a member that missed its cluster's deletion is not reported as a duplicate name`() throws {
         try fleet.start("c", on: [1, 2, 3])
         fleet.kill(fleet[3])
         let uid = try #require(fleet.server("c", on: 1)).uid

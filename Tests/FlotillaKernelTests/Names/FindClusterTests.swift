@@ -4,7 +4,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Any node tells where a cluster is, or where a new one should be.
+/// Tests `findCluster`, with which any node locates an existing cluster or proposes nodes for a new cluster.
 @Suite struct FindClusterTests {
     private let fleet: KernelFleet
 
@@ -17,7 +17,7 @@ import Testing
         try #require(fleet.ask(.fleet(.findCluster(try ClusterName(name), size: size)), at: number)?.search)
     }
 
-    @Test func `a node without a member answers at the first holder`() throws {
+    @Test func `a search returns as soon as any node reports a member of the cluster`() throws {
         let started = try fleet.start("c", on: [1])
         fleet.delay = { [fleet] from, _ in from === fleet[2] ? nil : .zero }
         let search = fleet.send(.fleet(.findCluster(try ClusterName("c"), size: 3)), to: 4).response?.search
@@ -25,13 +25,13 @@ import Testing
         #expect(search?.proposal == [])
     }
 
-    @Test func `all nodes propose the same nodes`() throws {
+    @Test func `all nodes propose the same nodes for a new cluster`() throws {
         let search = try find(at: 1)
         #expect(search.holder == nil && search.proposal.count == 3 && search.upCount == 3 && search.obstacle == "")
         for number in 2...4 { #expect(try find(at: number) == search) }
     }
 
-    @Test func `a node that is down is proposed last, and a leaving one not at all`() throws {
+    @Test func `a node that is down is proposed last, and a node that is leaving is never proposed`() throws {
         fleet.mark(3, .leaving, at: 1)
         fleet.kill(fleet[2])
         let search = try find(size: 4, at: 1)
@@ -40,13 +40,13 @@ import Testing
         #expect(try find(size: 1, at: 1).obstacle.contains("unreachable: n2"))
     }
 
-    @Test func `a proposal is spread over the zones of the roster`() throws {
+    @Test func `the nodes proposed for a new cluster are spread across zones`() throws {
         for number in 1...4 { try fleet.restart(number) { $0.zone = number == 4 ? "west" : "east" } }
         fleet.run(milliseconds: 200)
         for name in 1...10 { #expect(try find("c\(name)", size: 2, at: 1).proposal.contains(fleet[4].name)) }
     }
 
-    @Test func `a search says whether nodes of an earlier release are up`() throws {
+    @Test func `a cluster search reports whether nodes of an earlier release are up`() throws {
         #expect(try !find(at: 1).hasOlderNodes)
         fleet.olderNodes = [fleet[4].name]
         try fleet.restart(4)
@@ -54,7 +54,7 @@ import Testing
         #expect(try find(at: 1).hasOlderNodes)
     }
 
-    @Test func `only so many searches wait for a node that does not answer`() throws {
+    @Test func `the number of cluster searches that wait for an unresponsive node is limited`() throws {
         fleet.delay = { [fleet] from, _ in from === fleet[2] ? nil : .zero }
         let (client, request) = (fleet.client(of: fleet[1]), FleetRequest.findCluster(try ClusterName("c"), size: 0))
         let count = NameInquiries.searchesMax + 1

@@ -6,7 +6,8 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// No cluster gets its first leader while a node that answers holds its name for another.
+/// Tests that a new cluster cannot elect its first leader while a reachable node hosts another cluster with the same
+/// name.
 @Suite struct NameGateTests {
     typealias Mode = ClientRequest.StartCluster.Mode
 
@@ -16,7 +17,7 @@ import Testing
         return fleet
     }
 
-    /// The clusters that have ever had a leader or an entry on some node.
+    /// Returns the clusters that have written a log entry on any node, which shows that they have had a leader.
     private func ledClusters(_ fleet: KernelFleet) -> Set<ClusterID> {
         let records = fleet.nodes.flatMap(\.log)
         let led = Set(records.compactMap { if case .entries(let entries) = $0 { entries.uid } else { nil } })
@@ -33,7 +34,7 @@ import Testing
     // MARK: Rivals
 
     @Test(arguments: [Mode.chosen, .named, nil], [1, 9] as [UInt64])
-    func `a second cluster of a name is refused on other nodes, and leaves nothing`(mode: Mode?, id: UInt64) throws {
+    func `a cluster with an existing name is rejected and leaves no members`(mode: Mode?, id: UInt64) throws {
         let fleet = try fleet(6)
         #expect(try fleet.tryStart(id: 5, on: [1, 2, 3], mode)?.started?.silent == [])
         #expect(try fleet.tryStart(id: id, on: [4, 5, 6], mode)?.failure?.code == .clusterExists)
@@ -41,7 +42,7 @@ import Testing
     }
 
     @Test(arguments: [Mode.chosen, .named])
-    func `a second cluster of one member is refused too`(mode: Mode) throws {
+    func `a single-member cluster with an existing name is rejected`(mode: Mode) throws {
         let fleet = try fleet(3)
         #expect(try fleet.tryStart(id: 5, on: [1], mode)?.started != nil)
         #expect(try fleet.tryStart(id: 1, on: [2], mode)?.failure?.code == .clusterExists)
@@ -49,7 +50,7 @@ import Testing
     }
 
     @Test(arguments: [[4, 5, 6], [4, 5, 3], [4]], [0, 10, 20, 30, 40, 50, 60, 80])
-    func `of two starts at about the same time exactly one gets a leader`(nodes: [Int], lead: Int) throws {
+    func `exactly one of two concurrently started clusters gets a leader`(nodes: [Int], lead: Int) throws {
         for (early, late) in [(1, 2), (2, 1)] as [(UInt64, UInt64)] {
             let fleet = try fleet(6)
             fleet.delay = { _, _ in .milliseconds(10) }
@@ -67,7 +68,7 @@ import Testing
     }
 
     @Test(arguments: [true, false])
-    func `a stopped or a lost server holds the name until it is deleted`(isLost: Bool) throws {
+    func `a stopped or lost member reserves its cluster's name until it is deleted`(isLost: Bool) throws {
         let fleet = try fleet(2)
         try fleet.start("c", on: [1])
         let (name, uid) = (try ClusterName("c"), try #require(fleet.server("c", on: 1)).uid)
@@ -84,7 +85,7 @@ import Testing
         #expect(try fleet.tryStart(id: 2, on: [2], .named)?.started != nil)
     }
 
-    @Test func `a removed server holds no name`() throws {
+    @Test func `a member that was removed from its cluster does not reserve the cluster's name`() throws {
         let fleet = try fleet(3)
         try fleet.start("c", on: [1, 2])
         #expect(try fleet.changeMembers(.remove(ServerID("c@n2")))?.changed != nil)
@@ -96,13 +97,13 @@ import Testing
     // MARK: Modes
 
     @Test(arguments: [Mode.private, nil])
-    func `each node may have a private store of one name`(mode: Mode?) throws {
+    func `several nodes may each have a private store with the same name`(mode: Mode?) throws {
         let fleet = try fleet(3)
         for number in 1...3 { #expect(try fleet.tryStart(id: UInt64(number), on: [number], mode)?.started != nil) }
         #expect(ledClusters(fleet).count == 3)
     }
 
-    @Test func `a private store does not give way to a cluster that is about to elect`() throws {
+    @Test func `a private store is not abandoned in favour of a concurrent cluster with the same name`() throws {
         let fleet = try fleet(2)
         fleet[1].hasPromptDisk = false
         let store = try fleet.beginStart(id: 9, on: [1], .private)
@@ -114,7 +115,7 @@ import Testing
     }
 
     @Test(arguments: [(3, 1, true), (3, 2, false), (1, 1, false)])
-    func `a chosen start needs fewer silent nodes than its majority`(size: Int, down: Int, starts: Bool) throws {
+    func `automatic placement fails if too many nodes are down`(size: Int, down: Int, starts: Bool) throws {
         let fleet = try fleet(5)
         for number in (6 - down)...5 { fleet.kill(fleet[number]) }
         let answer = try fleet.tryStart(id: 1, on: Array(1...size), .chosen)
@@ -123,20 +124,20 @@ import Testing
         #expect(fleet.hosts == [] && ledClusters(fleet) == [])
     }
 
-    @Test func `a named start only reports the silent nodes`() throws {
+    @Test func `a start on explicitly named nodes succeeds and reports the unreachable nodes`() throws {
         let fleet = try fleet(3)
         for number in 2...3 { fleet.kill(fleet[number]) }
         #expect(try fleet.tryStart(id: 1, on: [1], .named)?.started?.silent == [fleet[2].name, fleet[3].name])
     }
 
-    @Test func `a node that is connected and does not answer is silent`() throws {
+    @Test func `a connected node that does not respond to a name inquiry is considered unreachable`() throws {
         let fleet = try fleet(2)
         try fleet.start("c", on: [2])
         fleet.delay = { _, _ in nil }
         #expect(try fleet.tryStart(id: 1, on: [1], .chosen)?.failure?.code == .clusterNotFormed)
     }
 
-    @Test func `a chosen start waits for silent nodes, and sees their cluster`() throws {
+    @Test func `a start on automatically chosen nodes waits for offline nodes, and finds their cluster`() throws {
         let fleet = try fleet(6)
         try fleet.start("c", on: [4, 5, 6])
         for number in 4...6 { fleet.kill(fleet[number]) }
@@ -148,7 +149,7 @@ import Testing
         #expect(fleet.hosts == [4] && ledClusters(fleet).count == 1)
     }
 
-    @Test func `members that no request waits for ask as a chosen start does`() throws {
+    @Test func `members without a pending start request use the strictest check of the cluster name`() throws {
         let fleet = try fleet(4)
         fleet.kill(fleet[4])
         fleet.delay = { _, _ in .milliseconds(10) }
@@ -164,7 +165,7 @@ import Testing
         #expect(fleet.waitForLeader())
     }
 
-    @Test func `a member grants no pre-vote before its record is durable`() throws {
+    @Test func `a member grants no pre-vote before its creation record is durable`() throws {
         let fleet = try fleet(2)
         fleet[2].hasPromptDisk = false
         let start = try fleet.beginStart(id: 1, on: [1, 2], .named)
@@ -177,7 +178,7 @@ import Testing
         #expect(fleet.answer(to: start)?.started != nil)
     }
 
-    @Test func `a node of an earlier release is not asked, and is not silent while it is up`() throws {
+    @Test func `a running node of an earlier release is neither asked about names nor deemed unreachable`() throws {
         let fleet = try KernelFleet(2)
         fleet.olderNodes = [fleet[2].name]
         fleet.run(milliseconds: 200)
@@ -185,7 +186,7 @@ import Testing
         #expect(Set(fleet[1].sentToPeers).isDisjoint(with: [.whoHas, .roster]))
     }
 
-    // MARK: Nodes that were never met
+    // MARK: Nodes that have never connected
 
     private func fleetWithoutThird() throws -> KernelFleet {
         let fleet = try KernelFleet(3)
@@ -194,14 +195,14 @@ import Testing
         return fleet
     }
 
-    @Test func `a chosen start needs all configured nodes to have been met`() throws {
+    @Test func `a start on automatically chosen nodes fails if a configured node has never connected`() throws {
         let fleet = try fleetWithoutThird()
         let error = try fleet.tryStart(id: 1, on: [1, 2], .chosen)?.failure
         #expect(error?.code == .clusterNotFormed && error?.message.contains("never met: n3") == true)
         #expect(fleet.hosts == [])
     }
 
-    @Test func `a start waits a moment for a node that is about to come up`() throws {
+    @Test func `a cluster's start waits briefly for a node that is about to come up`() throws {
         let fleet = try fleetWithoutThird()
         let start = try fleet.beginStart(id: 1, on: [1, 2, 3], .named)
         fleet.run(milliseconds: 500)
@@ -210,7 +211,7 @@ import Testing
         #expect(fleet.server("c", on: 1)?.creation.initial.members.map(\.nodeID) == fleet.nodes.map(\.id))
     }
 
-    @Test func `a node that was never met has a stand-in, and gets its member when it comes`() throws {
+    @Test func `a node that has never connected gets a placeholder ID, and a member when it connects`() throws {
         let fleet = try fleetWithoutThird()
         let started = try #require(try fleet.tryStart(id: 1, on: [1, 2, 3], .named)?.started)
         #expect(try started.notStarted == [ServerID("c@n3")] && started.silent == [fleet[3].name])
@@ -220,13 +221,13 @@ import Testing
         #expect(fleet.run { fleet.isWhole(on: [1, 2, 3]) })
     }
 
-    @Test func `stand-ins make no majority`() throws {
+    @Test func `placeholders for nodes that have never connected do not count towards a majority`() throws {
         let fleet = try fleetWithoutThird()
         #expect(try fleet.tryStart(id: 1, on: [1, 3], .named)?.failure?.code == .unreachable)
         #expect(fleet.hosts == [])
     }
 
-    @Test func `nobody dials the stand-in of a node that has come and was forgotten`() throws {
+    @Test func `no placeholder peer remains after its real node has connected and been forgotten`() throws {
         let fleet = try fleetWithoutThird()
         #expect(try fleet.tryStart(id: 1, on: [1, 2, 3], .named)?.started != nil)
         try fleet.restart(fleet[3])
@@ -240,7 +241,7 @@ import Testing
     // MARK: Restores
 
     @Test(arguments: [true, false])
-    func `a restore is refused before its upload, unless the name's holder is lost`(isLost: Bool) throws {
+    func `a restore to an existing name is rejected unless that member is lost`(isLost: Bool) throws {
         let fleet = try fleet(2)
         try fleet.start("c", on: [1])
         let holder = try #require(fleet.server("c", on: 1))

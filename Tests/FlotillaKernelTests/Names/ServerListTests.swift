@@ -4,7 +4,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A node lists its servers, whether they run or not, and takes requests for one of them by its identity.
+/// Tests listing a node's members in all states, and control requests that address a member by its UID.
 @Suite struct ServerListTests {
     private let fleet: KernelFleet
     private let name: ClusterName
@@ -22,7 +22,7 @@ import Testing
         fleet.ask(.fleet(.controlServer(name, uid, action, timeoutMilliseconds: 1_000)), at: 1)
     }
 
-    @Test func `a list has running, stopped, lost and removed servers, in order of their names`() throws {
+    @Test func `the member list has running, stopped, lost and removed members, sorted by name`() throws {
         for cluster in ["e", "b", "a"] { try fleet.start(cluster, on: [1]) }
         for cluster in ["d", "c"] { try fleet.start(cluster, on: [2, 1]) }
         fleet.kill(fleet[1])
@@ -38,7 +38,7 @@ import Testing
         #expect(fleet.ask(.fleet(.listServers(after: name)), at: 1)?.page?.servers == Array(page.servers[3...]))
     }
 
-    @Test func `a summary says how far its server's log is`() throws {
+    @Test func `a member's summary contains its leader, last index, last term and applied index`() throws {
         try fleet.start("c", on: [1, 2])
         #expect(try fleet.add(1, at: 1) == 1)
         fleet.run(milliseconds: 200)
@@ -50,7 +50,7 @@ import Testing
     }
 
     @Test(arguments: [true, false])
-    func `only the end of a cluster counts as its deletion`(hasEnded: Bool) throws {
+    func `deleting a cluster is reported as deleted, but deleting a member is not`(hasEnded: Bool) throws {
         let cluster = try fleet.start("c", on: [1]).cluster
         let uid = try #require(fleet.server("c", on: 1)).uid
         #expect(try !inspect(cluster, at: 1).isDeleted && !inspect(cluster, at: 2).isDeleted)
@@ -60,7 +60,7 @@ import Testing
         #expect(try inspect(cluster, at: 1) == ServerPage(servers: [], isDeleted: hasEnded))
     }
 
-    @Test func `a request for a server that is gone leaves the next of its name alone`() throws {
+    @Test func `a request with a deleted member's UID does not affect a new member with the same name`() throws {
         try fleet.start("c", on: [1])
         let old = try #require(fleet.server("c", on: 1)).uid
         #expect(control(old, .delete) == .done && fleet.hosts == [])
@@ -73,7 +73,7 @@ import Testing
         #expect(control(try #require(fleet.server("c", on: 1)).uid, .stop) == .done && fleet.hosts == [])
     }
 
-    @Test func `a lost server is deleted by its identity`() throws {
+    @Test func `a lost member is deleted only by a request with its own UID`() throws {
         try fleet.start("c", on: [1])
         let uid = try #require(fleet.server("c", on: 1)).uid
         fleet.kill(fleet[1])

@@ -4,15 +4,15 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A node is forgotten while an earlier record of it still waits for the disk.
+/// Tests `node forget` while an earlier write-ahead log record about the same node is not durable yet.
 @Suite struct ForgetNodeOnSlowDiskTests {
-    @Test func `the earlier record does not confirm that the node is forgotten`() throws {
+    @Test func `forgetting a node is not confirmed when only an earlier record about it is durable`() throws {
         let fleet = try KernelFleet(2)
         let node = fleet[1]
         fleet.run(milliseconds: 500)
         fleet.kill(fleet[2])
         node.hasPromptDisk = false
-        // Node 1 records this start of node 2.
+        // Restart node 2, so that node 1 writes a record about the new run.
         try fleet.restart(fleet[2])
         #expect(fleet.run { node.kernel.isConnected(to: fleet[2].name) })
         fleet.kill(fleet[2])
@@ -34,7 +34,7 @@ import Testing
         #expect(client.response(asked) == .done)
     }
 
-    @Test func `a request is answered at its deadline while the disk stalls`() throws {
+    @Test func `a request to forget a node times out with an unknown outcome while the disk stalls`() throws {
         let fleet = try KernelFleet(2)
         fleet.run(milliseconds: 500)
         fleet.kill(fleet[2])

@@ -4,9 +4,9 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// An operator repeats a request that takes long.
+/// Tests an operator who repeats a `node forget` request while the first request waits for the disk.
 @Suite struct ForgetNodeRetryTests {
-    @Test func `each request is answered once it is durable that the node is forgotten`() throws {
+    @Test func `repeated requests to forget a node all succeed only when the change is durable`() throws {
         let fleet = try KernelFleet(3)
         fleet.run(milliseconds: 500)
         let id = fleet[3].id

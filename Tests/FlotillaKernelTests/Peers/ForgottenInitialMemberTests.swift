@@ -5,7 +5,8 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A cluster began with four members. One was removed, and its node forgotten, before another node had started its own.
+/// Tests a cluster with four initial members, in which one member is removed and its node is forgotten before another
+/// node has started its member.
 @Suite struct ForgottenInitialMemberTests {
     private let fleet: KernelFleet
     private let name: ClusterName
@@ -23,8 +24,8 @@ import Testing
         return client.response(asked)
     }
 
-    @Test func `a member that starts late does not bring the forgotten node back`() throws {
-        // Node 4 can't start its member: it has another cluster of the same name.
+    @Test func `an initial member that starts late does not add a forgotten node as a peer again`() throws {
+        // Give node 4 another cluster with the same name, so that the node cannot start its member yet.
         try fleet.start("c", on: [4])
         for number in 1...3 { fleet.cut(fleet[number], fleet[4]) }
         let cluster = try fleet.start("c", on: [1, 2, 3, 4]).cluster

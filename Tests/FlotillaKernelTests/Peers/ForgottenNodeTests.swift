@@ -5,7 +5,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// An operator says that a node never returns.
+/// Tests `node forget`, with which an operator removes a node from the fleet permanently.
 @Suite struct ForgottenNodeTests {
     private let fleet: KernelFleet
 
@@ -64,13 +64,13 @@ import Testing
             fleet[1].events.contains { event in
                 if case .peerRefused(let reason) = event { reason.contains("flotilla node forget") } else { false }
             })
-        // With an empty directory it has a new identity.
+        // With an empty data directory, the node has a new ID and may connect again.
         fleet.kill(fleet[4])
         try fleet.wipe(fleet[4], as: NodeID(high: 9, low: 9))
         #expect(fleet.run { fleet[1].kernel.peersByID[fleet[4].id]?.isUp == true })
     }
 
-    @Test func `the identity on a node's old disk can be forgotten while the node is up`() throws {
+    @Test func `the ID of a node's old data directory can be forgotten while the node is up`() throws {
         let old = fleet[4].id
         fleet.kill(fleet[4])
         fleet.run(milliseconds: 1_000)
@@ -81,15 +81,15 @@ import Testing
         #expect(!knows(1, old) && knows(1, fleet[4].id))
     }
 
-    @Test func `a node can't be forgotten where it is up`() throws {
+    @Test func `a request to forget a node is rejected by any node that sees the node as up`() throws {
         for number in 1...2 { fleet.cut(fleet[4], fleet[number]) }
         fleet.run(milliseconds: 3_000)
         #expect(try ask(1, 4) == .identities([fleet[4].id]))
         #expect(refusal(try ask(3, 4, [fleet[4].id], isTrial: true))?.code == .refused)
     }
 
-    /// It was removed again before it had the log, so it knows only the first members.
-    @Test func `a server that has never joined its cluster keeps no node from being forgotten`() throws {
+    /// The member was removed again before it received the log, so it knows only the cluster's initial members.
+    @Test func `a member that never joined its cluster does not prevent a node from being forgotten`() throws {
         fleet.run(milliseconds: 500)
         let leader = try #require(fleet.leader(of: "c"))
         let server = try #require(fleet.server("c", on: leader))

@@ -4,8 +4,8 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A connection is reset at one node, and the other never hears of that, as when a router between them has forgotten
-/// the connection.
+/// Tests a connection that is reset on one node without the other node noticing, as happens when a router drops the
+/// connection's state.
 @Suite struct HalfOpenConnectionTests {
     private func reset(_ node: KernelFleet.Node, to other: KernelFleet.Node) {
         for (link, wire) in node.wires {
@@ -16,13 +16,13 @@ import Testing
     }
 
     @Test(arguments: [(1, 3), (3, 1)])
-    func `both nodes use the next connection`(near: Int, far: Int) throws {
+    func `both nodes switch to a new connection after a one-sided reset`(near: Int, far: Int) throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         fleet.run(milliseconds: 1_000)
         reset(fleet[near], to: fleet[far])
         fleet.run(milliseconds: 5_000)
-        // The cluster needs both from now on.
+        // Kill node 2, so that the cluster's majority depends on the connection between nodes 1 and 3.
         fleet.kill(fleet[2])
         fleet.run(milliseconds: 3_000)
         let leader = try #require(fleet.leader(of: "c"), "two of three are connected, and nobody leads")

@@ -4,9 +4,9 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Nodes are introduced to each other while they run.
+/// Tests `meetNode`, with which a client makes a running node connect to another node.
 @Suite struct MeetNodeTests {
-    @Test func `two nodes that did not know each other get members of one cluster`() throws {
+    @Test func `two nodes that a client has introduced can host members of the same cluster`() throws {
         let fleet = try KernelFleet(2, knowsAll: false)
         fleet.run(milliseconds: 200)
         #expect(fleet[1].kernel.peers.isEmpty)
@@ -24,13 +24,13 @@ import Testing
             Issue.record("not added: \(String(describing: client.response(added)))")
             return
         }
-        // Node 2 knows node 1 after a restart.
+        // Node 2 must reconnect to node 1 after a restart, although node 1 is not in its settings.
         fleet.kill(fleet[2])
         try fleet.restart(fleet[2])
         #expect(fleet.run { fleet[2].kernel.peers.contains { $0.isUp } })
     }
 
-    @Test func `a request that is refused as busy adds no node`() throws {
+    @Test func `a meetNode request that is rejected as busy does not add a peer`() throws {
         let fleet = try KernelFleet(1, knowsAll: false)
         let client = fleet.client(of: fleet[1])
         var last: UInt64 = 0
@@ -48,7 +48,7 @@ import Testing
         #expect(fleet[1].kernel.peers.isEmpty)
     }
 
-    @Test func `a node with an empty disk and another address is met under its old name`() throws {
+    @Test func `meetNode connects to a node that has its old name, a new address and an empty disk`() throws {
         let fleet = try KernelFleet(2, knowsAll: false)
         let client = fleet.client(of: fleet[1])
         func meet() -> ClientResponse? {
@@ -64,7 +64,7 @@ import Testing
         #expect(fleet[1].kernel.peersByID[fleet[2].id]?.isUp == true)
     }
 
-    @Test func `a node that can't be reached is reported, and removed again`() throws {
+    @Test func `meetNode fails for an unreachable node, and removes the peer that it added`() throws {
         let fleet = try KernelFleet(2, knowsAll: false)
         let client = fleet.client(of: fleet[1])
         let nowhere = NodeAddress(host: "host", port: 99)

@@ -5,10 +5,10 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Nodes pass on each other's addresses.
+/// Tests that nodes forward the addresses of their peers to each other.
 @Suite struct NodeAddressChangeTests {
-    /// Two of three nodes get other addresses at the same time.
-    @Test func `they find each other through the third, and go on without it`() throws {
+    /// Two of three nodes restart with new addresses at the same time.
+    @Test func `two nodes with new addresses connect through a third node, and then work without it`() throws {
         let fleet = try KernelFleet(3)
         fleet.run(milliseconds: 50)
         try fleet.start("c", on: [1, 2, 3])
@@ -23,7 +23,7 @@ import Testing
         #expect(try fleet.add(1, at: try #require(fleet.leader(of: "c"))) == 1)
     }
 
-    /// At the reported address nobody answers, or the third node does.
+    /// Either no node listens at the reported address, or the third node does.
     @Test(arguments: [false, true])
     func `a reported address at which the node does not answer is not stored`(isTaken: Bool) throws {
         let fleet = try KernelFleet(3)
@@ -34,7 +34,7 @@ import Testing
         let peer = try #require(fleet[1].kernel.peersByID[id])
         fleet[1].kernel.receiveAddresses([PeerMessage.Place(node: id, address: reported)])
         #expect(peer.reportedAddress == reported)
-        // The two addresses are dialled in turn.
+        // Wait for four failures, so that both addresses have been dialled.
         let failures = peer.dialFailures + 4
         #expect(fleet.run { peer.dialFailures >= failures })
         #expect(peer.address == known && !peer.isUp)

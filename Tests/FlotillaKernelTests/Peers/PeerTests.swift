@@ -6,9 +6,9 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// How nodes connect, recognise each other and notice failures.
+/// Tests how nodes connect, verify each other's identity and detect failures.
 @Suite struct PeerTests {
-    @Test func `nodes that dial each other at once keep one connection`() throws {
+    @Test func `nodes that dial each other simultaneously keep one connection`() throws {
         let fleet = try KernelFleet(3)
         fleet.run(milliseconds: 300)
         for node in fleet.nodes {
@@ -17,7 +17,7 @@ import Testing
         }
     }
 
-    @Test func `an idle cluster sends nothing but the nodes' pings, however many clusters there are`() throws {
+    @Test func `idle clusters cause no traffic except pings, regardless of the number of clusters`() throws {
         func frames(clusters: Int) throws -> [FrameType] {
             let fleet = try KernelFleet(3)
             fleet.run(milliseconds: 50)
@@ -33,7 +33,7 @@ import Testing
         #expect(abs(many.count - few.count) <= 12)
     }
 
-    @Test func `a page that came while its node was down is part of its list of clusters`() throws {
+    @Test func `a page of a peer's cluster list is kept even if it arrives while the peer is deemed down`() throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         fleet.run(milliseconds: 500)
@@ -51,12 +51,12 @@ import Testing
         fleet[1].kernel.receive(last, from: peer)
         #expect(server.core.isUp(member.uid))
 
-        // This list is whole, and lacks the member.
+        // The next list is complete and does not contain the member, so the member is marked as down.
         fleet[1].kernel.receive(last, from: peer)
         #expect(!server.core.isUp(member.uid))
     }
 
-    @Test func `a killed leader is replaced within a tenth of a second`() throws {
+    @Test func `a killed leader is replaced within 150 milliseconds`() throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         fleet.run(milliseconds: 500)
@@ -75,11 +75,11 @@ import Testing
         #expect(names.allSatisfy { fleet.leader(of: $0) == 1 && fleet.server($0, on: 1)?.core.term == 1 })
         fleet.kill(fleet[1])
         #expect(fleet.run(atMost: 200) { names.allSatisfy { fleet.leader(of: $0) != nil } })
-        // Of each cluster two campaign, often at the same moment.
+        // In each cluster, two members start elections, often simultaneously. Term 2 shows that the vote was not split.
         #expect(names.allSatisfy { fleet.server($0, on: 2)?.core.term == 2 })
     }
 
-    @Test func `a leader that is cut off steps down and its followers elect another`() throws {
+    @Test func `a partitioned leader steps down and its followers elect a new leader`() throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         let leader = try #require(fleet.leader(of: "c"))
@@ -93,7 +93,7 @@ import Testing
         #expect(fleet.server("c", on: leader)?.core.leader == fleet.server("c", on: new)?.uid)
     }
 
-    @Test func `a consistent query at a cut-off leader is never answered`() throws {
+    @Test func `a partitioned leader rejects a consistent query but answers a local query`() throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         let leader = try #require(fleet.leader(of: "c"))
@@ -118,7 +118,7 @@ import Testing
         #expect(client.number(client.query(follower.uid, .consistent)) == 42)
     }
 
-    @Test func `whoever asks where the cluster is can wait for a leader`() throws {
+    @Test func `a locate request can wait until the cluster has elected a new leader`() throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         let leader = try #require(fleet.leader(of: "c"))
@@ -136,7 +136,7 @@ import Testing
         #expect(located.leader == fleet.server("c", on: new)?.uid)
     }
 
-    @Test func `a transfer hands leadership over, and says when it can't`() throws {
+    @Test func `a leadership transfer succeeds, but is rejected for an unknown member or the leader`() throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         let leader = try #require(fleet.leader(of: "c"))
@@ -159,7 +159,7 @@ import Testing
         #expect(fleet.run { fleet.leader(of: "c") == target })
     }
 
-    @Test func `an older incarnation, a second node of the same name and a node itself are refused`() throws {
+    @Test func `a node refuses an older incarnation of a peer, a peer with its own name, and itself`() throws {
         let fleet = try KernelFleet(2)
         fleet.run(milliseconds: 100)
         let kernel = fleet[1].kernel
@@ -178,7 +178,7 @@ import Testing
         #expect(try refusal(fleet[2].id, "n2", 1) == nil, "another connection of the same process")
     }
 
-    @Test func `an old copy of a disk is recognised by its starts, and so are later starts on it`() throws {
+    @Test func `an outdated copy of a data directory is detected, also in later runs on that copy`() throws {
         let fleet = try KernelFleet(2)
         fleet.run(milliseconds: 100)
         let peer = try #require(fleet[1].kernel.peersByID[fleet[2].id])
@@ -202,7 +202,7 @@ import Testing
         #expect(sign(8, 82, after: 70, at: 200) == nil, "the right disk is put back")
     }
 
-    @Test func `a start that was accepted is not refused later because another node claims its number`() throws {
+    @Test func `an accepted run of a node stays valid after a refused handshake reuses its run number`() throws {
         let fleet = try KernelFleet(2)
         fleet.run(milliseconds: 100)
         let peer = try #require(fleet[1].kernel.peersByID[fleet[2].id])
@@ -216,14 +216,15 @@ import Testing
         #expect(peer.signOfOldCopy(Incarnation(2), restarted) == nil)
     }
 
-    @Test func `a node whose log has become shorter is kept out, and told why`() throws {
+    @Test func `a node whose write-ahead log has lost durable records is refused by its peers`() throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         fleet[2].status.lastBatch = 1_000
         fleet.run(milliseconds: 2_000)
         #expect(try #require(fleet[1].kernel.peersByID[fleet[2].id]).lastBatch == 1_000)
         fleet.kill(fleet[2])
-        // The logs of these tests have no batch numbers, so the copy seems to be as old as possible.
+        // The simulated write-ahead log has no batch numbers, so the restarted node reports batch 0 and appears to run
+        // on an outdated copy.
         try fleet.restart(fleet[2])
         fleet.run(milliseconds: 2_000)
         #expect(fleet[1].kernel.peersByID[fleet[2].id]?.isUp == false)
@@ -232,7 +233,7 @@ import Testing
         #expect(fleet.leader(of: "c") != nil, "the others go on")
     }
 
-    @Test func `lists are exchanged if the same digests keep differing, and seldom while they change`() throws {
+    @Test func `leadership lists are exchanged if digests keep differing, but seldom while they change`() throws {
         let fleet = try KernelFleet(2)
         try fleet.start("c", on: [1, 2])
         fleet.run(milliseconds: 1_000)
@@ -253,14 +254,14 @@ import Testing
         #expect(lists(after: [12, peer.digest, 12, peer.digest]) == 0)
     }
 
-    @Test func `a long list is followed by a pause, and what was asked for meanwhile by one list`() throws {
+    @Test func `requests during the pause after a long leadership list cause only one further list`() throws {
         let fleet = try KernelFleet(2)
         for number in 0..<500 { try fleet.start("c\(number)", on: [1, 2]) }
         fleet.run(milliseconds: 1_000)
         let kernel = fleet[1].kernel
         let peer = try #require(kernel.peers.first)
         let before = peer.counters.leadershipLists
-        // These pings have waited in a queue.
+        // Deliver many mismatched pings together, as if they had waited in a queue.
         for _ in 0..<20 { kernel.compare(.init(sequence: 1, digest: 1, count: 1, lastBatch: 0), with: peer) }
         #expect(peer.counters.leadershipLists == before + 1)
         fleet.run(milliseconds: 90)
@@ -269,9 +270,9 @@ import Testing
         #expect(peer.counters.leadershipLists == before + 2)
     }
 
-    /// A server is told only once that a node is down. If it took a late message from a leader there, it would follow
-    /// that leader for ever.
-    @Test func `messages from a node that counts as down are dropped`() throws {
+    /// A member is notified only once that a node is down. If the member accepted a late message from a leader on that
+    /// node, it would follow that leader forever.
+    @Test func `Raft messages from a node that is considered down are dropped`() throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         fleet.run(milliseconds: 4_000)
@@ -280,14 +281,14 @@ import Testing
         let leader = try #require(fleet.server("c", on: leading))
         let follower = try #require(fleet.server("c", on: following))
         let peer = try #require(fleet[following].kernel.peersByID[fleet[leading].id])
-        // As after a long silence, while the connection still stands.
+        // Mark the peer as down while its connection is still open, as after a long time without messages.
         peer.isUp = false
         peer.lastAnswer = .zero
         fleet[following].kernel.step(follower, .peerDown(leader.uid))
         #expect(follower.core.leader == nil)
         _ = fleet.client(of: fleet[leading]).add(1, to: leader.uid)
         #expect(follower.core.leader == nil)
-        // The leader answers pings again, so it is up, and sends everything once more.
+        // When the leader responds to pings again, it is considered up and resends the dropped entries.
         #expect(fleet.run { follower.core.leader == leader.uid && follower.applied == leader.applied })
     }
 }

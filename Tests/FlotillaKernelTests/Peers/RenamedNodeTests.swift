@@ -4,7 +4,7 @@ import Testing
 @testable import FlotillaKernel
 
 @Suite struct RenamedNodeTests {
-    @Test func `the identity of a node belongs to one name`() throws {
+    @Test func `a handshake with a known node ID but a different node name is refused`() throws {
         let fleet = try KernelFleet(2)
         fleet.run(milliseconds: 300)
         let kernel = fleet[1].kernel

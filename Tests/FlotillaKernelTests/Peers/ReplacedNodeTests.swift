@@ -4,16 +4,16 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A node gets an empty disk, and with it a new identity under the old name.
+/// Tests a node that restarts with an empty data directory, and therefore has a new node ID under its old name.
 @Suite struct ReplacedNodeTests {
     @Test(arguments: [NodeID(high: 0, low: 1), NodeID(high: .max, low: 1)])
-    func `a name that two nodes had stands for the one that was heard last, connected or not`(new: NodeID) throws {
+    func `a reused node name resolves to the node last heard from, even if disconnected`(new: NodeID) throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         fleet.kill(fleet[1])
         try fleet.wipe(fleet[1], as: new)
         fleet.run(milliseconds: 2_000)
-        // Its own records name both nodes, in no particular order.
+        // Restart node 2, so that it recovers both IDs of node 1 from its records in no particular order.
         fleet.kill(fleet[2])
         try fleet.restart(fleet[2])
         fleet.run(milliseconds: 2_000)
@@ -22,8 +22,9 @@ import Testing
         #expect(try fleet[2].kernel.findNode(fleet[1].name).0 == new)
     }
 
-    /// The first start on the copy has the same incarnation as a start that the others know, but another random number.
-    @Test func `nodes recognise an old copy of a disk after their own restart`() throws {
+    /// The first run on the outdated copy has the same incarnation number as a run that the other nodes know, but a
+    /// different random run number.
+    @Test func `a node detects a peer's outdated data directory even after its own restart`() throws {
         let fleet = try KernelFleet(3)
         let node = fleet[3]
         fleet.run(milliseconds: 500)

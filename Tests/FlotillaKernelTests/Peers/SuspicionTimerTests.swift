@@ -10,7 +10,7 @@ import Testing
         SuspicionTimer(floor: .milliseconds(500), ceiling: .seconds(3), interval: .milliseconds(100), now: now)
     }
 
-    @Test func `a steady peer is suspected soon after it falls silent, an unsteady one later`() {
+    @Test func `a peer with regular responses is suspected sooner than a peer with infrequent responses`() {
         var now = Instant(nanoseconds: 0)
         var steady = timer(now)
         var unsteady = timer(now)
@@ -25,7 +25,7 @@ import Testing
         #expect(unsteady.limit <= 3_000_000_000)
     }
 
-    @Test func `silence while this process was stopped is forgiven`() {
+    @Test func `the time during which this process was suspended does not make a peer suspect`() {
         let start = Instant(nanoseconds: 0)
         var timer = timer(start)
         let later = start + .seconds(60)

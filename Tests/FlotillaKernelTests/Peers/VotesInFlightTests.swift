@@ -5,7 +5,7 @@ import Testing
 @testable import FlotillaKernel
 
 @Suite struct VotesInFlightTests {
-    @Test func `a request is repeated only after its answer, or after a later ping has come back`() {
+    @Test func `a vote request is resent only after its response or the response to a later ping`() {
         var votes = VotesInFlight()
         var pings = PingExchange()
         let target = ServerUID(high: 1, low: 1)

@@ -4,7 +4,7 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// A leader is confirmed, and can't answer a consistent query yet.
+/// Tests consistent queries to a leader that has a majority, but whose state machine is still being restored.
 @Suite struct LateQueryTests {
     private let fleet: KernelFleet
     private let server: HostedServer
@@ -16,7 +16,7 @@ import Testing
         server = try #require(fleet.server("c", on: 1))
     }
 
-    @Test func `a query is refused at once while its leader reads its state from a snapshot`() throws {
+    @Test func `a query is rejected immediately while the leader restores its state from a snapshot`() throws {
         server.restore.markMachineMissing(afterInstallation: false)
         fleet[1].kernel.markDirty(server)
         let client = fleet.client(of: fleet[1])
@@ -25,8 +25,8 @@ import Testing
         #expect(client.rejection(asked)?.code == .busy)
     }
 
-    @Test func `the refusal of a query that waits for entries does not speak of a majority`() throws {
-        // As if the machine was being made of another member's snapshot.
+    @Test func `the timeout error of a query that waits for entries does not blame a missing majority`() throws {
+        // Simulate that the state machine is being restored from another member's snapshot.
         server.restore.begin(from: Samples.snapshot(of: server.uid, 1))
         fleet[1].kernel.markDirty(server)
         let client = fleet.client(of: fleet[1])

@@ -6,14 +6,14 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Reads of a machine from the process that runs its node.
+/// Tests queries that read a state machine directly from the node's own process.
 @Suite struct LocalQueriesTests {
     private let fleet: KernelFleet
     private let leader: Int
     private let follower: Int
     private let name: ClusterName
 
-    /// A cluster of which one member has missed the last command.
+    /// Creates a cluster in which one follower is partitioned and has missed the last command.
     init() throws {
         fleet = try KernelFleet(3)
         name = try ClusterName("c")
@@ -28,7 +28,7 @@ import Testing
         #expect(client.number(client.add(2, to: server)[0]) == 7)
     }
 
-    /// What a query has returned: values or errors.
+    /// Collects the values and errors that a query has returned.
     private final class Shown {
         var values: [Int64] = []
         var errors: [FlotillaError] = []
@@ -56,7 +56,7 @@ import Testing
         #expect(look(.leader, on: follower).errors.map(\.code) == [.notLeader])
     }
 
-    @Test func `a consistent look shows what was acknowledged, also on a member that was behind`() {
+    @Test func `a consistent in-process read sees all acknowledged commands, even on a lagging member`() {
         fleet.heal()
         var looks: [Shown] = []
         let isShown = fleet.run {
@@ -67,7 +67,7 @@ import Testing
         #expect(looks.flatMap(\.values).allSatisfy { $0 == 7 })
     }
 
-    @Test func `without a majority a consistent read fails, once`() {
+    @Test func `without a majority, a consistent read fails and reports its error exactly once`() {
         for other in 1...3 where other != leader { fleet.cut(fleet[leader], fleet[other]) }
         let shown = look(.consistent, on: leader)
         #expect(shown.values.isEmpty)
@@ -76,8 +76,8 @@ import Testing
         #expect(shown.values.isEmpty && shown.errors.count == 1)
     }
 
-    @Test func `reads that wait when the node stops are told`() {
-        // The leader has not heard from the others yet.
+    @Test func `waiting reads fail with shuttingDown when the node stops`() {
+        // Do not settle, so that the read still waits for the followers to confirm the leader.
         let shown = look(.consistent, on: leader, settling: false)
         #expect(shown.values.isEmpty && shown.errors.isEmpty)
         fleet[leader].kernel.refuseReads()
@@ -85,7 +85,7 @@ import Testing
         #expect(shown.values.isEmpty && shown.errors.map(\.code) == [.shuttingDown])
     }
 
-    @Test func `a read of a cluster without a member here fails`() throws {
+    @Test func `a read fails if the node has no member of the cluster`() throws {
         #expect(look(.local, on: leader, at: try ClusterName("d")).errors.map(\.code) == [.unknownCluster])
     }
 }

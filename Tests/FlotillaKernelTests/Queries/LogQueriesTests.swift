@@ -10,7 +10,8 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A machine whose look-ups fit only after some attempts. It releases its log with each command.
+/// A state machine whose queries can be answered from log entries only after several evaluations. The state machine
+/// releases its log with every command.
 private struct Fickle: StateMachine {
     final class LookUps: Sendable {
         let count = Mutex(0)
@@ -31,7 +32,7 @@ private struct Fickle: StateMachine {
 
     func answer(_ query: Int64, at context: QueryContext) -> Int64 { 0 }
 
-    /// The query says at which look-up the entries fit.
+    /// Requests the last entry. `query` is the number of the first evaluation that succeeds.
     func lookUp(_ query: Int64, at context: QueryContext) -> QueryOutcome<Int64> {
         let number = lookUps.count.withLock { count in
             count += 1
@@ -53,7 +54,7 @@ private struct Fickle: StateMachine {
         return buffer
     }
 
-    /// Sends queries in one frame, numbered from 1,000 on.
+    /// Sends queries in one frame, with correlation IDs that start at 1,000.
     private func ask(_ queries: [ByteBuffer], of server: HostedServer, _ client: TestClient, _ fleet: KernelFleet) {
         client.send { buffer in
             buffer.writeFrame(.queries) { buffer in
@@ -85,7 +86,7 @@ private struct Fickle: StateMachine {
         KeyValue.Item(key: b, value: ByteBuffer(string: "value 1"), index: 3),
     ]
 
-    /// A node that leads a cluster with two keys, the first of which was put twice.
+    /// Creates a single-node key-value cluster with two keys, the first of which was put twice.
     private func keys() throws -> (KernelFleet, HostedServer, TestClient) {
         let fleet = try KernelFleet(1)
         try fleet.start("c", machine: "kv", on: [1])
@@ -98,7 +99,7 @@ private struct Fickle: StateMachine {
         return (fleet, server, client)
     }
 
-    @Test func `values are read from the log in memory`() throws {
+    @Test func `key-value queries read their values from the log entries in memory`() throws {
         let (fleet, server, client) = try keys()
         ask(queries.map(encoded) + [ByteBuffer(bytes: [9])], of: server, client, fleet)
         #expect(try answer(client, 0) == .item(items[0]))
@@ -110,9 +111,10 @@ private struct Fickle: StateMachine {
         #expect(client.rejection(1_005)?.code == .malformed)
     }
 
-    /// Ends the reads from segments that are under way, with the outcome that a test gives for each index.
+    /// Completes the running segment reads, using `result` to produce the entry for each index.
     ///
-    /// - Parameter most: how many entries are read at most, but always those of the first query.
+    /// - Parameter most: The maximum number of entries that each job reads. The entries of the job's first query are
+    ///   always read.
     private func endLookUps(
         of fleet: KernelFleet, most: Int = .max, with result: (LogIndex) throws(StorageError) -> ByteBuffer?
     ) {
@@ -130,7 +132,7 @@ private struct Fickle: StateMachine {
         fleet.settle()
     }
 
-    @Test func `values that are not in memory are read from segments, and other queries are answered at once`() throws {
+    @Test func `queries for values in segments wait for the read, and other queries return immediately`() throws {
         let (fleet, server, client) = try keys()
         let entries = [3, 4].map { server.table.entry(at: $0) }
         server.table.release(through: server.applied)
@@ -144,7 +146,7 @@ private struct Fickle: StateMachine {
         #expect(try answer(client, 3) == .page(items, more: false))
     }
 
-    @Test func `many long values are read in several steps`() throws {
+    @Test func `queries that exceed the size limit of one segment read are served by several reads`() throws {
         let (fleet, server, client) = try keys()
         let entries = [3, 4].map { server.table.entry(at: $0) }
         server.table.release(through: server.applied)
@@ -183,7 +185,7 @@ private struct Fickle: StateMachine {
         #expect(try answer(client, 0) == .item(items[0]))
     }
 
-    @Test func `a query whose entry can't be read is refused, with the reason`() throws {
+    @Test func `a query whose entry is corrupted is rejected with the reason`() throws {
         let (fleet, server, client) = try keys()
         server.table.release(through: server.applied)
         ask([encoded(KeyValue.Query.get(Self.a))], of: server, client, fleet)
@@ -195,7 +197,7 @@ private struct Fickle: StateMachine {
         #expect(rejection.message.contains("segment 7"))
     }
 
-    @Test func `after a read error of the disk the client may ask again`() throws {
+    @Test func `a query fails with the retryable error busy after a disk read error`() throws {
         let (fleet, server, client) = try keys()
         server.table.release(through: server.applied)
         ask([encoded(KeyValue.Query.get(Self.a))], of: server, client, fleet)
@@ -207,7 +209,7 @@ private struct Fickle: StateMachine {
         #expect(server.failure == nil && server.counters.failedReads == 1)
     }
 
-    @Test func `a late read is answered from the entries that it gets`() throws {
+    @Test func `a query that is overtaken by a write uses its original entry if that is still available`() throws {
         let (fleet, server, client) = try keys()
         let kernel = fleet[1].kernel
         let context = kernel.queryContext(of: server)
@@ -223,7 +225,7 @@ private struct Fickle: StateMachine {
         let put = encoded(KeyValue.Command.put(Self.a, ByteBuffer(string: "newer"), ifIndex: nil))
         client.submit([put], to: server.uid)
         kernel.finish(read(1_000), with: ReadEntries(of: [4], entries: [entry]), of: server)
-        // The entry is gone: the query is evaluated again, and finds the key's value where it is now.
+        // If the entry is missing, the query is evaluated again and finds the key's newer value.
         kernel.finish(read(1_001), with: ReadEntries(of: [4], entries: [nil]), of: server)
         fleet.settle()
         #expect(
@@ -234,13 +236,13 @@ private struct Fickle: StateMachine {
             try answer(client, 1)
                 == .item(KeyValue.Item(key: Self.a, value: ByteBuffer(string: "newer"), index: 5)))
         #expect(client.results[1_001]?.index == 5)
-        // The client has disconnected.
+        // Completing a read for a client that has disconnected must do nothing.
         fleet.close(link, of: fleet[1])
         kernel.finish(read(1_002), with: ReadEntries(of: [4], entries: [nil]), of: server)
         #expect(kernel.endTurn() == false)
     }
 
-    @Test func `a query whose entries do not fit is evaluated again, but not forever`() throws {
+    @Test func `a query that cannot use its entries is evaluated again, at most four times in total`() throws {
         let lookUps = Fickle.LookUps()
         var machines = MachineRegistry()
         machines.register("fickle") { _ in MachineHost(Fickle(lookUps)) }
@@ -248,7 +250,7 @@ private struct Fickle: StateMachine {
         try fleet.start("c", machine: "fickle", on: [1])
         let server = try #require(fleet.server("c", on: 1))
         let client = fleet.client(of: fleet[1])
-        // The machine's release cursors cause neither appends nor dropped effects.
+        // Check that the state machine's `releaseCursor` effects neither append entries nor are reported as dropped.
         #expect(client.number(client.add(7, to: server.uid)[0]) == 7)
         #expect(server.core.lastIndex == 2)
         #expect(!fleet[1].events.contains { if case .effectDropped = $0 { true } else { false } })

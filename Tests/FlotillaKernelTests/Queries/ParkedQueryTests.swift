@@ -7,7 +7,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// The query of a watch waits in the node while other keys change.
+/// Tests that a watch's query keeps waiting on the node while only unwatched keys change.
 @Suite struct ParkedQueryTests {
     private let fleet: KernelFleet
     private let server: HostedServer
@@ -39,7 +39,7 @@ import Testing
         return if case .changes(let page)? = outcome { page } else { nil }
     }
 
-    @Test func `it is answered by the first change of its own keys`() throws {
+    @Test func `a waiting watch query is answered by the first change to its own keys`() throws {
         watch()
         put("a", "b", "c")
         #expect(try page() == nil)
@@ -47,7 +47,7 @@ import Testing
         #expect(try page()?.changes.map(\.revision) == [5] && fleet[1].kernel.bytesForAnswers == 0)
     }
 
-    @Test func `without news it is answered after a second`() throws {
+    @Test func `a waiting watch query without relevant changes is answered after one second`() throws {
         watch()
         put("a")
         fleet.run(milliseconds: 900)
@@ -57,7 +57,7 @@ import Testing
         #expect(try page()?.changes == [] && page()?.wholeRevision == 3)
     }
 
-    @Test func `the query of an earlier client is answered after any entry`() throws {
+    @Test func `a watch query from an older client is answered after any new entry`() throws {
         watch(waitsForNews: false)
         put("a")
         #expect(try page()?.wholeRevision == 2)

@@ -7,7 +7,7 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// A lagging member installs a snapshot while a client reads from it.
+/// Tests queries to a lagging member while the member installs a snapshot.
 @Suite struct QueryDuringSnapshotInstallTests {
     @Test func `a member that installs a snapshot answers from its old state, or is busy`() async throws {
         var configuration = KernelConfiguration()
@@ -22,13 +22,13 @@ import Testing
         #expect(await files.put("l", "stays"))
         await files.run(milliseconds: 500)
         let server = try #require(fleet.server("c", on: behind))
-        // Its entries go to segments, as they do when a log file is full.
+        // Flush the lagging member's entries to segments, as happens when a write-ahead log file is full.
         fleet[behind].kernel.logs.flush(server, through: server.core.durableIndex)
         await files.run(milliseconds: 100)
         for other in 1...3 where other != behind { fleet.cut(fleet[behind], fleet[other]) }
         #expect(await files.put("k", "new"))
         for other in 1...3 where other != behind { await files.snapshot(on: other) }
-        // Making a machine from the snapshot takes two seconds.
+        // Make the restore from the snapshot take two seconds.
         files.duration = { if case .restore = $0.work { 2_000 } else { 0 } }
         fleet.heal()
         var answers: [String] = []

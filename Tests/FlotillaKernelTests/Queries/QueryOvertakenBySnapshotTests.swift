@@ -7,8 +7,8 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// A member makes its machine from a snapshot. A query still needs a value of the old state, whose entry was removed,
-/// and learns that only when the new state is there.
+/// Tests a query that reads a value of the old state while the member restores a snapshot. The value's entry has been
+/// removed, and the read finishes only after the new state is installed.
 @Suite struct QueryOvertakenBySnapshotTests {
     @Test func `a query whose entry is removed while it is read is answered from the newer state`() async throws {
         var configuration = KernelConfiguration()

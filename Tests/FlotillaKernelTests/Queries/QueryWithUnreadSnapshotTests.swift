@@ -9,9 +9,10 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// A member can't read the snapshot that it has received, while a query of the old state still waits for entries.
+/// Tests a member that cannot read a received snapshot, while a query against its old state still waits for a segment
+/// read.
 @Suite struct QueryWithUnreadSnapshotTests {
-    @Test func `an answer is the value as of the index that it names`() async throws {
+    @Test func `a query never returns a stale value together with a newer index`() async throws {
         var configuration = KernelConfiguration()
         configuration.logTail = 0
         configuration.flushBytes = 1
@@ -29,7 +30,7 @@ import Testing
         files.holds = { if case .lookUp = $0.work { true } else { false } }
         let client = try #require(files.ask(for: "k", on: behind))
         #expect(await files.run { files.heldReads == 1 })
-        // The key is deleted, and its entry is removed from the log.
+        // Delete the key, and take a snapshot so that the key's entry is removed from the log.
         let writer = fleet.client(of: fleet[leader])
         var command = ByteBuffer()
         KeyValue.Command.delete(KeyValue.Key("k")).encode(into: &command)
@@ -38,7 +39,7 @@ import Testing
         await files.run(milliseconds: 500)
         await files.snapshot(on: behind)
         await files.run(milliseconds: 500)
-        // The key is written again. The member learns of that by a snapshot that its disk can't read.
+        // Write the key again. The partitioned member receives that write in a snapshot that its disk cannot read.
         for other in 1...3 where other != behind { fleet.cut(fleet[behind], fleet[other]) }
         #expect(await files.put("k", "new"))
         let written = source.applied

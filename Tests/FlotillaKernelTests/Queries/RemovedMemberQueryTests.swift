@@ -5,9 +5,9 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Queries to a server that was removed from its cluster. It hears of no further entries.
+/// Tests queries to a member that was removed from its cluster, and therefore receives no further entries.
 @Suite struct RemovedMemberQueryTests {
-    @Test func `a query that waits for an entry in vain is refused, so that its client asks a member`() throws {
+    @Test func `a removed member rejects queries with notLeader, so that clients try another member`() throws {
         let fleet = try KernelFleet(3)
         fleet.run(milliseconds: 50)
         try fleet.start("c", on: [1, 2, 3])
@@ -23,7 +23,7 @@ import Testing
         #expect(client.rejection(early)?.code == .notLeader)
         let late = client.query(removed.uid, .local, after: later)
         #expect(client.rejection(late)?.code == .notLeader)
-        // What it has would get older for ever.
+        // Even a plain local query is rejected, because the removed member's state becomes increasingly stale.
         #expect(client.rejection(client.query(removed.uid, .local))?.code == .notLeader)
     }
 }

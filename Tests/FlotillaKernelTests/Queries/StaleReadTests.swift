@@ -4,8 +4,8 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A follower answers a leader's read request so late that the leader leads again, in a later term. All links deliver
-/// in order.
+/// Tests a follower whose confirmation of a read arrives so late that the same member has become leader again in a
+/// later term. All connections deliver messages in order.
 @Suite struct StaleReadTests {
     @Test func `a consistent query always sees everything that was acknowledged before it`() throws {
         let fleet = try KernelFleet(3)
@@ -16,7 +16,7 @@ import Testing
         let (one, three) = (fleet.client(of: n1), fleet.client(of: n3))
         #expect(one.number(one.add(1, to: servers[0].uid)[0]) == 1)
 
-        // The link between 1 and 2 becomes slow gradually, so that neither node suspects the other.
+        // Slow the connection between nodes 1 and 2 gradually, so that neither node suspects the other.
         var slow = Duration.zero
         var (isHeardBy2, isHeardBy3) = (true, true)
         fleet.delay = { from, to in
@@ -36,15 +36,16 @@ import Testing
             while fleet.now < start + .milliseconds(milliseconds) { fleet.run(milliseconds: 5) }
         }
 
-        // A query at node 1. Node 3 confirms the leader at once; the request to node 2 is under way.
+        // Send a query to node 1. Node 3 confirms the leader immediately, while the request to node 2 is still in
+        // transit.
         let first = one.query(servers[0].uid, .consistent)
         #expect(one.number(first) == 1)
-        // Leadership moves to 3 and back.
+        // Transfer leadership to node 3 and back to node 1.
         _ = one.ask(.transferLeadership(servers[0].uid, to: n3.name, timeoutMilliseconds: 1_000))
         at(20)
         _ = three.ask(.transferLeadership(servers[2].uid, to: n1.name, timeoutMilliseconds: 1_000))
         at(40)
-        // From now on no message from 1 reaches 2, and soon 1 and 3 don't hear each other either.
+        // Drop all further messages from node 1 to node 2, and later also partition node 1 from node 3.
         at(100)
         isHeardBy2 = false
         at(1_450)

@@ -5,14 +5,14 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Requests and queries that wait for an entry or read one.
+/// Tests requests and queries that wait for a log entry to be applied, or that read a log entry.
 @Suite struct WaitForEntryTests {
     private let fleet: KernelFleet
     private let leader: Int
     private let follower: Int
     private let server: ServerUID
 
-    /// A cluster of which one member has missed the last command.
+    /// Creates a cluster in which one follower is partitioned and has missed the last command.
     init() throws {
         fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
@@ -33,7 +33,7 @@ import Testing
         return last
     }
 
-    @Test func `a local query waits for the entry that it names, and others do not`() throws {
+    @Test func `a local query waits only if it names an entry that is not applied yet`() throws {
         let client = fleet.client(of: fleet[follower])
         let behind = try #require(fleet.server("c", on: follower))
         let last = try #require(fleet.server("c", on: leader)).applied
@@ -47,7 +47,7 @@ import Testing
         #expect(client.results[waiting].map { $0.index >= last } ?? false)
     }
 
-    @Test func `a query for an entry of another term is refused`() throws {
+    @Test func `a query that names an entry with the wrong term is rejected`() throws {
         let client = fleet.client(of: fleet[leader])
         let core = try #require(fleet.server("c", on: leader)).core
         let right = AppliedEntry(index: core.lastIndex, term: core.term)
@@ -68,7 +68,7 @@ import Testing
         #expect(client.number(waiting) == 8)
     }
 
-    @Test func `queries that wait for an entry never take the room of a consistent one`() throws {
+    @Test func `queries that wait for an entry do not use up the capacity for consistent queries`() throws {
         let client = fleet.client(of: fleet[leader])
         let waiting = (0...Limits.openCommandsPerConnection).map { _ in
             client.query(server, .local, after: AppliedEntry(index: 1_000))
@@ -77,7 +77,7 @@ import Testing
         #expect(client.number(client.query(server, .consistent)) == 7)
     }
 
-    @Test func `what is never applied is given up in time`() throws {
+    @Test func `requests that wait for an entry that is never applied time out`() throws {
         let client = fleet.client(of: fleet[leader])
         let waiting = client.query(server, .leader, after: AppliedEntry(index: 1_000))
         let asked = client.ask(.awaitApplied(server, AppliedEntry(index: 1_000), timeoutMilliseconds: 500))
@@ -90,7 +90,7 @@ import Testing
         #expect(fleet.run(atMost: 31_000) { client.rejection(waiting)?.code == .timeout })
     }
 
-    @Test func `a query for the leader is refused once it leads no more`() throws {
+    @Test func `a waiting leader query is rejected after the member has lost leadership`() throws {
         let client = fleet.client(of: fleet[leader])
         let waiting = client.query(server, .leader, after: AppliedEntry(index: 30))
         let target = (1...3).first { $0 != leader && $0 != follower } ?? 0
@@ -102,7 +102,7 @@ import Testing
         #expect(fleet.run(atMost: 1_000) { client.rejection(waiting)?.code == .notLeader })
     }
 
-    @Test func `whoever waits for an entry is told when it is applied there`() throws {
+    @Test func `awaitApplied returns when the member applies the entry, and fails for the wrong term`() throws {
         let client = fleet.client(of: fleet[follower])
         let behind = try #require(fleet.server("c", on: follower))
         let core = try #require(fleet.server("c", on: leader)).core
@@ -120,7 +120,7 @@ import Testing
         #expect(error.code == .overwritten)
     }
 
-    @Test func `entries of the log are shown with their terms, whoever is asked`() throws {
+    @Test func `a follower returns log entries with their terms, and nil for indexes outside its log`() throws {
         let client = fleet.client(of: fleet[follower])
         let behind = try #require(fleet.server("c", on: follower))
         func entry(_ index: LogIndex) -> ClientResponse? {
@@ -136,7 +136,7 @@ import Testing
         #expect(entry(.zero) == .entryRead(nil))
     }
 
-    @Test func `commands are answered as soon as they are appended where that is enough`() throws {
+    @Test func `commands with the afterAppend reply mode are acknowledged before they are committed`() throws {
         let client = fleet.client(of: fleet[leader])
         for node in fleet.nodes { node.hasPromptDisk = false }
         let last = try #require(fleet.server("c", on: leader)).core.lastIndex
@@ -147,7 +147,7 @@ import Testing
         #expect(numbers.allSatisfy { client.results[$0]?.reply.readableBytes == 0 })
     }
 
-    @Test func `single servers are started with identities that are given`() throws {
+    @Test func `individual members can be started with explicit UIDs`() throws {
         let fleet = try KernelFleet(2)
         fleet.run(milliseconds: 50)
         let name = try ClusterName("c")

@@ -6,7 +6,7 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// Many clusters send to a node whose connection takes nothing for a moment.
+/// Tests many clusters that send entries to a node whose connection is temporarily stalled or partitioned.
 @Suite struct SendWindowTests {
     private let fleet: KernelFleet
     private let leaders: [HostedServer]
@@ -24,7 +24,7 @@ import Testing
         leaders.allSatisfy { leader in leader.core.peerOverview.allSatisfy { $0.match == leader.core.lastIndex } }
     }
 
-    @Test func `little is queued, the overview shows the rest, and each entry is sent once`() throws {
+    @Test func `a stalled connection buffers little, reports its backlog, and gets each entry once`() throws {
         let link = try #require(fleet[1].kernel.peersByID[fleet[3].id]?.link)
         fleet.setStalled(true, link.id, of: fleet[1])
         let client = fleet.client(of: fleet[1])
@@ -36,7 +36,7 @@ import Testing
         #expect(areLevel && fleet[3].kernel.hostedServers.allSatisfy { $0.counters.entriesReceived == 26 })
     }
 
-    @Test func `servers take turns to read segments for a returning node`() async throws {
+    @Test func `at most 16 leaders read segments at a time for a node that reconnects`() async throws {
         let files = try await FleetFiles(fleet)
         for other in [1, 2] { fleet.cut(fleet[other], fleet[3]) }
         for leader in leaders {

@@ -6,7 +6,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Settings for some clusters only, by name or by the beginning of the name.
+/// Tests settings that apply only to the clusters with a given name or name prefix.
 @Suite struct ClusterSettingsTests {
     private func configuration() -> KernelConfiguration {
         var configuration = KernelConfiguration()
@@ -17,7 +17,7 @@ import Testing
         return configuration
     }
 
-    @Test func `a whole name is matched first, then the longest beginning`() throws {
+    @Test func `an exact cluster name takes precedence, followed by the longest matching prefix`() throws {
         let storagePolicies = StoragePolicies(configuration())
         for (name, tail) in [("kv", 1), ("jobs", 2), ("jobs-of-n2", 3), ("jobs-of-n1", 4), ("jobs-of-n12", 3)] {
             #expect(storagePolicies.policy(for: try ClusterName(name)).logTail == tail, "\(name)")

@@ -5,7 +5,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A damaged server votes until its removal is committed.
+/// Tests that a corrupted member continues to vote until its removal is committed.
 @Suite struct DamagedServerTests {
     private func fleet(_ count: Int, delay: Int) throws -> KernelFleet {
         var configuration = KernelConfiguration()
@@ -17,7 +17,8 @@ import Testing
         return fleet
     }
 
-    /// Waits until a condition holds. Meanwhile no damaged server may go before some member has committed its removal.
+    /// Runs the fleet until `holds` returns `true`. Returns `false` after a timeout, or if a member in `damaged` was
+    /// deleted before any member had committed its removal.
     private func run(_ fleet: KernelFleet, watching damaged: [HostedServer], until holds: () -> Bool) -> Bool {
         var early: Set<ServerUID> = []
         let isOver = fleet.run(atMost: 40_000) {
@@ -33,7 +34,7 @@ import Testing
     }
 
     @Test(arguments: [0, 15, 100], [1, 2])
-    func `the damaged one of a pair helps to elect the leader that replaces it`(delay: Int, hurt: Int) throws {
+    func `a corrupted member of two helps elect the leader that replaces it`(delay: Int, hurt: Int) throws {
         let fleet = try fleet(2, delay: delay)
         try fleet.restart(hurt)
         let damaged = try fleet.damageSnapshot(on: hurt)
@@ -42,7 +43,7 @@ import Testing
     }
 
     @Test(arguments: [0, 15, 100], [[1, 2], [2, 3]])
-    func `two damaged members of three are replaced one after the other`(delay: Int, hurt: [Int]) throws {
+    func `two corrupted members of three are replaced one at a time`(delay: Int, hurt: [Int]) throws {
         let fleet = try fleet(3, delay: delay)
         fleet.run(milliseconds: 500)
         let damaged = try hurt.map { try fleet.damageSnapshot(on: $0) }
@@ -57,9 +58,12 @@ import Testing
         #expect(try fleet.add(1, at: fleet.servingLeader().node) == 8)
     }
 
-    /// - Parameter differs: whether its state differs from the others'; otherwise its snapshot is damaged.
+    /// Corrupts one of four voters while another voter is down.
+    ///
+    /// - Parameter differs: Whether the member's state diverges from the other members. Otherwise its snapshot is
+    ///   corrupted.
     @Test(arguments: [15, 250], [true, false])
-    func `four voters of which one is down keep their leader`(delay: Int, differs: Bool) throws {
+    func `the leader survives one offline and one corrupted voter of four`(delay: Int, differs: Bool) throws {
         let fleet = try fleet(4, delay: 0)
         fleet.run(milliseconds: 500)
         let (leader, damaged) = (try #require(fleet.server("c", on: 1)), try #require(fleet.server("c", on: 2)))
@@ -80,7 +84,7 @@ import Testing
         #expect(try fleet.add(1, at: 1) == 8)
     }
 
-    @Test func `the permission of a leader of an earlier release is ignored`() throws {
+    @Test func `a corrupted member ignores an older leader's permission to delete itself`() throws {
         let fleet = try fleet(3, delay: 0)
         fleet.kill(fleet[3])
         let (leader, damaged) = (try #require(fleet.server("c", on: 1)), try fleet.damageSnapshot(on: 2))
@@ -91,7 +95,7 @@ import Testing
         #expect(try !damaged.isDeleted && fleet.add(1, at: 1) == 8)
     }
 
-    @Test func `a damaged member that is restarted whole is not replaced later`() throws {
+    @Test func `a corrupted member that is intact after a restart is not replaced later`() throws {
         let fleet = try fleet(3, delay: 0)
         fleet.kill(fleet[3])
         let uid = try fleet.damageSnapshot(on: 2).uid

@@ -6,9 +6,10 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// One of three nodes is down. Another one starts, and the snapshot of its server is damaged; its log is intact.
+/// Tests a three-node cluster in which one node is down, and another node starts with a corrupted snapshot but an
+/// intact Raft log.
 @Suite struct DamagedSnapshotTests {
-    @Test func `a server with a damaged snapshot keeps its vote while the cluster needs it`() throws {
+    @Test func `a member with a corrupted snapshot keeps its vote while the cluster needs it`() throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         let leader = try #require(fleet.leader(of: "c"))
@@ -35,7 +36,7 @@ import Testing
         #expect(try fleet.add(1, at: try #require(fleet.leader(of: "c"))) == 8)
     }
 
-    @Test func `a server whose snapshot has a damaged end block keeps its vote too`() async throws {
+    @Test func `a member whose snapshot has a corrupted final block keeps its vote`() async throws {
         let fleet = try KernelFleet(3)
         let files = try await FleetFiles(fleet)
         try fleet.start("c", machine: "kv", on: [1, 2, 3])

@@ -6,7 +6,8 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// An operator deletes a server while its node writes what another member has sent. That has to end first.
+/// Tests deleting a member while its node is writing a snapshot chunk from another member. The deletion must wait until
+/// the write has finished.
 @Suite struct DelayedServerDeletionTests {
     private let fleet: KernelFleet
     private let server: HostedServer
@@ -27,7 +28,7 @@ import Testing
         fleet.run(milliseconds: 200)
     }
 
-    @Test func `the server is deleted as soon as that is possible`() throws {
+    @Test func `a delayed deletion of a member is executed when the blocking write finishes`() throws {
         #expect(client.response(asked) == nil && fleet.server("c", on: 1) === server)
         fleet[1].kernel.jobEnded(
             StorageOutcome(number: job.number, server: server.uid, result: .success(.progress(.file(offset: 5)))))
@@ -35,7 +36,7 @@ import Testing
         #expect(fleet.server("c", on: 1) == nil)
     }
 
-    @Test func `a new cluster of the same name stays`() throws {
+    @Test func `a delayed deletion does not delete a new cluster with the same name`() throws {
         let deletion = client.ask(.deleteCluster(server.uid, timeoutMilliseconds: 5_000))
         #expect(fleet.run { client.response(deletion) == .done })
         try fleet.start("c", on: [1])

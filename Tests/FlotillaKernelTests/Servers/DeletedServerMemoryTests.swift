@@ -4,10 +4,10 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A client stays connected after it has sent commands to a server.
+/// Tests a client that stays connected after the member to which it sent commands is deleted or stopped.
 @Suite struct DeletedServerMemoryTests {
     @Test(arguments: [false, true])
-    func `its connection does not keep a deleted or stopped server's state in memory`(isStopped: Bool) throws {
+    func `a client's connection does not retain a deleted or stopped member`(isStopped: Bool) throws {
         let fleet = try KernelFleet(1)
         let name = try ClusterName("c")
         try fleet.start("c", on: [1])

@@ -4,8 +4,8 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// All of a cluster is lost, and another one has its name since, as after a restore from a backup. A node has a server of
-/// each.
+/// Tests a node that has a `lost` member of one cluster and a member of a newer cluster with the same name, as after a
+/// restore from a backup.
 @Suite struct LostNamesakeTests {
     private let fleet: KernelFleet
     private let name: ClusterName
@@ -22,7 +22,7 @@ import Testing
         try #require(fleet[1].kernel.lost[old] != nil && fleet.server("c", on: 1) == nil, "not as planned")
     }
 
-    @Test func `whoever deletes the lost server keeps the other one`() throws {
+    @Test func `deleting by name deletes the lost member first, and keeps the newer cluster's member`() throws {
         try fleet.start("c", on: [1])
         #expect(try fleet.add(7, at: 1) == 7)
         try fleet[1].kernel.deleteServer(of: name)
@@ -33,7 +33,7 @@ import Testing
         #expect(fleet.server("c", on: 1) == nil)
     }
 
-    @Test func `whoever deletes what a failed restore has left keeps the lost server`() throws {
+    @Test func `deleting by name deletes an unfinished restore first, and keeps the lost member`() throws {
         let client = fleet.client(of: fleet[1])
         let request = ArchiveRequest.RestoreServer(
             cluster: ClusterID(high: 60, low: 60), name: name, uid: ServerUID(high: 61, low: 61), machine: "counter",

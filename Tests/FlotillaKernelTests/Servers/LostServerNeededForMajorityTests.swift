@@ -5,12 +5,13 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// The disk refuses to read a member's file at one start of its node and reads it at the next. Meanwhile another member
-/// is gone for good, which no node has noticed yet.
+/// Tests a member whose file is unreadable at one start of its node and readable at the next start. In between, another
+/// member has failed permanently, which no node has detected yet.
 @Suite struct LostServerNeededForMajorityTests {
-    /// The other member's node has just died, or its disk hangs, which ends a node only after ten seconds.
+    /// The other member's node has either just crashed, or has a hung disk, which makes a node exit only after ten
+    /// seconds.
     @Test(arguments: [false, true])
-    func `a lost server that may become readable is not replaced while a majority needs it`(isSick: Bool) throws {
+    func `a temporarily unreadable member is not replaced while a majority needs it`(isSick: Bool) throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         let leader = try #require(fleet.leader(of: "c"))
@@ -35,7 +36,7 @@ import Testing
             !fleet[refused].log.contains { if case .serverDeleted(uid, _, _, _) = $0 { true } else { false } },
             "what its disk has was deleted for a member that was never committed")
 
-        // The disk is well again.
+        // Restart the node with a disk that can read the member's file again.
         fleet.kill(fleet[refused])
         try fleet.restart(fleet[refused])
         fleet.run(milliseconds: 60_000)

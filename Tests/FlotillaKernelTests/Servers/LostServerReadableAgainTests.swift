@@ -5,11 +5,12 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// A node tries three times to read a file when it starts. Then the file's server is lost until the next start.
+/// Tests a member whose file cannot be read in three attempts at startup. The member is in the `lost` state only until
+/// the node's next start.
 @Suite(.serialized) struct LostServerReadableAgainTests {
-    /// Node 3 is down. The disk of node 1 refuses to read a file at one start and reads it at the next.
+    /// Node 3 is down. A file on node 1 is unreadable at one start, and readable at the next start.
     @Test(arguments: [false, true])
-    func `a server that is readable again is a full member`(isRefused: Bool) throws {
+    func `a member whose files are readable again rejoins its cluster as a voter`(isRefused: Bool) throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         let leader = try #require(fleet.leader(of: "c"))
@@ -27,7 +28,7 @@ import Testing
         }
         try fleet.restart(fleet[1])
         #expect(fleet.run { fleet.server("c", on: 2)?.core.isUp(uid) == true })
-        // Either node may win the election. The test lets node 2 win.
+        // Either node could win the election, so trigger an election on node 2 to fix the outcome.
         if let second = fleet.server("c", on: 2) { fleet[2].kernel.step(second, .triggerElection) }
         fleet.run(milliseconds: 60_000)
         let next = try #require(fleet.leader(of: "c"), "two of three are up, and whole")

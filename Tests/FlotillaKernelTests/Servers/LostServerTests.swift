@@ -6,14 +6,15 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Servers that have lost some of their data when their node starts.
+/// Tests members that are found to have lost data when their node starts.
 @Suite struct LostServerTests {
     private let fleet: KernelFleet
     private let leader: Int
     private let follower: Int
     private let old: ServerUID
 
-    /// Three nodes with two clusters. One follower of the first cluster was damaged while its node was down.
+    /// Creates three nodes with two clusters, and kills the node of one follower of the first cluster. The tests
+    /// corrupt that follower when they restart its node.
     init() throws {
         fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
@@ -33,7 +34,7 @@ import Testing
             && server.core.leader != nil
     }
 
-    @Test func `a leader replaces a damaged server, and other servers of its node go on`() throws {
+    @Test func `the leader replaces a corrupted member, and the node's other members keep running`() throws {
         try fleet.restart(fleet[follower], damaged: [old])
         let other = try #require(fleet.server("d", on: follower))
         #expect(fleet.server("c", on: follower) == nil)
@@ -46,14 +47,15 @@ import Testing
         #expect(fleet[follower].log.contains { if case .serverDeleted(old, _, _, _) = $0 { true } else { false } })
     }
 
-    /// The replacement may be undone. The leader must then hear of the damaged server again, and replace it once more.
-    @Test func `a damaged server is kept until its replacement is committed`() throws {
+    /// An uncommitted replacement can be undone. The leader must then learn about the corrupted member again, and
+    /// repeat the replacement.
+    @Test func `a corrupted member is kept until its replacement is committed`() throws {
         let others = (1...3).filter { $0 != follower }
         for number in others { fleet[number].hasPromptDisk = false }
         try fleet.restart(fleet[follower], damaged: [old])
         fleet.run(milliseconds: 2_000)
         #expect(fleet.server("c", on: follower) == nil && fleet[follower].kernel.lost[old] != nil)
-        // A power failure undoes what the others have decided.
+        // Simulate a power failure on the other nodes, which discards the uncommitted membership change.
         for number in others {
             fleet.kill(fleet[number])
             fleet[number].unsynced = []
@@ -67,7 +69,7 @@ import Testing
         }
     }
 
-    @Test func `a damaged server does not vote, and the overview shows it`() throws {
+    @Test func `a lost member does not vote, and appears as lost in the node's overview`() throws {
         for node in fleet.nodes { fleet.kill(node) }
         try fleet.restart(fleet[follower], damaged: [old])
         let second = (1...3).first { $0 != leader && $0 != follower }
@@ -76,12 +78,12 @@ import Testing
         #expect(fleet.leader(of: "c") == nil && fleet.leader(of: "d") != nil)
         let shown = fleet[follower].kernel.overview().servers.first { $0.uid == old }
         #expect(shown?.state == "lost" && shown?.note.contains("a file at offset 7") == true)
-        // A majority of intact members replaces it.
+        // When a majority of intact members is available, the lost member is replaced.
         try fleet.restart(fleet[leader])
         #expect(fleet.run { isReplaced(on: follower) })
     }
 
-    @Test func `a server that was lost once stays lost, even if it can be read at the next start`() throws {
+    @Test func `a corrupted member stays lost even if its files appear intact at the next start`() throws {
         for node in fleet.nodes where node.isRunning { fleet.kill(node) }
         try fleet.restart(fleet[follower], damaged: [old])
         fleet.run(milliseconds: 100)
@@ -89,21 +91,22 @@ import Testing
         try fleet.restart(fleet[follower])
         #expect(fleet[follower].kernel.lost.keys.contains(old))
         #expect(fleet.server("c", on: follower) == nil)
-        // Starting its cluster again does not bring it back.
+        // When the other members restart, the lost member is replaced and not revived.
         for number in 1...3 where number != follower { try fleet.restart(fleet[number]) }
         #expect(fleet.run { isReplaced(on: follower) })
     }
 
-    @Test func `a new leader replaces a damaged server, too`() throws {
+    @Test func `a newly elected leader also replaces a corrupted member`() throws {
         try fleet.restart(fleet[follower], damaged: [old])
-        // Long enough for the leader to hear of it, and too short to replace it.
+        // Run only until the leader has learned about the lost member, which is too early for the replacement to
+        // finish.
         _ = fleet.run(atMost: 1_000) { fleet.server("c", on: leader)?.lostMembers == [old] }
         fleet.kill(fleet[leader])
         try fleet.restart(fleet[leader])
         #expect(fleet.run { isReplaced(on: follower) })
     }
 
-    @Test func `a server whose log contradicts itself is lost, and its node starts`() throws {
+    @Test func `a member with an inconsistent Raft log becomes lost, and its node still starts`() throws {
         let node = fleet[follower]
         node.log.append(.hardState(old, HardState(term: 0, vote: nil)))
         try fleet.restart(node)

@@ -5,10 +5,10 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A leader has applied an entry that is not on its own disk yet, and is killed. Its node comes back, an operator
-/// restarts the server, and it leads again.
+/// Tests a leader that is killed after applying an entry that was not durable on its own disk. The node restarts, an
+/// operator optionally restarts the member, and the member becomes leader again.
 @Suite struct RestartPointTests {
-    @Test(arguments: [false, true]) func `a leader does not repeat effects`(isRestartedAlone: Bool) throws {
+    @Test(arguments: [false, true]) func `a re-elected leader does not repeat effects`(isRestartedAlone: Bool) throws {
         let rig = try ScriptedRig(3)
         let fleet = rig.fleet
         fleet.run(milliseconds: 1_500)
@@ -21,7 +21,7 @@ import Testing
         Text("call it").encode(into: &bytes)
         rig.client(first).submit([bytes], to: try rig.uid(first))
         fleet.run(milliseconds: 10)
-        // Everything that the first node sends from here on is lost.
+        // Drop all further messages from the first node.
         let lost = fleet[first].name
         fleet.delay = { from, _ in from.name == lost ? nil : .zero }
         fleet.sync(fleet[second])
@@ -40,13 +40,15 @@ import Testing
             #expect(fleet[first].kernel.startServer(of: try ClusterName("c")) == nil)
             fleet.run(milliseconds: 100)
         }
-        // The second node has the entry, leads and replicates it, and dies before anybody confirms it.
+        // The second node has the entry. It becomes leader and replicates the entry, but is killed before any member
+        // acknowledges the entry.
         fleet[first].hasPromptDisk = false
         try fleet.restart(fleet[second])
         let entry = try #require(fleet.server("c", on: second)).core.lastIndex
         for _ in 0..<2_000 where fleet.server("c", on: first)!.core.lastIndex < entry {
             fleet.run(milliseconds: 5)
-            // A vote must be durable before it is sent.
+            // Sync the first node until it receives the entry, because the node cannot send its vote before the vote is
+            // durable.
             if fleet.server("c", on: first)!.core.lastIndex < entry { fleet.sync(fleet[first]) }
         }
         let server = try #require(fleet.server("c", on: first))

@@ -4,10 +4,10 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// An operator deletes a server, or makes it the only member, while the disk of its node is slow.
+/// Tests deleting a member, or shrinking its cluster, while the disk of the member's node is slow.
 @Suite struct ServerChangeOnSlowDiskTests {
     @Test(arguments: [ServerControl.delete, .shrink])
-    func `the operator gets the answer once the change is on disk`(change: ServerControl) throws {
+    func `a deletion or shrink is confirmed only when it is durable`(change: ServerControl) throws {
         let fleet = try KernelFleet(1)
         try fleet.start("c", on: [1])
         fleet.run(milliseconds: 1_500)
@@ -21,7 +21,7 @@ import Testing
         #expect(fleet.run(atMost: 500) { client.response(asked) == .done })
     }
 
-    @Test func `an operator who asks again waits for the disk, too`() throws {
+    @Test func `a repeated deletion request also waits until the deletion is durable`() throws {
         let fleet = try KernelFleet(1)
         try fleet.start("c", on: [1])
         fleet.run(milliseconds: 1_500)
@@ -37,7 +37,7 @@ import Testing
         #expect(fleet.run(atMost: 500) { client.response(again) == .done })
     }
 
-    @Test func `an operator whose time is over is told that the outcome is not known`() throws {
+    @Test func `a deletion request that times out before it is durable reports an unknown outcome`() throws {
         let fleet = try KernelFleet(1)
         try fleet.start("c", on: [1])
         fleet.run(milliseconds: 1_500)

@@ -6,7 +6,7 @@ import Testing
 @testable import FlotillaKernel
 
 @Suite struct ServerSetTests {
-    @Test func `servers keep their notes while others are added and removed`() throws {
+    @Test func `members keep their associated values while other members are added and removed`() throws {
         let fleet = try KernelFleet(1)
         for number in 0..<12 { try fleet.start("c\(number)", on: [1]) }
         let servers = fleet[1].kernel.hostedServers
@@ -34,7 +34,7 @@ import Testing
         #expect(set.isEmpty && !wasThere)
     }
 
-    @Test func `deleted clusters are no longer shared, and the digests agree`() throws {
+    @Test func `deleted clusters are removed from the peers' shared sets, and the ping digests agree`() throws {
         let fleet = try KernelFleet(2)
         for number in 0..<20 { try fleet.start("c\(number)", on: [1, 2]) }
         for number in stride(from: 0, to: 20, by: 3) {

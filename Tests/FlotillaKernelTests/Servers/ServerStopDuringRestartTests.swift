@@ -4,11 +4,11 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// One operator restarts a server whose disk is slow. Another one stops it while the first still waits.
+/// Tests a request to stop a member while an earlier request to restart the member waits for a slow disk.
 @Suite struct ServerStopDuringRestartTests {
-    /// The disk writes again before the restart has timed out, or after that.
+    /// The disk recovers either before or after the restart request has timed out.
     @Test(arguments: [200, 3_000])
-    func `a server that is stopped during a restart stays stopped`(milliseconds: Int) throws {
+    func `a member that is stopped during a restart stays stopped`(milliseconds: Int) throws {
         let fleet = try KernelFleet(3)
         let cluster = try ClusterName("c")
         try fleet.start("c", on: [1, 2, 3])

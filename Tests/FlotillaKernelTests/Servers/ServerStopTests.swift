@@ -8,7 +8,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Single servers that are stopped, started and deleted while their nodes run.
+/// Tests stopping, starting and deleting individual members while their nodes keep running.
 @Suite struct ServerStopTests {
     private let cluster: ClusterName
     private let fleet: KernelFleet
@@ -23,7 +23,7 @@ import Testing
     private func leader() throws -> Int { try #require(fleet.leader(of: "c")) }
     private func follower() throws -> Int { try leader() % 3 + 1 }
 
-    /// Adds to the counter through whichever node leads.
+    /// Adds `amount` to the counter through the current leader, and returns the new value.
     private func count(_ amount: Int64) throws -> Int64? {
         #expect(fleet.run { fleet.leader(of: "c") != nil })
         let number = try leader()
@@ -69,7 +69,7 @@ import Testing
         #expect(try code(control(follower, .start)) == .alreadyStarted)
     }
 
-    @Test func `after a leader is stopped another one leads, and acknowledged writes stay`() throws {
+    @Test func `after the leader is stopped, another member is elected and acknowledged writes survive`() throws {
         let old = try leader()
         #expect(try control(old, .stop) == .done)
         #expect(fleet.run(atMost: 3_000) { fleet.leader(of: "c") != nil })
@@ -79,7 +79,7 @@ import Testing
         #expect(try count(1) == 7)
     }
 
-    @Test func `requests that wait for a server get an error when it is stopped`() throws {
+    @Test func `requests that wait for a member fail when the member is stopped`() throws {
         let number = try leader()
         for node in fleet.nodes { node.hasPromptDisk = false }
         let server = try #require(fleet.server("c", on: number))
@@ -99,7 +99,7 @@ import Testing
         #expect(client.rejection(client.add(1, to: server.uid)[0])?.code == .unknownServer)
     }
 
-    @Test func `a restarted server does not vote twice in a term`() throws {
+    @Test func `a restarted member keeps its term and vote, so it cannot vote twice in a term`() throws {
         let number = try follower()
         let before = try #require(fleet.server("c", on: number))
         #expect(before.core.hardState.vote != nil)
@@ -124,7 +124,7 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `a server starts again even if its restart takes longer than the client waits`(isStopped: Bool) throws {
+    func `a member starts again even if the restart request has timed out`(isStopped: Bool) throws {
         let number = try follower()
         let client = fleet.client(of: fleet[number])
         let leading = try leader()
@@ -143,11 +143,11 @@ import Testing
         #expect((fleet.server("c", on: number) == nil) == isStopped, "whoever asked last is obeyed")
     }
 
-    @Test func `a second request to stop a server does not start it`() throws {
+    @Test func `two waiting requests to stop a member both succeed, and the member stays stopped`() throws {
         let number = try follower()
         let server = try #require(fleet.server("c", on: number))
         let kernel = fleet[number].kernel
-        // A job is under way that can't be cancelled.
+        // Start writing a snapshot chunk, which cannot be cancelled and therefore delays the stop.
         kernel.logs.receiveOffer(of: SnapshotName(index: 90, term: 1), from: ServerUID(high: 9, low: 9), for: server)
         kernel.writeSampleChunk(for: server)
         let clients = (0..<2).map { _ in fleet.client(of: fleet[number]) }
@@ -161,9 +161,9 @@ import Testing
         #expect(fleet.server("c", on: number) == nil)
     }
 
-    /// A restarted server knows of no truncations, while notices of earlier writes are still on their way. It would go
-    /// on from the snapshot before, while its log is cut for the new one.
-    @Test func `a server that was stopped during a snapshot starts once the snapshot is written`() throws {
+    /// Starting earlier would be unsafe. The member would resume from the previous snapshot while its log is truncated
+    /// for the new snapshot, and would receive notices of earlier writes without knowing about the truncation.
+    @Test func `a member that is stopped during a snapshot can start only after the snapshot is written`() throws {
         let fleet = try KernelFleet(1)
         try fleet.start("c", on: [1])
         let kernel = fleet[1].kernel
@@ -181,7 +181,7 @@ import Testing
         #expect(kernel.startServer(of: name) == nil)
     }
 
-    @Test func `durable notices from before a server's restart confirm none of its new entries`() throws {
+    @Test func `durability notices from before a member's restart do not confirm its new entries`() throws {
         let number = try follower()
         let old = try #require(fleet.server("c", on: number))
         let epoch = old.core.logEpoch.next
@@ -193,7 +193,7 @@ import Testing
         #expect(try count(1) == 6)
     }
 
-    @Test func `a node starts all its servers, also those that were stopped`() throws {
+    @Test func `a node restart also starts the members that were stopped`() throws {
         let number = try follower()
         #expect(try control(number, .stop) == .done)
         #expect(try count(1) == 6)
@@ -202,7 +202,7 @@ import Testing
         #expect(fleet.run { fleet.server("c", on: number)?.applied == fleet.server("c", on: number % 3 + 1)?.applied })
     }
 
-    @Test func `a stopped server keeps its name, and its cluster can be deleted`() throws {
+    @Test func `a stopped member reserves its cluster's name, and its cluster can still be deleted`() throws {
         let number = try follower()
         #expect(try control(number, .stop) == .done)
         let client = fleet.client(of: fleet[number])
@@ -214,7 +214,7 @@ import Testing
         #expect(fleet.run { fleet.server("c", on: number) == nil && fleet[number].kernel.stopped.isEmpty })
     }
 
-    @Test func `a deleted server is replaced by an empty one while it is a member`() throws {
+    @Test func `a deleted member that is still in the configuration is replaced with an empty member`() throws {
         for stopped in [false, true] {
             let number = try follower()
             let old = try #require(fleet.server("c", on: number)).uid
@@ -232,7 +232,7 @@ import Testing
         #expect(try code(control(1, .start, "nothing")) == .unknownServer)
     }
 
-    @Test func `a removed member is deleted for good, and its name is free`() throws {
+    @Test func `a removed member is not recreated after its deletion, and its name can be reused`() throws {
         let number = try follower()
         let client = fleet.client(of: fleet[try leader()])
         let server = try #require(fleet.server("c", on: try leader()))
@@ -255,7 +255,7 @@ import Testing
         }
     }
 
-    @Test func `the last of three members goes on alone after a shrink`() throws {
+    @Test func `the last of three members continues alone after a shrink`() throws {
         let number = try follower()
         for other in 1...3 where other != number { fleet.kill(fleet[other]) }
         fleet.run(milliseconds: 2_000)
@@ -264,7 +264,7 @@ import Testing
         #expect(fleet.run(atMost: 1_000) { fleet.leader(of: "c") == number })
         #expect(try count(1) == 6)
         #expect(try #require(fleet.server("c", on: number)).core.configuration.members.count == 1)
-        // A restart does not change that.
+        // The member remains the only member after a restart of its node.
         fleet.kill(fleet[number])
         try fleet.restart(fleet[number])
         #expect(try count(1) == 7)

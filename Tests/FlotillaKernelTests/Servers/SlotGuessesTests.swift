@@ -5,7 +5,7 @@ import Testing
 @testable import FlotillaKernel
 
 @Suite struct SlotGuessesTests {
-    @Test func `nearly all of many servers are guessed right`() {
+    @Test func `the slot cache guesses correctly for at least 98 percent of 1,000 members`() {
         var random = SplitMix64(seed: 1)
         let uids = (0..<1_000).map { _ in ServerUID.random(using: &random) }
         var guesses = SlotGuesses()
@@ -13,7 +13,7 @@ import Testing
         #expect(uids.enumerated().count { guesses[$0.element] == $0.offset } >= 980)
     }
 
-    @Test func `a later note replaces an earlier one`() {
+    @Test func `caching a new slot for a member replaces the member's earlier slot`() {
         var guesses = SlotGuesses()
         let uid = ServerUID(high: 3, low: 4)
         for slot in [5, 2] { guesses.note(uid, slot: slot, of: 8) }

@@ -7,9 +7,9 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A member whose machine has failed is stopped. It has taken in much more than it has applied.
+/// Tests stopping a halted member that has stored many more entries than it has applied.
 @Suite struct StoppedServerMemoryTests {
-    @Test func `a stopped server keeps no entries in memory that are in segments, and starts again`() async throws {
+    @Test func `a stopped member releases flushed entries from memory, and can start again`() async throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", machine: "kv", on: [1, 2, 3])
         let files = try await FleetFiles(fleet)

@@ -7,7 +7,8 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// When a machine's requests lead to snapshots and checkpoints, and when a checkpoint becomes a snapshot.
+/// Tests when a state machine's requests cause snapshots and checkpoints, and when a checkpoint is promoted to a
+/// snapshot.
 @Suite struct CheckpointTests {
     private let rig: ScriptedRig
     private let server: HostedServer
@@ -31,7 +32,7 @@ import Testing
         return nil
     }
 
-    /// Ends a job that writes or promotes a snapshot file.
+    /// Completes a job that writes or promotes a snapshot file.
     private func end(_ job: StorageJob, with kind: SnapshotKind, at index: LogIndex) {
         let file = SnapshotFile(
             directory: server.log.snapshots.directory, kind: kind, index: index, term: server.core.term, bytes: 100,
@@ -51,7 +52,7 @@ import Testing
         return order.metadata.index
     }
 
-    @Test func `a release cursor that is far enough leads to a snapshot, and the log is compacted`() throws {
+    @Test func `releasing at least snapshotInterval entries triggers a snapshot and compacts the log`() throws {
         for last in [LogIndex(0), 10] {
             let job = try #require(try job(after: "release"))
             guard case .snapshot(let order) = job.work else {
@@ -65,7 +66,7 @@ import Testing
         }
     }
 
-    @Test func `checkpoints don't compact the log, and keep a distance however often the machine asks`() throws {
+    @Test func `checkpoints do not compact the log, and are at least checkpointInterval entries apart`() throws {
         #expect(try writeCheckpoint() == 4)
         #expect(try writeCheckpoint() == 8)
         #expect(server.log.snapshots.checkpoints.map(\.index) == [4, 8])
@@ -99,7 +100,7 @@ import Testing
         #expect(old.map(\.index) == [4])
     }
 
-    @Test func `a checkpoint at the same index becomes the snapshot instead of a new file`() throws {
+    @Test func `a checkpoint at the applied index is promoted instead of writing a new snapshot`() throws {
         #expect(try writeCheckpoint() == 4)
         let client = rig.client(1)
         let asked = client.ask(.takeSnapshot(server.uid, timeoutMilliseconds: 1_000))
@@ -114,7 +115,7 @@ import Testing
         #expect(server.log.snapshots.checkpoints.isEmpty)
     }
 
-    @Test func `a client's request leads to one snapshot, though more is applied before its record is durable`()
+    @Test func `a request causes one snapshot, even if entries are applied before its record is durable`()
         throws
     {
         let node = rig.fleet[1]
@@ -122,7 +123,7 @@ import Testing
         let asked = client.ask(.takeSnapshot(server.uid, timeoutMilliseconds: 5_000))
         let (job, index) = (try #require(node.jobs.first), server.applied)
         node.jobs = []
-        // The command is durable in one batch, and the record of the snapshot in the next.
+        // Make the command durable in one batch, and the snapshot's write-ahead log record in the next batch.
         node.hasPromptDisk = false
         var command = ByteBuffer()
         Text("nothing").encode(into: &command)

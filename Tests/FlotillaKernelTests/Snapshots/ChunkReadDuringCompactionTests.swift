@@ -7,8 +7,8 @@ import Testing
 @testable import FlotillaLog
 @testable import FlotillaStorage
 
-/// The entries that a snapshot needs are read for somebody who receives it. Meanwhile a compaction moves them to a new
-/// segment, so they are not found in the old one.
+/// Tests reading the log entries that a snapshot references, for a member or client that is receiving the snapshot.
+/// During the read, a compaction moves the entries to a new segment, so the read does not find them in the old segment.
 @Suite struct ChunkReadDuringCompactionTests {
     private let fleet: KernelFleet
     private let node: KernelFleet.Node
@@ -39,9 +39,9 @@ import Testing
         source.log.simulateCompaction(into: segment)
     }
 
-    /// Ends the read of a chunk.
+    /// Completes the running read of a snapshot chunk with `content`.
     ///
-    /// - Returns: the number of the segment that it has used.
+    /// - Returns: The number of the segment from which the job read.
     private func endRead(with content: SnapshotPart.Content) throws -> UInt64? {
         for job in node.jobs {
             guard case .readChunk(_, let segments, _) = job.work else { continue }
@@ -54,7 +54,7 @@ import Testing
         return nil
     }
 
-    @Test func `a client gets them from the new segment`() throws {
+    @Test func `a client receives a snapshot's entries from the segment that a compaction has written`() throws {
         let client = fleet.client(of: node)
         let asked = client.ask(.archive(.readSnapshot(source.uid, name, .entries(after: .zero))))
         compact()
@@ -68,7 +68,7 @@ import Testing
         #expect(part.content == entries)
     }
 
-    @Test func `a member does not begin with the snapshot again`() throws {
+    @Test func `a member's snapshot transfer does not restart when a compaction moves the entries`() throws {
         let other = try #require(fleet.nodes.first { $0 !== node })
         let server = try #require(other.kernel.hostedServers.first)
         other.kernel.simulateTransfer(of: name, from: source.uid, to: server, awaiting: .entries(after: .zero))

@@ -9,9 +9,10 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// A leader's snapshot is damaged when a member needs it. The leader's machine and the third member are intact.
+/// Tests a leader whose snapshot file is corrupted when a follower needs it. The leader's state machine and the third
+/// member are intact.
 @Suite(.serialized) struct DamagedLeaderSnapshotTests {
-    @Test(arguments: [false, true]) func `a leader replaces its damaged snapshot, and the member catches up`(
+    @Test(arguments: [false, true]) func `a leader rewrites its corrupted snapshot, and the follower catches up`(
         isRefused: Bool
     ) async throws {
         var configuration = KernelConfiguration()
@@ -28,11 +29,11 @@ import Testing
         let source = try #require(fleet.server("c", on: leader))
         let name = try #require(source.log.floor).name
         if isRefused {
-            // The bad sector belongs to this file, not to the one that replaces it.
+            // Identify the unreadable file by its inode, so that a new file with the same name is readable.
             let damaged = Mutex<UInt64?>(nil)
             files.disk(leader).refuse { path in
                 guard path.hasSuffix("/" + name) else { return nil }
-                // A file that does not exist yet has no number, and is not refused.
+                // A file that does not exist yet has no inode number, so its read is not failed here.
                 let attributes = try? FileManager.default.attributesOfItem(atPath: path)
                 guard let file = (attributes?[.systemFileNumber] as? NSNumber)?.uint64Value else { return nil }
                 return damaged.withLock { damaged in
@@ -51,7 +52,7 @@ import Testing
         #expect(await files.get("some longer key", on: behind) == "new")
     }
 
-    @Test func `if the disk returns no snapshot, new ones are not written all the time`() async throws {
+    @Test func `a member does not keep rewriting snapshots if its disk cannot read any of them`() async throws {
         let fleet = try KernelFleet(1)
         try fleet.start("c", machine: "kv", on: [1])
         let files = try await FleetFiles(fleet)

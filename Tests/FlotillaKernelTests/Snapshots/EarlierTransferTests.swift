@@ -7,7 +7,8 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A snapshot is received again while a chunk from an earlier transfer of it is still being written.
+/// Tests a snapshot that is received again while a chunk from an earlier transfer of the same snapshot is still being
+/// written.
 @Suite struct EarlierTransferTests {
     private let fleet: KernelFleet
     private let server: HostedServer
@@ -25,7 +26,8 @@ import Testing
         kernel.writeSampleChunk(for: server)
         fleet.settle()
         job = try #require(fleet[1].jobs.first { if case .writeChunk = $0.work { true } else { false } })
-        // A newer snapshot takes its place, and is given up.
+        // Replace the transfer with a transfer of a newer snapshot, abandon that transfer, and offer the first snapshot
+        // again.
         kernel.logs.receiveOffer(of: SnapshotName(index: 95, term: 1), from: sender, for: server)
         kernel.abandonTransfer(of: server)
         kernel.logs.receiveOffer(of: SnapshotName(index: 90, term: 1), from: sender, for: server)
@@ -36,13 +38,13 @@ import Testing
         kernel.jobEnded(StorageOutcome(number: job.number, server: server.uid, result: result))
     }
 
-    @Test func `the last chunk of the earlier transfer does not complete the new one`() {
+    @Test func `the last chunk of an earlier snapshot transfer does not complete the new transfer`() {
         end(.success(.progress(nil)))
         #expect(server.log.incoming?.isComplete == false)
         #expect(server.log.incoming?.awaitedChunk == .file(offset: 0))
     }
 
-    @Test func `a chunk of the earlier transfer that can't be written does not end the new one`() {
+    @Test func `a failed write for an earlier snapshot transfer does not abort the new transfer`() {
         end(.failure(StorageError(.corrupt, "a damaged chunk")))
         #expect(server.log.incoming != nil)
     }

@@ -9,7 +9,7 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// A machine that refuses a snapshot in `finishRestore`, after all its pieces.
+/// A state machine that can reject a snapshot in `finishRestore`, after it has accepted all of the snapshot's parts.
 private struct Strict: StateMachine {
     let refuses: Bool
     var told: [String] = []
@@ -46,7 +46,7 @@ private struct Strict: StateMachine {
     }
 }
 
-/// Machines that refuse a snapshot only after all of it was read.
+/// Tests state machines that reject a snapshot only after the whole snapshot has been read.
 @Suite struct FinishRestoreFailureTests {
     private func put(_ text: String, _ fleet: KernelFleet, _ files: FleetFiles) async throws -> Bool {
         let leader = try #require(fleet.leader(of: "c"))
@@ -65,8 +65,8 @@ private struct Strict: StateMachine {
         return try client.results[asked].map { try Text(wholePiece: $0.reply).text } ?? "no answer"
     }
 
-    /// The server is the only member, and restores its own snapshot.
-    @Test func `a server halts if its machine refuses the snapshot at the end`() async throws {
+    /// The cluster has a single member, which restores its own snapshot after a restart.
+    @Test func `a member halts if its state machine rejects the snapshot in finishRestore`() async throws {
         let fleet = try KernelFleet(1, machines: Strict.registry(refuses: false))
         try fleet.start("c", machine: "strict", on: [1])
         let files = try await FleetFiles(fleet)
@@ -83,8 +83,8 @@ private struct Strict: StateMachine {
         #expect(answer == "halted" || answer == "first second", "it says \(answer)")
     }
 
-    /// The snapshot comes from another member.
-    @Test func `a server still stores the log if its machine refuses another member's snapshot`() async throws {
+    /// A lagging follower receives the leader's snapshot, which its state machine rejects in `finishRestore`.
+    @Test func `a member still stores entries after its state machine rejects a received snapshot`() async throws {
         var configuration = KernelConfiguration()
         configuration.logTail = 0
         let fleet = try KernelFleet(3, machines: Strict.registry(refuses: false), configuration: configuration)

@@ -8,7 +8,7 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// What a server keeps for those who read its log or its snapshots has a bound.
+/// Tests the limits on the entries that a member retains for slow readers of its log or snapshots.
 @Suite struct LogHoldTests {
     private static let value = String(repeating: "v", count: 20_000)
     private let fleet: KernelFleet
@@ -17,7 +17,7 @@ import Testing
     private let leader: Int
     private let behind: Int
 
-    /// The node keeps 400 KB for readers. One member needs a snapshot, and is cut off.
+    /// Creates a cluster whose nodes retain up to 400 KB for readers. One follower is partitioned and needs a snapshot.
     init() async throws {
         var configuration = KernelConfiguration()
         (configuration.logTail, configuration.logTailBytes, configuration.snapshotBytes) = (0, 200_000, 1 << 20)
@@ -32,9 +32,9 @@ import Testing
         await overwrite(seconds: 1)
     }
 
-    /// Writes 100 KB and takes a snapshot each second.
+    /// Writes 100 KB and takes a snapshot once per simulated second.
     ///
-    /// - Returns: the most bytes that the leader had.
+    /// - Returns: The largest number of bytes that the leader stored at any of these times.
     @discardableResult
     private func overwrite(seconds: Int) async -> Int {
         var most = 0
@@ -53,7 +53,7 @@ import Testing
         return if case .archive(.log(let read))? = client.response(number) { read } else { nil }
     }
 
-    @Test func `the log is kept for an archiver until it has read it`() async throws {
+    @Test func `log entries are retained until the archiver has read them`() async throws {
         let (client, next) = (fleet.client(of: fleet[leader]), server.applied.next)
         _ = await readLog(from: next, by: client)
         await overwrite(seconds: 3)
@@ -64,7 +64,7 @@ import Testing
             await files.run { server.core.logTerms.baseIndex == server.applied && server.log.storedBytes < 200_000 })
     }
 
-    @Test func `the log is kept for two minutes after an archiver has gone`() async throws {
+    @Test func `log entries are retained for two minutes after the archiver has disconnected`() async throws {
         let (client, next) = (fleet.client(of: fleet[leader]), server.applied.next)
         _ = await readLog(from: next, by: client)
         fleet.close(try #require(client.link), of: fleet[leader])
@@ -74,7 +74,7 @@ import Testing
         #expect(await files.run(atMost: 12_000) { server.core.logTerms.baseIndex == server.applied })
     }
 
-    @Test func `an archiver that falls too far behind is given up`() async throws {
+    @Test func `the leader stops retaining entries for an archiver that lags too far`() async throws {
         let (client, next) = (fleet.client(of: fleet[leader]), server.applied.next)
         _ = await readLog(from: next, by: client)
         #expect(await overwrite(seconds: 12) < 800_000)
@@ -90,7 +90,7 @@ import Testing
         #expect(await files.run(atMost: 60_000) { fleet.server("c", on: behind)?.applied == server.applied })
     }
 
-    @Test func `next to nothing is kept for a member without room, which says so in its log`() async throws {
+    @Test func `little is retained for a follower with a full disk, which logs the problem once`() async throws {
         files.disk(behind).isFull.withLock { $0 = true }
         fleet.heal()
         #expect(await overwrite(seconds: 25) < 350_000)
@@ -99,7 +99,7 @@ import Testing
         #expect(await files.run(atMost: 15_000) { fleet.server("c", on: behind)?.applied == server.applied })
     }
 
-    @Test func `a client that reads a snapshot keeps its entries and no others`() async throws {
+    @Test func `a client reading a snapshot pins only the entries that the snapshot references`() async throws {
         let client = fleet.client(of: fleet[leader])
         let floor = try #require(server.log.floor)
         let name = SnapshotName(index: floor.index, term: floor.term)

@@ -9,12 +9,12 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// A lagging member receives a complete snapshot, from which its machine can't be restored.
+/// Tests a lagging member that receives a complete snapshot from which its state machine cannot be restored.
 @Suite struct RefusedSnapshotTests {
     enum Fate: CaseIterable { case taken, laterVersion, refusedByMachine, noSuchMachine }
 
     @Test(arguments: Fate.allCases)
-    func `log files are released though the machine can't take the snapshot`(fate: Fate) throws {
+    func `WAL files are released even if a received snapshot cannot be restored`(fate: Fate) throws {
         let fleet = try KernelFleet(3, machines: .scripted(Scripted.Recorder()))
         try fleet.start("c", machine: "scripted", on: [1, 2, 3])
         let leader = try #require(fleet.leader(of: "c"))
@@ -36,7 +36,7 @@ import Testing
         }
         fleet.run(milliseconds: 1_000)
         put(100)
-        // The connections of one member are cut, so it lacks the next entries. It gets a snapshot.
+        // Partition one follower, so that it misses the next entries and needs a snapshot.
         for other in 1...3 where other != behind { fleet.cut(fleet[behind], fleet[other]) }
         put(10)
         let node = fleet[behind]
@@ -72,7 +72,7 @@ import Testing
         put(10)
         fleet.run(milliseconds: 5_000)
 
-        // Log files become full, and every flush ends at once.
+        // Close twelve write-ahead log files, and complete every flush immediately.
         for sequence in UInt64(1)...12 {
             kernel.logs.logFilesClosed([
                 WALFileContents(

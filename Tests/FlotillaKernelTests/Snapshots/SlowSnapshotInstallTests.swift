@@ -7,7 +7,7 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// A member needs a snapshot, and is slow to install it: the state is large, or the disk is busy.
+/// Tests a follower that is slow to install a snapshot, for example because the state is large or the disk is busy.
 @Suite(.serialized) struct SlowSnapshotInstallTests {
     private let fleet: KernelFleet
     private let files: FleetFiles
@@ -28,7 +28,7 @@ import Testing
         for other in 1...3 where other != behind { await files.snapshot(on: other) }
     }
 
-    @Test func `a member catches up with one snapshot though the leader takes more meanwhile`() async throws {
+    @Test func `a slow follower needs only one snapshot, even if the leader takes newer snapshots`() async throws {
         files.duration = { if case .restore = $0.work { 10_000 } else { 0 } }
         fleet.heal()
         for second in 0..<20 {
@@ -39,12 +39,12 @@ import Testing
         let server = try #require(fleet.server("c", on: behind))
         #expect(server.counters.snapshotsInstalled == 1)
         #expect(server.applied == fleet.server("c", on: leader)?.applied)
-        // The leader keeps its log no longer than necessary.
+        // After the follower has caught up, the leader must end the transfer and stop retaining entries for it.
         await files.run(milliseconds: 5_000)
         #expect(fleet.server("c", on: leader)?.log.isTransferring == false)
     }
 
-    @Test func `a complete snapshot is not requested again`() async throws {
+    @Test func `a fully received snapshot is not requested again during a slow restore`() async throws {
         files.duration = { if case .restore = $0.work { 20_000 } else { 0 } }
         fleet.heal()
         #expect(await files.run { fleet.server("c", on: behind)?.log.work.isInstalling == true })
@@ -55,7 +55,7 @@ import Testing
         #expect(requests() == first)
     }
 
-    @Test func `a transfer continues though writing each chunk takes seconds`() async throws {
+    @Test func `a snapshot transfer continues even if writing each chunk takes seconds`() async throws {
         files.duration = { if case .writeChunk = $0.work { 3_500 } else { 0 } }
         fleet.heal()
         for round in 0..<4 {

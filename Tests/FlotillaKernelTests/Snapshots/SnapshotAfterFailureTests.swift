@@ -6,10 +6,10 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// A machine has failed to write a snapshot, and its server then gets another machine.
+/// Tests that a member takes snapshots again after a failed snapshot, once its state machine has been replaced.
 @Suite struct SnapshotAfterFailureTests {
-    /// The snapshot fails before the server is stopped, or after that.
-    @Test(arguments: [false, true]) func `a restarted server takes snapshots again`(isStopped: Bool) throws {
+    /// The snapshot fails either before or after the member is stopped.
+    @Test(arguments: [false, true]) func `a restarted member takes snapshots again`(isStopped: Bool) throws {
         let fleet = try KernelFleet(1)
         try fleet.start("c", on: [1])
         let kernel = fleet[1].kernel
@@ -40,7 +40,7 @@ import Testing
         #expect(fleet[1].jobs.contains { if case .snapshot = $0.work { true } else { false } })
     }
 
-    @Test func `a member takes snapshots again once it has the state of another one`() async throws {
+    @Test func `a member takes snapshots again after installing another member's snapshot`() async throws {
         var configuration = KernelConfiguration()
         configuration.logTail = 0
         let fleet = try KernelFleet(3, configuration: configuration)

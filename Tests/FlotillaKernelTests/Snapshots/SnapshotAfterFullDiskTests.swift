@@ -8,9 +8,9 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// A member's disk had no space for snapshots for a while, and has space again.
+/// Tests a follower whose disk had no space for snapshots for a while, and has space again.
 @Suite(.serialized) struct SnapshotAfterFullDiskTests {
-    @Test(arguments: [false, true]) func `a member whose disk was full catches up though the first chunks come late`(
+    @Test(arguments: [false, true]) func `a member whose disk was full catches up despite delayed first chunks`(
         wasFull: Bool
     ) async throws {
         var configuration = KernelConfiguration()

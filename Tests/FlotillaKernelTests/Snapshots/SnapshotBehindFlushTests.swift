@@ -6,8 +6,8 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// The entries that a snapshot needs must be in segments before it can be sent. Under load newer snapshots may come
-/// faster than flushes end.
+/// Tests snapshot transfers that wait for a flush. The entries that a snapshot references must be in segments before
+/// the snapshot can be sent, and under load new snapshots can be taken faster than flushes finish.
 @Suite struct SnapshotBehindFlushTests {
     private let fleet: KernelFleet
     private let server: HostedServer
@@ -40,7 +40,7 @@ import Testing
         try #require(fleet[leader].jobs.first { isWanted($0.work) })
     }
 
-    /// Adds entries, and has a snapshot taken that needs some of them.
+    /// Appends entries, and takes a snapshot that references `liveCount` of them.
     private func takeSnapshot(needing liveCount: Int = 3) throws -> SnapshotFile {
         for _ in 0..<5 { _ = client.add(1, to: server.uid) }
         client.ask(.takeSnapshot(server.uid, timeoutMilliseconds: 5_000))
@@ -60,7 +60,7 @@ import Testing
         end(job, with: .flushed([Samples.segment(of: server.uid, first...last, number: order.number)]))
     }
 
-    @Test func `a member is offered a snapshot though a newer one has come before the flush for it ended`() throws {
+    @Test func `a follower is offered a snapshot even if a newer one was taken before the flush finished`() throws {
         let first = try takeSnapshot()
         #expect(server.log.floor == first)
         fleet.heal()
@@ -74,7 +74,7 @@ import Testing
         #expect(fleet[behind].sentToPeers.contains(.snapshotRequest))
     }
 
-    @Test func `a member is offered a newer snapshot that needs no entries`() throws {
+    @Test func `after a failed flush, a follower is offered a newer snapshot that references no entries`() throws {
         let first = try takeSnapshot()
         #expect(server.log.floor == first)
         fleet.heal()

@@ -8,10 +8,10 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// The disk of a node is so long full that its log runs out of files. Meanwhile the others elect another leader and
-/// compact their logs. Then there is space again.
+/// Tests a node whose disk is full for so long that its write-ahead log runs out of files. Meanwhile the other members
+/// elect a new leader and compact their logs. The disk then has space again.
 @Suite(.serialized) struct SnapshotInstallWithFullLogTests {
-    @Test func `a snapshot that waits for a full log is given up for a flush that empties the log`() async throws {
+    @Test func `a snapshot transfer blocked by a full WAL yields to the flush that frees the WAL`() async throws {
         var configuration = KernelConfiguration()
         configuration.logTail = 0
         configuration.logFilesBehind = 1
@@ -31,7 +31,7 @@ import Testing
             node.kernel.logs.logFilesClosed([WALFileContents(sequence: sequence, shares: [share])])
         }
         await files.run(milliseconds: 500)
-        // The log waits for a file, and gets one only when another is released.
+        // Simulate a write-ahead log that is blocked until one of its old files is released.
         node.hasPromptDisk = false
         node.status.waitingForFile = true
         node.status.limitReached = true
@@ -43,7 +43,7 @@ import Testing
         for number in 0..<5 { #expect(await files.put("l\(number)", "value")) }
         for other in [leader, next] { await files.snapshot(on: other) }
         fleet.heal()
-        // There is space again while a chunk of the snapshot is written.
+        // Free the disk space while a snapshot chunk is being written.
         files.duration = { if case .writeChunk = $0.work { 20 } else { 0 } }
         #expect(await files.run(atMost: 20_000) { server.log.incoming != nil })
         files.disk(full).isFull.withLock { $0 = false }

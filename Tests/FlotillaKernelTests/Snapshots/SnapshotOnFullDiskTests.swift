@@ -7,8 +7,8 @@ import Testing
 @testable import FlotillaLog
 @testable import FlotillaStorage
 
-/// A node was restarted before one of its servers had removed the files that its newest snapshot makes unnecessary. Now
-/// the disk has no room for the next snapshot.
+/// Tests a member whose node restarted before the member had removed the files that its newest snapshot made obsolete.
+/// The disk now has no space for the next snapshot.
 @Suite struct SnapshotOnFullDiskTests {
     private let fleet: KernelFleet
     private let node: KernelFleet.Node
@@ -22,7 +22,7 @@ import Testing
         server = try #require(fleet.server("c", on: 1))
         client = fleet.client(of: node)
         for _ in 0..<8 { _ = client.add(1, to: server.uid) }
-        // As after a restart.
+        // Recreate the state after such a restart: an obsolete snapshot still exists, and a compaction is due.
         let newest = Samples.snapshot(of: server.uid, 5)
         for file in [Samples.snapshot(of: server.uid, 3), newest] { server.log.addWritten(file) }
         server.log.raiseFloor(to: newest)
@@ -30,7 +30,7 @@ import Testing
         node.jobs = []
     }
 
-    /// Ends the only job that writes a snapshot, because the disk is full.
+    /// Fails the running job that writes a snapshot or a snapshot chunk with a disk-full error.
     private func failForDiskSpace() throws {
         let job = try #require(
             node.jobs.first { job in
@@ -53,7 +53,7 @@ import Testing
     private var compacts: Bool { node.jobs.contains { if case .compact = $0.work { true } else { false } } }
 
     @Test(arguments: [false, true])
-    func `unneeded files make way for a snapshot that is received`(hasSegments: Bool) throws {
+    func `obsolete files are removed when a received snapshot does not fit on the disk`(hasSegments: Bool) throws {
         if hasSegments { server.log.simulateCompaction(into: Samples.segment(of: server.uid, 1...5)) }
         node.kernel.simulateTransfer(
             of: SnapshotName(index: 20, term: 1), from: server.uid, to: server, awaiting: .file(offset: 0))
@@ -65,7 +65,7 @@ import Testing
         #expect(compacts == hasSegments)
     }
 
-    @Test func `an unneeded snapshot makes way for the server's next one`() throws {
+    @Test func `an obsolete snapshot is removed when the member's next snapshot does not fit on the disk`() throws {
         client.ask(.takeSnapshot(server.uid, timeoutMilliseconds: 5_000))
         fleet.settle()
         try failForDiskSpace()

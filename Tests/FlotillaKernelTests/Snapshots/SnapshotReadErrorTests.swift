@@ -7,7 +7,7 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// The disk of a member refuses to read its newest snapshot (EIO). The other members are intact.
+/// Tests a member whose disk fails with `EIO` when the newest snapshot is read. The other members are intact.
 @Suite(.serialized) struct SnapshotReadErrorTests {
     private let fleet: KernelFleet
     private let files: FleetFiles
@@ -31,7 +31,7 @@ import Testing
         files.disk(hurt).refuse { $0.hasSuffix(path) ? 5 : nil }
     }
 
-    /// Sends a member a snapshot that its disk refuses to read.
+    /// Makes the leader send a snapshot that the follower's disk cannot read back, and returns the follower.
     private func sendUnreadable() async throws -> HostedServer {
         for other in 1...3 where other != hurt { fleet.cut(fleet[hurt], fleet[other]) }
         #expect(await files.put("k", "new"))
@@ -43,7 +43,7 @@ import Testing
         return server
     }
 
-    @Test func `a member that can't read a received snapshot stores the log, and log files are released`() async throws
+    @Test func `a member that cannot read a received snapshot stores entries and frees WAL files`() async throws
     {
         let server = try await sendUnreadable()
         for sequence in UInt64(1)...12 {
@@ -67,7 +67,7 @@ import Testing
         #expect(await files.get("l", on: hurt) == "more")
     }
 
-    @Test func `a member that can't read its own snapshot is replaced when its server is deleted`() async throws {
+    @Test func `a member that cannot read its own snapshot is replaced only after it is deleted`() async throws {
         for number in 1...3 { await files.snapshot(on: number) }
         let old = try #require(fleet.server("c", on: hurt))
         let name = try #require(old.log.floor).name

@@ -36,7 +36,8 @@ import Testing
         let fleet: KernelFleet
         let files: FleetFiles
         let leader: Int
-        /// A follower, because a node stops checking followers that are idle.
+        /// The node of the member under test. The member is a follower, because the periodic checks normally skip idle
+        /// followers.
         let node: KernelFleet.Node
         let server: HostedServer
         let client: TestClient
@@ -70,7 +71,7 @@ import Testing
             }
         }
 
-        /// The metrics of the node and of the member.
+        /// The values of the node's `failing_snapshots` metric and the member's `snapshot_failing` metric.
         var failing: [UInt64] {
             let overview = node.kernel.overview()
             return (overview.values + overview.servers.flatMap(\.values))
@@ -94,7 +95,7 @@ import Testing
         #expect(rig.node.kernel.overview().servers.first?.note == "")
     }
 
-    @Test func `a request does not wait for the pause`() async throws {
+    @Test func `a requested snapshot does not wait for the pause after a failed snapshot`() async throws {
         let rig = try await Rig()
         try rig.add(1)
         for _ in 1...5 { #expect(await rig.snapshot().contains("OddSum")) }
@@ -111,7 +112,7 @@ import Testing
         #expect(await rig.snapshot() == "done")
     }
 
-    @Test func `providing no snapshot is a fault only after an earlier snapshot`() async throws {
+    @Test func `a nil snapshot is a fault only if the state machine provided a snapshot before`() async throws {
         let rig = try await Rig()
         try rig.add(-2)
         #expect(await rig.snapshot().contains("does not support snapshots"))
@@ -123,7 +124,7 @@ import Testing
         #expect(rig.failing == [1, 1])
     }
 
-    @Test func `the pause doubles up to 256 seconds`() {
+    @Test func `the pause after each failed snapshot doubles, up to 256 seconds`() {
         var retry = SnapshotRetry()
         let start = Instant(nanoseconds: 0)
         let pauses = (1...10).map { _ in
@@ -135,7 +136,7 @@ import Testing
         #expect(pauses == [1, 2, 4, 8, 16, 32, 64, 128, 256, 256])
     }
 
-    @Test func `after a full disk, a request also waits for the pause`() {
+    @Test func `after a full disk, even a requested snapshot waits for the pause`() {
         var retry = SnapshotRetry()
         retry.recordFailure(.diskFull, at: Instant(nanoseconds: 0))
         #expect(!retry.allowsAttempt(isRequested: true))

@@ -15,9 +15,10 @@ private final class Sector: Sendable {
     init(isBad: Bool) { self.isBad = Mutex(isBad) }
 }
 
-/// A leader that lacks the machine has the only snapshot. Its disk refuses to read it for some seconds.
+/// Tests a leader that lacks the state machine and has the only available snapshot. The leader's disk cannot read the
+/// snapshot for several seconds.
 @Suite(.serialized) struct SnapshotSourceReadErrorTests {
-    @Test(arguments: [false, true]) func `a member catches up when the disk works again`(
+    @Test(arguments: [false, true]) func `a follower catches up when the leader's snapshot is readable again`(
         isRefused: Bool
     ) async throws {
         var configuration = KernelConfiguration()
@@ -33,7 +34,7 @@ private final class Sector: Sendable {
         #expect(await files.put("some longer key", "new"))
         for other in [leader, third] { await files.snapshot(on: other) }
         await files.run(milliseconds: 500)
-        // The third member never returns. The leader returns without the machine.
+        // Kill the third member permanently, and restart the leader's node without the state machine.
         fleet.kill(fleet[third])
         fleet.kill(fleet[leader])
         fleet.machinesOfNodes[fleet[leader].name] = MachineRegistry()

@@ -7,9 +7,9 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// A member needs a snapshot, and its disk has no space for one. The others have space, and continue.
+/// Tests a follower that needs a snapshot but has no disk space for it, while the other members keep working.
 @Suite struct SnapshotToFullFollowerTests {
-    @Test func `a leader compacts its log though a member can't store a snapshot`() async throws {
+    @Test func `the leader compacts its log even if a follower has no space for a snapshot`() async throws {
         var configuration = KernelConfiguration()
         configuration.logTail = 0
         let fleet = try KernelFleet(3, configuration: configuration)

@@ -10,7 +10,8 @@ import Testing
 @testable import FlotillaLog
 @testable import FlotillaStorage
 
-/// Transfers of snapshots with several chunks: slow ones, damaged ones, and ones to a full disk.
+/// Tests transfers of snapshots that consist of several chunks, including slow transfers, corrupted snapshots and a
+/// full disk on the receiver.
 @Suite(.serialized) struct SnapshotTransferTests {
     private let fleet: KernelFleet
     private let files: FleetFiles
@@ -20,7 +21,7 @@ import Testing
     private let server: HostedServer
     private var others: [Int] { (1...3).filter { $0 != behind } }
 
-    /// Three members. The connections of one are cut.
+    /// Creates a three-member cluster in which one follower is partitioned.
     init() async throws {
         var configuration = KernelConfiguration()
         configuration.logTail = 0
@@ -37,8 +38,9 @@ import Testing
 
     private func snapshot() async { for other in others { await files.snapshot(on: other) } }
 
-    /// The member refuses the snapshot and can't say why. When the leader has replaced it, more has been applied.
-    @Test func `a damaged snapshot is not sent again, whatever was applied since`() async throws {
+    /// The follower rejects the corrupted snapshot, but cannot tell the leader why. By the time the leader has replaced
+    /// the snapshot, further entries have been applied.
+    @Test func `a corrupted snapshot is not resent, even if entries were applied after it`() async throws {
         for number in 0..<300 {
             let key = "key \(number) " + String(repeating: "\(number % 10)", count: 3_900)
             #expect(await files.put(key, "v"))
@@ -60,8 +62,8 @@ import Testing
         #expect(await files.run(atMost: 30_000) { server.applied >= target })
     }
 
-    /// A full disk of a member must not fill up the leader's disk.
-    @Test func `a leader removes segments though a member has no space for its snapshots`() async throws {
+    /// A follower's full disk must not cause the leader's disk to fill up.
+    @Test func `the leader removes old segments even if a follower has no space for snapshots`() async throws {
         for number in 0..<5 { #expect(await files.put("k\(number)", String(repeating: "x", count: 20_000))) }
         await snapshot()
         files.disk(behind).isFull.withLock { $0 = true }
@@ -77,8 +79,8 @@ import Testing
         #expect(await files.run(atMost: 60_000) { server.applied == source.applied })
     }
 
-    /// The member repeats its request each second. Restoring its machine takes eight seconds.
-    @Test func `a member catches up though the first chunks come late`() async throws {
+    /// The follower repeats its chunk request every second, and restoring its state machine takes eight seconds.
+    @Test func `a follower catches up even if the first chunk of each snapshot is delayed`() async throws {
         for number in 0..<5 { #expect(await files.put("k\(number)", String(repeating: "x", count: 200_000))) }
         await snapshot()
         let isFirst: (StorageJob) -> Bool = { job in
@@ -105,7 +107,7 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `chunks don't wait for a round trip each, unless the member's node is older`(isOlder: Bool) async throws {
+    func `snapshot chunks are pipelined unless the receiver runs an older release`(isOlder: Bool) async throws {
         for number in 0..<40 { #expect(await files.put("k\(number)", String(repeating: "x", count: 200_000))) }
         await snapshot()
         if isOlder { fleet.olderNodes = [fleet[behind].name] }
@@ -118,7 +120,7 @@ import Testing
         #expect(fleet[leader].sentToPeers.count { $0 == .snapshotPart } == 41)
     }
 
-    @Test func `what is left of a snapshot counts as queued for the member's node`() async throws {
+    @Test func `the unsent part of a snapshot counts towards the bytes queued for the peer`() async throws {
         for number in 0..<40 { #expect(await files.put("k\(number)", String(repeating: "x", count: 200_000))) }
         await snapshot()
         fleet.olderNodes = [fleet[behind].name]
@@ -131,7 +133,7 @@ import Testing
         }
     }
 
-    @Test func `a repeated request brings a chunk again only once the first copy can't be on its way`() {
+    @Test func `a repeated request resends a chunk only if the first copy is no longer in transit`() {
         var (stream, pings) = (ChunkStream(), PingExchange())
         func request() -> Bool { stream.request(.file(offset: 0), pings) }
         #expect([request(), request()] == [true, false])

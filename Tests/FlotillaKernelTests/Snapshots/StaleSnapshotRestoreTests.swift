@@ -6,10 +6,10 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// A restarted member can't read its snapshot for a moment. Meanwhile it installs a newer one from another member. The
-/// retry must not replace the newer state by the older one.
+/// Tests a restarted member that temporarily cannot read its own snapshot, and meanwhile installs a newer snapshot from
+/// another member. The retry of the failed read must not replace the newer state with the older state.
 @Suite(.serialized) struct StaleSnapshotRestoreTests {
-    @Test(arguments: [0, 1_500]) func `a state from another member's snapshot stays`(restoreTakes: Int) async throws {
+    @Test(arguments: [0, 1_500]) func `a retried restore never replaces newer state`(restoreTakes: Int) async throws {
         var configuration = KernelConfiguration()
         configuration.logTail = 0
         let fleet = try KernelFleet(3, configuration: configuration)
@@ -20,13 +20,14 @@ import Testing
         #expect(await files.put("k", "old"))
         await files.run(milliseconds: 500)
         await files.snapshot(on: behind)
-        // The member is down while the others write and compact their logs.
+        // Keep the member down while the other members write entries and compact their logs.
         fleet.kill(fleet[behind])
         #expect(await files.put("k", "new"))
         #expect(await files.put("l", "more"))
         for other in 1...3 where other != behind { await files.snapshot(on: other) }
 
-        // Its disk refuses to read its snapshot once. Restoring the machine from the other snapshot takes a while.
+        // Fail the first read of the member's own snapshot, and optionally delay the restore from the received
+        // snapshot.
         let uid = try #require(fleet.server("c", on: behind)).uid
         let own = try #require(files.names(of: uid, on: behind).first { $0.hasSuffix(".snap") })
         nonisolated(unsafe) var refusals = 0
@@ -45,7 +46,7 @@ import Testing
         #expect(await files.get("k", on: behind) == "new")
         #expect(await files.get("l", on: behind) == "more")
 
-        // Then the member leads, and answers a linearizable query.
+        // Make the member leader, and check that a linearizable query returns the newer state.
         let source = try #require(fleet.server("c", on: leader))
         fleet[leader].kernel.transferLeadership(of: source, to: uid)
         await files.run(milliseconds: 3_000)

@@ -6,10 +6,10 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// A member has the file of a snapshot, which may be large, and waits for the entries that the snapshot needs. Then an
-/// operator stops it.
+/// Tests stopping a member that has received a snapshot's file, which may be large, and still waits for the entries
+/// that the snapshot references.
 @Suite struct StopDuringTransferTests {
-    @Test func `the unfinished snapshot is removed`() async throws {
+    @Test func `stopping a member removes its partially received snapshot`() async throws {
         var configuration = KernelConfiguration()
         configuration.logTail = 0
         let fleet = try KernelFleet(3, configuration: configuration)

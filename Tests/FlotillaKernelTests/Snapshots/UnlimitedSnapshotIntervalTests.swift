@@ -5,10 +5,10 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// A cluster takes no snapshots because of the length of its log (`jobs:snapshot-interval-bytes=9223372036854775807`).
-/// A client wants one, and the disk is full.
+/// Tests a cluster whose automatic snapshots are disabled by the maximum interval
+/// (`jobs:snapshot-interval-bytes=9223372036854775807`). A client requests a snapshot while the disk is full.
 @Suite struct UnlimitedSnapshotIntervalTests {
-    @Test func `a snapshot that fails on a full disk does not end the node`() throws {
+    @Test func `a snapshot that fails on a full disk does not crash a node with the maximum interval`() throws {
         var configuration = KernelConfiguration()
         configuration.clusters["c"] = ClusterSettings()
         configuration.clusters["c"]?.snapshotBytes = .max

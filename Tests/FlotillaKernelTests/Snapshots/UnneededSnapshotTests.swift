@@ -7,10 +7,10 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// A member receives a snapshot from its leader. Then another member leads, whose log still has all entries that this one
-/// lacks.
+/// Tests a follower that is receiving a snapshot when leadership moves to a member whose log still has all entries that
+/// the follower lacks.
 @Suite struct UnneededSnapshotTests {
-    @Test func `a transfer ends once the member has the entries themselves`() async throws {
+    @Test func `a snapshot transfer is abandoned when the follower catches up from the log`() async throws {
         var configuration = KernelConfiguration()
         configuration.logTail = 0
         let fleet = try KernelFleet(3, configuration: configuration)
@@ -22,7 +22,7 @@ import Testing
         for other in [leader, next] { fleet.cut(fleet[behind], fleet[other]) }
         for number in 0..<5 { #expect(await files.put("k\(number)", String(repeating: "x", count: 200_000))) }
         await files.snapshot(on: leader)
-        // The snapshot comes in several chunks. The member flushes nothing until it has the last one.
+        // Slow down the writing of the snapshot's chunks. The follower flushes no entries until the transfer has ended.
         files.duration = { if case .writeChunk = $0.work { 3_000 } else { 0 } }
         fleet.heal()
         let server = try #require(fleet.server("c", on: behind))

@@ -7,8 +7,8 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// The leader's disk can't read the sector of a value any more (EIO). That is how disks report nearly all damage. The
-/// other members have the value.
+/// Tests a leader whose disk fails with `EIO` when a value is read, which is how disks report nearly all corruption.
+/// The other members have the value.
 @Suite(.serialized) struct BadSectorRepairTests {
     @Test(arguments: [false, true]) func `a value that one disk can't read is fetched from the other members`(
         isRefused: Bool

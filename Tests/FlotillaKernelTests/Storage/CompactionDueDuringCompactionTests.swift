@@ -6,9 +6,9 @@ import Testing
 @testable import FlotillaLog
 @testable import FlotillaStorage
 
-/// A server takes another snapshot while it still compacts its segments for the last one.
+/// Tests a member that takes a new snapshot while it is still compacting its segments for the previous snapshot.
 @Suite struct CompactionDueDuringCompactionTests {
-    @Test func `the next compaction begins when the first one has ended`() throws {
+    @Test func `a compaction that becomes due during another compaction starts when the first finishes`() throws {
         let fleet = try KernelFleet(1)
         try fleet.start("c", on: [1])
         let node = fleet[1]

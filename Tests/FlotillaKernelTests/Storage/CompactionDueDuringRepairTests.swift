@@ -6,10 +6,10 @@ import Testing
 @testable import FlotillaLog
 @testable import FlotillaStorage
 
-/// A server takes a snapshot while it looks for damaged entries in a segment. It can't get them then, because the other
-/// member is down.
+/// Tests a member that takes a snapshot while it scans a segment for corrupted entries. The member then cannot fetch
+/// those entries, because the other member is unreachable.
 @Suite struct CompactionDueDuringRepairTests {
-    @Test func `the compaction begins when it is known which entries are damaged`() throws {
+    @Test func `a due compaction starts as soon as a repair has identified the corrupted entries`() throws {
         let fleet = try KernelFleet(2)
         try fleet.start("c", on: [1, 2])
         let leader = try #require(fleet.leader(of: "c"))

@@ -7,9 +7,9 @@ import Testing
 @testable import FlotillaLog
 @testable import FlotillaStorage
 
-/// Each attempt to compact a segment fails, because the segment can't be read.
+/// Tests a segment whose compaction always fails because the segment is unreadable.
 @Suite struct CompactionReadErrorTests {
-    @Test func `a node with an unreadable segment still writes segments and takes commands`() async throws {
+    @Test func `a node with an unreadable segment still writes segments and accepts commands`() async throws {
         var configuration = KernelConfiguration()
         configuration.memoryTableBytes = 256 << 10
         configuration.flushBytes = 1
@@ -26,7 +26,7 @@ import Testing
         let unread = files.names(of: server.uid, on: 1).filter { $0.hasSuffix(".seg") }
         #expect(!unread.isEmpty)
         files.disk(1).refuse { path in unread.contains { path.hasSuffix($0) } ? 5 : nil }
-        // Most entries of the segment are not needed any more, so it is to be rewritten.
+        // Overwrite most of the segment's values, so that a compaction tries to rewrite the segment.
         for number in 0..<8 { #expect(await files.put("k\(number)", value)) }
         await files.snapshot(on: 1)
         #expect(await files.run { server.log.compaction.pauseEnd != nil })

@@ -7,10 +7,10 @@ import Testing
 @testable import FlotillaLog
 @testable import FlotillaStorage
 
-/// A leader keeps the tail of its log before its snapshot, for followers that are slightly behind. An entry there is
-/// damaged. Its value was overwritten, and no other member has the entry any more.
+/// Tests a corrupted entry in the log tail, the entries before the snapshot that a leader retains for slightly lagging
+/// followers. The entry's value was overwritten, and no other member still has the entry.
 @Suite(.serialized) struct DamagedLogTailTests {
-    @Test func `a member is not given up for an entry that only the tail of its log has`() async throws {
+    @Test func `a member is not replaced for a corrupted entry that precedes its snapshot`() async throws {
         var configuration = KernelConfiguration()
         configuration.logTail = 0
         let fleet = try KernelFleet(3, configuration: configuration)
@@ -20,7 +20,7 @@ import Testing
         let hurt = try #require(fleet.leader(of: "c"))
         let (other, behind) = (hurt % 3 + 1, (hurt + 1) % 3 + 1)
         let uid = try #require(fleet.server("c", on: hurt)).uid
-        // Only this node keeps a tail.
+        // Restart the node with `logTail` set, so that only this node retains entries before its snapshot.
         fleet.kill(fleet[hurt])
         fleet.configuration.logTail = 8_192
         try await files.restart(hurt)
@@ -38,7 +38,8 @@ import Testing
         fleet[hurt].kernel.logs.flush(server, through: server.core.durableIndex)
         await files.run(milliseconds: 100)
         await files.snapshot(on: hurt)
-        // The other member writes only the entries that its snapshot needs into segments.
+        // Take a snapshot on the other member first, so that its flush writes only the entries that the snapshot
+        // references.
         await files.snapshot(on: other)
         let second = try #require(fleet.server("c", on: other))
         fleet[other].kernel.logs.flush(second, through: second.core.durableIndex)

@@ -5,7 +5,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// How the kernel measures the progress of the disk.
+/// Tests how `DiskHealth` detects a stalled or slow disk.
 @Suite("Disk health")
 struct DiskHealthTests {
     private var watch = DiskHealth(now: at(0))
@@ -29,14 +29,14 @@ struct DiskHealthTests {
 
     private mutating func judge(_ milliseconds: Int) -> Bool? { watch.judge(at: Self.at(milliseconds), limit: limit) }
 
-    @Test mutating func `records the latency of each batch once`() {
+    @Test mutating func `the fsync latency of each batch is recorded once`() {
         status.lastSyncNanoseconds = 150_000_000
         write(from: 0, to: 150)
         watch.completed(status, at: Self.at(200), limit: limit)
         #expect(watch.syncLatency.sum == 150_000_000 && watch.syncLatency.counts.reduce(0, +) == 1)
     }
 
-    @Test mutating func `counts the time only while records wait`() {
+    @Test mutating func `the waiting time of the disk grows only while records are pending`() {
         #expect(watch.waited(until: Self.at(60_000)) == .zero)
         watch.recordsSubmitted(2, at: Self.at(60_000))
         #expect(watch.waited(until: Self.at(60_400)) == .milliseconds(400))
@@ -44,7 +44,7 @@ struct DiskHealthTests {
         #expect(watch.waited(until: Self.at(90_000)) == .zero)
     }
 
-    @Test mutating func `does not report a stall while a backlog gets shorter`() {
+    @Test mutating func `a long write queue that makes progress is not reported as a stall`() {
         watch.recordsSubmitted(50, at: Self.at(0))
         for number in 1...49 {
             complete(1, at: number * 900)
@@ -53,7 +53,7 @@ struct DiskHealthTests {
         #expect(judge(49 * 900 + 1_001) == true)
     }
 
-    @Test mutating func `reports a stall after the limit, and a recovery after the next write`() {
+    @Test mutating func `a stall is reported after the limit, and a recovery after the next write`() {
         watch.recordsSubmitted(1, at: Self.at(100))
         #expect(judge(1_100) == nil)
         #expect(judge(1_101) == true)
@@ -63,14 +63,14 @@ struct DiskHealthTests {
         #expect(watch.longestWait == .milliseconds(3_000))
     }
 
-    @Test mutating func `does not count the time in which the process was suspended`() {
+    @Test mutating func `the time during which the process was suspended is not counted as a stall`() {
         watch.recordsSubmitted(1, at: Self.at(0))
         watch.restart(at: Self.at(5_000))
         #expect(watch.waited(until: Self.at(5_100)) == .milliseconds(100))
     }
 
     @Test
-    mutating func `reports a slow disk when more than one in a hundred writes is slow, until these writes are old`() {
+    mutating func `a disk is slow if over 1 percent of writes are slow, until those writes leave the windows`() {
         for number in 0..<100 { write(from: number, to: number) }
         write(from: 200, to: 1_300)
         #expect(judge(1_300) == nil, "one slow write alone says nothing")
@@ -83,14 +83,14 @@ struct DiskHealthTests {
         #expect(judge(10_000) == false)
     }
 
-    @Test mutating func `ignores two slow writes among very many`() {
+    @Test mutating func `two slow writes among 200 writes do not make the disk slow`() {
         write(from: 0, to: 1_100)
         write(from: 1_200, to: 2_300)
         for number in 2_300..<2_498 { write(from: number, to: number) }
         #expect(judge(2_500) == nil)
     }
 
-    @Test mutating func `drops both windows if it was not called for long`() {
+    @Test mutating func `old measurements are discarded if the disk was not evaluated for a long time`() {
         write(from: 0, to: 1_100)
         write(from: 1_200, to: 2_300)
         #expect(judge(2_300) == true)
@@ -98,16 +98,16 @@ struct DiskHealthTests {
         #expect(watch.recent.writes == 0)
     }
 
-    @Test mutating func `counts a change of status without completed records as progress, but not as a write`() {
+    @Test mutating func `a status report without completed records counts as progress, but not as a write`() {
         watch.recordsSubmitted(1, at: Self.at(0))
         watch.completed(status, at: Self.at(900), limit: limit)
         #expect(watch.waited(until: Self.at(1_500)) == .milliseconds(600))
         #expect(watch.recent.writes == 0)
     }
 
-    /// It does report one when the log has said nothing for too long: a leader whose disk stalls while it is full must
-    /// hand over.
-    @Test mutating func `does not report a stall while the log says that the disk is full`() {
+    /// A stall is still reported if the write-ahead log reports nothing for too long, because a leader whose full disk
+    /// also stalls must transfer leadership.
+    @Test mutating func `no stall is reported while the write-ahead log keeps reporting a full disk`() {
         watch.recordsSubmitted(1, at: Self.at(0))
         status.diskFull = true
         for second in 0...60 { watch.completed(status, at: Self.at(second * 1_000), limit: limit) }

@@ -4,14 +4,14 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A disk was full and has space again. No records wait. The log only says that there is space when it has filled its
-/// next file with zeros.
+/// Tests a disk that was full and has space again, while no records are pending. The write-ahead log reports the free
+/// space only after it has filled its next file with zeros.
 @Suite struct DiskStallAfterFullDiskTests {
     private static func at(_ milliseconds: Int) -> Instant {
         Instant(nanoseconds: 1_000_000_000 + UInt64(milliseconds) * 1_000_000)
     }
 
-    @Test func `the disk does not count as hung, however long that takes`() {
+    @Test func `a disk that was full is not considered hung while no records are pending`() {
         var watch = DiskHealth(now: Self.at(0))
         var status = WALStatus()
         watch.recordsSubmitted(1, at: Self.at(0))
@@ -19,13 +19,13 @@ import Testing
         watch.completed(status, at: Self.at(100), limit: .seconds(1))
         #expect(watch.waited(until: Self.at(30_000)) == .zero)
         #expect(watch.judge(at: Self.at(30_000), limit: .seconds(1)) == nil)
-        // Only the time since this record was submitted counts.
+        // Only the time since the submission of this record counts towards a stall.
         watch.recordsSubmitted(1, at: Self.at(30_000))
         #expect(watch.waited(until: Self.at(31_000)) == .zero)
         #expect(watch.waited(until: Self.at(32_500)) == .milliseconds(1_500))
     }
 
-    @Test func `the node does not end`() throws {
+    @Test func `an idle node does not exit if its write-ahead log is silent after reporting a full disk`() throws {
         let fleet = try KernelFleet(1)
         fleet.run(milliseconds: 50)
         let node = fleet[1]

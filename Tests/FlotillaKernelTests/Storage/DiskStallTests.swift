@@ -5,7 +5,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Nodes on whose disk no write completes any more.
+/// Tests nodes whose disk has stalled, so that no write completes.
 @Suite("A stalled disk")
 struct DiskStallTests {
     private func fleet(_ count: Int, voters: Int? = nil) throws -> (fleet: KernelFleet, leader: Int) {
@@ -15,7 +15,7 @@ struct DiskStallTests {
         return (fleet, try #require(fleet.leader(of: "c")))
     }
 
-    /// Stalls a node's disk while records wait for it.
+    /// Stalls the disk of the node `number`, and sends a command so that records are pending.
     private func stall(_ number: Int, of fleet: KernelFleet, leader: Int) throws {
         fleet[number].hasPromptDisk = false
         fleet[number].events = []
@@ -31,7 +31,7 @@ struct DiskStallTests {
         node.events.compactMap { if case .diskRecovered(_, let longest) = $0 { longest } else { nil } }
     }
 
-    @Test func `makes the leader hand over to another member, which serves clients`() throws {
+    @Test func `a leader with a stalled disk transfers leadership to a member that then serves clients`() throws {
         let (fleet, leader) = try fleet(3)
         let node = fleet[leader]
         try stall(leader, of: fleet, leader: leader)
@@ -51,7 +51,7 @@ struct DiskStallTests {
         #expect(node.failure == nil)
     }
 
-    @Test func `is reported once when it begins, with figures, and once when it ends`() throws {
+    @Test func `a disk stall is reported once with measurements when it begins, and once when it ends`() throws {
         let (fleet, leader) = try fleet(3)
         let node = fleet[leader]
         try stall(leader, of: fleet, leader: leader)
@@ -71,7 +71,7 @@ struct DiskStallTests {
         #expect(fleet.server("c", on: leader)?.core.isUnfitToLead == false)
     }
 
-    @Test func `makes every leader of the node hand over, and changes nothing for followers`() throws {
+    @Test func `a disk stall moves all leaders off the node, and does not affect other nodes' leaders`() throws {
         let fleet = try KernelFleet(3)
         for name in ["a", "b", "c", "d", "e", "f"] { try fleet.start(name, on: [1, 2, 3]) }
         fleet.run(milliseconds: 1_500)
@@ -87,7 +87,7 @@ struct DiskStallTests {
         #expect(slowEvents(fleet[1]).first?.leaders == led.count)
     }
 
-    @Test func `keeps a node from campaigning until the disk works again`() throws {
+    @Test func `a member with a stalled disk starts no election until the disk recovers`() throws {
         let (fleet, leader) = try fleet(3)
         let stalled = leader % 3 + 1
         try stall(stalled, of: fleet, leader: leader)
@@ -104,7 +104,7 @@ struct DiskStallTests {
         #expect(fleet.run(atMost: 2_000) { server.core.role == .preCandidate })
     }
 
-    @Test func `leaves the leader in place if the others could not elect a leader without its disk`() throws {
+    @Test func `a leader with a stalled disk stays leader if the other members are not a majority`() throws {
         let (pair, leader) = try fleet(2)
         try stall(leader, of: pair, leader: leader)
         pair.run(milliseconds: 3_000)
@@ -118,10 +118,10 @@ struct DiskStallTests {
         #expect(alone.leader(of: "c") == 1)
     }
 
-    @Test func `makes a leader try another member if the first one does not take over`() throws {
+    @Test func `a leader with a stalled disk tries another member if the first transfer fails`() throws {
         let (fleet, leader) = try fleet(5)
         let others = (1...5).filter { $0 != leader }
-        // All logs have the same length. The member that the kernel tries first is made unfit to lead.
+        // All logs have the same length. Make the member that the kernel tries first unfit to be leader.
         let uids = try #require(fleet.server("c", on: leader)).core.peerOverview
         let first = try #require(uids.max { $0.match < $1.match }?.uid)
         let victim = try #require(others.first { fleet.server("c", on: $0)?.uid == first })
@@ -132,7 +132,7 @@ struct DiskStallTests {
         #expect(fleet.leader(of: "c") != victim)
     }
 
-    @Test func `does not make leadership go round and round when all disks are slow`() throws {
+    @Test func `leadership does not rotate continuously when all disks are slow`() throws {
         let (fleet, _) = try fleet(3)
         for node in fleet.nodes { node.hasPromptDisk = false }
         var leaders: [Int] = []
@@ -147,12 +147,13 @@ struct DiskStallTests {
             for node in fleet.nodes { fleet.sync(node) }
             fleet.settle()
         }
-        // In these twenty seconds each node may hand over once in ten.
+        // Each node may transfer leadership once per ten seconds, which bounds the leader changes in these twenty
+        // seconds.
         #expect(leaders.count <= 8, "\(leaders)")
         #expect(fleet.nodes.allSatisfy { $0.failure == nil })
     }
 
-    @Test func `ends the node when no write completes for the hang limit`() throws {
+    @Test func `a node exits when no write completes within diskHangLimit`() throws {
         let (fleet, leader) = try fleet(3)
         try stall(leader, of: fleet, leader: leader)
         fleet.run(milliseconds: 9_900)
@@ -164,7 +165,7 @@ struct DiskStallTests {
         #expect(fleet.nodes.filter { $0.failure != nil }.count == 1)
     }
 
-    @Test func `does not end the node as long as a write completes now and then`() throws {
+    @Test func `a node with a slow disk does not exit as long as a write completes occasionally`() throws {
         let (fleet, leader) = try fleet(1)
         for _ in 0..<4 {
             try stall(1, of: fleet, leader: leader)
@@ -174,7 +175,7 @@ struct DiskStallTests {
         #expect(fleet[1].failure == nil)
     }
 
-    @Test func `does not end a node that waits for space on a full disk`() throws {
+    @Test func `a node does not exit while it waits for space on a full disk`() throws {
         let (fleet, leader) = try fleet(1)
         let node = fleet[1]
         try stall(1, of: fleet, leader: leader)
@@ -193,7 +194,7 @@ struct DiskStallTests {
         #expect(node.failure?.code == .hung)
     }
 
-    @Test func `is not reported on an idle node, however long it is idle`() throws {
+    @Test func `an idle node never reports a disk stall`() throws {
         let (fleet, _) = try fleet(3)
         for node in fleet.nodes {
             fleet.sync(node)
@@ -205,7 +206,7 @@ struct DiskStallTests {
 }
 
 extension RaftServer {
-    /// Makes a server unfit to lead, as if its disk had stalled.
+    /// Makes the member unfit to be leader, as if its disk had stalled.
     fileprivate mutating func isolateDisk(now: Instant) {
         var actions = Actions()
         step(.unfitToLead(true), now: now, actions: &actions)

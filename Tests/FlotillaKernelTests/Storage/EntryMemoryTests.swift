@@ -5,7 +5,8 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// The limit in these tests is 32,000 bytes, of which 1,000 bytes are the reserve.
+/// Tests the accounting of the memory for log entries. The limit is 32,000 bytes, of which 1,000 bytes are a reserve
+/// for members that use little memory.
 @Suite struct EntryMemoryTests {
     private var memory = EntryMemory(limit: 32_000)
 
@@ -16,7 +17,7 @@ import Testing
         return table
     }
 
-    @Test mutating func `the count follows the changes of a table`() {
+    @Test mutating func `the byte count follows appends, truncations and releases in a memory table`() {
         append(100)
         let table = append(9_000)
         append(10_000, to: table)
@@ -30,7 +31,7 @@ import Testing
         #expect(memory.bytes == 100)
     }
 
-    @Test mutating func `a recovered table counts until the table is removed`() {
+    @Test mutating func `a recovered memory table is counted until the table is removed`() {
         let table = MemoryTable()
         table.append(ByteBuffer(repeating: 0, count: 500), first: 1, count: 1)
         memory.add(table)
@@ -40,7 +41,7 @@ import Testing
         #expect(memory.bytes == 0)
     }
 
-    @Test mutating func `commands count until they leave their queue`() {
+    @Test mutating func `waiting commands are counted until they leave their queue`() {
         var queue = WaitingCommands()
         for bytes in [100, 200, 400] { memory.update(&queue) { $0.append(.sample(bytes: bytes)) } }
         #expect(memory.bytes == 700)
@@ -52,28 +53,28 @@ import Testing
         #expect(memory.bytes == 0 && queue.isEmpty)
     }
 
-    @Test mutating func `additional bytes need the reserve before they exceed the limit`() {
+    @Test mutating func `an allocation reaches into the reserve before it exceeds the memory limit`() {
         memory.occupy(20_000)
         #expect(!memory.needsReserve(for: 11_000) && memory.needsReserve(for: 11_001))
         #expect(memory.fits(12_000) && !memory.fits(12_001))
     }
 
     @Test(arguments: [16_000, 30_000, 30_001, 64_000, 64_002])
-    mutating func `the thresholds are fractions of the limit`(bytes: Int) {
+    mutating func `the thresholds for flushes and backpressure are fractions of the memory limit`(bytes: Int) {
         memory.occupy(bytes)
         #expect(memory.excessBytes == bytes - 16_000)
         #expect(memory.isExhausted == (bytes > 30_000))
         #expect(memory.isFarOverLimit == (bytes > 64_000))
     }
 
-    @Test mutating func `only a small server or the only server may use the reserve`() {
+    @Test mutating func `only a small member or a node's only member may use the memory reserve`() {
         let (large, small, medium) = (append(16_000), append(2_000), append(2_001))
         #expect(memory.limit(for: small, amongServers: 3) == 32_000)
         #expect(memory.limit(for: medium, amongServers: 3) == 31_000)
         #expect(memory.limit(for: large, amongServers: 1) == 32_000)
     }
 
-    @Test mutating func `the largest table is measured only while flushes are due`() {
+    @Test mutating func `the largest memory table is remeasured only while flushes are due`() {
         let (largest, large, small, medium) = (append(24_000), append(16_000), append(2_000), append(3_000))
         memory.remove(largest)
         #expect(memory.limit(for: medium, amongServers: 3) == 32_000)
@@ -86,7 +87,7 @@ import Testing
         #expect(memory.limit(for: tiny, amongServers: 3) == 31_000)
     }
 
-    @Test mutating func `memory is exhausted until refused commands would fit or the refusal is cleared`() {
+    @Test mutating func `memory counts as exhausted until rejected commands would fit or the flag is cleared`() {
         memory.occupy(21_001)
         memory.recordRefusal(of: 10_000, serverLimit: 31_000)
         #expect(memory.isExhausted)
@@ -98,7 +99,7 @@ import Testing
     }
 
     @Test(arguments: [16_000, 16_001])
-    mutating func `a refusal of more than half of the limit is ignored`(bytes: Int) {
+    mutating func `rejecting commands larger than half the limit does not mark memory exhausted`(bytes: Int) {
         memory.occupy(20_000)
         memory.recordRefusal(of: bytes, serverLimit: 32_000)
         #expect(memory.isExhausted == (bytes == 16_000))

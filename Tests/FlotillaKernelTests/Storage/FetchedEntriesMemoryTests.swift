@@ -7,8 +7,8 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// Entries that are not in memory are read from segments, megabytes at a time. Then the cluster is idle, as most
-/// clusters of a node are.
+/// Tests that entries that were read from segments, megabytes at a time, are released when the cluster becomes idle, as
+/// most clusters are.
 @Suite struct FetchedEntriesMemoryTests {
     private let fleet: KernelFleet
     private let files: FleetFiles
@@ -30,7 +30,7 @@ import Testing
         #expect(await files.run { server.log.flushed == server.core.lastIndex })
     }
 
-    @Test func `a leader releases them once the follower that was down has them`() async throws {
+    @Test func `a leader releases entries read from segments once the follower has caught up`() async throws {
         fleet.kill(fleet[behind])
         for number in 0..<5 { #expect(await files.put("k\(number)", "value")) }
         try await flush(leader)
@@ -42,7 +42,7 @@ import Testing
         #expect(source.segmentReads.fetched.isEmpty)
     }
 
-    @Test func `a restarted member releases them once its machine has applied them`() async throws {
+    @Test func `a restarted member releases entries read from segments once they are applied`() async throws {
         for number in 0..<5 { #expect(await files.put("k\(number)", "value")) }
         await files.run(milliseconds: 1_500)
         try await flush(behind)

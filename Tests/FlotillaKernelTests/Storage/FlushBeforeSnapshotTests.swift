@@ -6,8 +6,8 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaLog
 
-/// When a snapshot is near, a flush waits for it. Then only the entries that the snapshot needs are written into
-/// segments.
+/// Tests that a flush is postponed if a snapshot is due soon. After the snapshot, only the entries that the snapshot
+/// references need to be written to segments.
 @Suite struct FlushBeforeSnapshotTests {
     private let fleet: KernelFleet
     private let server: HostedServer
@@ -40,9 +40,9 @@ import Testing
         fleet[1].jobs.compactMap { if case .flush(let order) = $0.work { order } else { nil } }
     }
 
-    /// Has a snapshot taken.
+    /// Makes the member take a snapshot, and completes the snapshot's job.
     ///
-    /// - Parameter live: how many entries it needs.
+    /// - Parameter live: The number of log entries that the snapshot references.
     private func takeSnapshot(live: Int, bytes: UInt64 = 100) throws -> SnapshotFile {
         client.ask(.takeSnapshot(server.uid, timeoutMilliseconds: 5_000))
         let job = try #require(fleet[1].jobs.first { if case .snapshot = $0.work { true } else { false } })
@@ -56,7 +56,7 @@ import Testing
         return file
     }
 
-    @Test func `a full log file waits only for a snapshot that is near`() {
+    @Test func `the flush for a closed WAL file is postponed only if a snapshot is due soon`() {
         closeFile(1, with: 9_000)
         #expect(flushes().isEmpty, "two more such files, and there is a snapshot")
         closeFile(2, with: 10)
@@ -64,7 +64,7 @@ import Testing
         #expect(flushes().first?.snapshot == nil && flushes().first?.regions.last?.last == server.table.lastIndex)
     }
 
-    @Test func `the entries that a snapshot needs are written after it, and later entries stay in memory`() throws {
+    @Test func `after a snapshot, only the entries that it references are flushed to segments`() throws {
         closeFile(1, with: 9_000)
         let file = try takeSnapshot(live: 3)
         let order = try #require(flushes().first)
@@ -81,7 +81,7 @@ import Testing
         #expect(server.table.contains(file.index))
     }
 
-    @Test func `a snapshot that needs no entries makes the flush unnecessary`() throws {
+    @Test func `a snapshot that references no entries makes the postponed flush unnecessary`() throws {
         closeFile(1, with: 9_000)
         _ = try takeSnapshot(live: 0)
         #expect(flushes().isEmpty)
@@ -89,8 +89,8 @@ import Testing
         #expect(released)
     }
 
-    /// Otherwise the entries that were truncated would be in the log again after a restart.
-    @Test func `a log file stays while only it has a record of the truncation of entries in segments`() throws {
+    /// If the file were released, the truncated entries would reappear in the Raft log after a restart.
+    @Test func `a WAL file is retained while it holds the only record that flushed entries were truncated`() throws {
         server.log.simulateFlush(of: Samples.segment(of: server.uid, 1...100), truncatedFrom: 1)
         func isReleased() -> Bool {
             fleet[1].log.contains { if case .filesReleased = $0 { true } else { false } }
@@ -114,7 +114,7 @@ import Testing
         #expect(first == 1 && !server.log.hasUnwrittenTruncation && isReleased())
     }
 
-    @Test func `the tail that is kept in memory for followers is limited in bytes`() throws {
+    @Test func `the entries kept in memory for lagging followers are limited by memoryTailBytes`() throws {
         for bytes in [0, 200, 1 << 20] {
             let other = try Self(logTail: 1_000, memoryTailBytes: bytes)
             let start = other.server.table.start(ofBytes: bytes, through: other.server.applied)
@@ -123,7 +123,7 @@ import Testing
         }
     }
 
-    @Test func `after a large snapshot the next one comes after as many bytes of the log`() throws {
+    @Test func `after a large snapshot, the next snapshot is due after as many bytes of entries`() throws {
         _ = try takeSnapshot(live: 0, bytes: 100_000)
         #expect((75_000...100_000).contains(kernel.bytesToSnapshot(of: server)), "up to a quarter less")
     }

@@ -7,9 +7,9 @@ import Testing
 @testable import FlotillaLog
 @testable import FlotillaStorage
 
-/// A compaction had to wait for a flush, which failed because the disk was full.
+/// Tests a compaction that had to wait for a flush, which then failed because the disk was full.
 @Suite struct FullDiskCompactionTests {
-    @Test func `a segment that is not needed is removed when writes are retried`() async throws {
+    @Test func `an obsolete segment is removed when the node retries its failed writes`() async throws {
         var configuration = KernelConfiguration()
         configuration.logTail = 0
         let fleet = try KernelFleet(1, configuration: configuration)

@@ -5,9 +5,9 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// The log of a node can't write its records, because the disk is full.
+/// Tests a node whose write-ahead log cannot write its records because the disk is full.
 @Suite struct FullDiskHandoverTests {
-    @Test func `its leaders hand over, and it catches up once there is space`() throws {
+    @Test func `a node with a full disk transfers leadership, and catches up when it has space again`() throws {
         let fleet = try KernelFleet(3)
         fleet.run(milliseconds: 50)
         try fleet.start("c", on: [1, 2, 3])
@@ -18,7 +18,7 @@ import Testing
         node.hasPromptDisk = false
         let number = client.add(1, to: server.uid)[0]
         fleet.settle()
-        // The log says every second that the disk is full.
+        // Report the full disk every second, as the real write-ahead log does.
         node.status.diskFull = true
         for _ in 0..<15 {
             node.kernel.walCompleted([], status: node.status)

@@ -6,7 +6,8 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Nodes without room for commands.
+/// Tests leadership transfers when a node's write-ahead log has reached its size limit, so that the node cannot accept
+/// commands.
 @Suite struct FullLogHandoverTests {
     private let fleet: KernelFleet
 
@@ -21,9 +22,9 @@ import Testing
         fleet[number].kernel.walCompleted([], status: fleet[number].status)
     }
 
-    @Test func `a leader without room hands over to a member with room`() throws {
+    @Test func `a leader whose WAL is full transfers leadership once a majority has capacity`() throws {
         let old = try #require(fleet.leader(of: "c"))
-        // One of the others is full as well. When it has room again, so does a majority.
+        // Fill the write-ahead log of a follower too. A majority has capacity only after that follower recovers.
         let other = old % 3 + 1
         setFull(true, old)
         setFull(true, other)
@@ -38,8 +39,9 @@ import Testing
         #expect(fleet.run { fleet[old].events.contains { if case .roomAgain = $0 { true } else { false } } })
     }
 
-    /// Its disk may still be full, and only its memory have room while it does not lead.
-    @Test func `a leader without room hands over to no member that was full a moment ago`() throws {
+    /// A member that recently reported a lack of capacity may still have a full disk, and may have free memory only
+    /// because it is not leader.
+    @Test func `a leader whose WAL is full does not transfer to a member that was recently full`() throws {
         let first = try #require(fleet.leader(of: "c"))
         let target = try #require(fleet.server("c", on: 3))
         if first != 3 {
@@ -57,7 +59,7 @@ import Testing
         #expect(fleet.leader(of: "c") == 3 - second, "node 3 was full")
     }
 
-    @Test func `a leader waits for room of its own if all others were full a moment ago`() throws {
+    @Test func `a leader whose WAL is full delays its transfer if all other members were recently full`() throws {
         let old = try #require(fleet.leader(of: "c"))
         let others = (1...3).filter { $0 != old }
         for number in others { setFull(true, number) }
@@ -69,10 +71,10 @@ import Testing
         #expect(fleet.run { fleet.leader(of: "c").map { $0 != old } ?? false })
     }
 
-    @Test func `a handover that has failed is tried again after seconds`() throws {
+    @Test func `a failed leadership transfer from a node with a full WAL is retried within seconds`() throws {
         let old = try #require(fleet.leader(of: "c"))
         let server = try #require(fleet.server("c", on: old))
-        // The others can't write the last entry, so neither is ready to take over.
+        // Stall the followers' disks, so that neither follower can store the last entry and become leader.
         let others = fleet.nodes.filter { $0 !== fleet[old] }
         for node in others { node.hasPromptDisk = false }
         _ = fleet.client(of: fleet[old]).add(1, to: server.uid)
@@ -89,20 +91,20 @@ import Testing
         #expect(fleet.run(atMost: 10_000) { fleet.leader(of: "c").map { $0 != old } ?? false })
     }
 
-    @Test func `if all members are full, one of them leads all the same`() throws {
+    @Test func `a cluster elects a leader even if the WAL of every member is full`() throws {
         for number in 1...3 { setFull(true, number) }
         fleet.run(milliseconds: 2_000)
         fleet.kill(fleet[try #require(fleet.leader(of: "c"))])
         #expect(fleet.run(atMost: 15_000) { fleet.leader(of: "c") != nil })
     }
 
-    @Test func `a full leader does not hand over again and again`() throws {
+    @Test func `electing a member whose WAL is full does not cause repeated leadership transfers`() throws {
         let first = try #require(fleet.leader(of: "c"))
         setFull(true, first)
         #expect(fleet.run { fleet.leader(of: "c").map { $0 != first } ?? false })
         let server = try #require(fleet.server("c", on: first))
         let term = server.core.term
-        // A client makes the server campaign although it is full.
+        // Trigger an election on the member, as a client could, although its node has no capacity.
         fleet[first].kernel.triggerElection(of: server)
         fleet.run(milliseconds: 20_000)
         #expect(server.core.term.rawValue <= term.rawValue + 2)

@@ -6,10 +6,11 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// The write-ahead log has reached `wal-max-total-bytes`, while fewer full files wait than `wal-max-files-behind`
-/// allows.
+/// Tests a write-ahead log that reaches `wal-max-total-bytes` while it retains fewer closed files than
+/// `wal-max-files-behind` allows.
 @Suite struct FullLogTests {
-    /// Closes two log files with few entries of some servers, and says that there is no room for another file.
+    /// Closes two write-ahead log files that hold a few entries of the given members, and reports that the log has
+    /// reached its size limit.
     private func fill(_ node: KernelFleet.Node, _ servers: [(uid: ServerUID, last: LogIndex)]) {
         let shares = servers.sorted { $0.uid < $1.uid }.map {
             WALFileContents.Share(server: $0.uid, last: $0.last, bytes: 1_000)
@@ -26,7 +27,7 @@ import Testing
         node.log.contains { if case .filesReleased = $0 { true } else { false } }
     }
 
-    @Test func `entries of small servers are moved out of the oldest file when there is no room for another`() throws {
+    @Test func `small members' entries are moved out of the oldest WAL file when the WAL is at its limit`() throws {
         let fleet = try KernelFleet(1)
         try fleet.start("c", on: [1])
         let server = try #require(fleet.server("c", on: 1))

@@ -6,8 +6,8 @@ import Testing
 @testable import FlotillaLog
 @testable import FlotillaStorage
 
-/// A segment is gone with an entry that the snapshot of a follower needs. The leader can't send the entry for long, and
-/// the follower flushes and compacts its other segments meanwhile.
+/// Tests a follower that is missing a segment with an entry that its snapshot references. The leader is unreachable for
+/// a long time, during which the follower flushes and compacts its other segments.
 @Suite struct GapRepairAfterCompactionTests {
     private let fleet: KernelFleet
     private let node: KernelFleet.Node
@@ -26,7 +26,7 @@ import Testing
         node.jobs = []
     }
 
-    /// The next job of the follower.
+    /// Removes and returns the follower's next storage job.
     private func nextJob() throws -> StorageJob {
         let job = try #require(node.jobs.first)
         node.jobs.removeFirst()
@@ -38,7 +38,7 @@ import Testing
         fleet.settle()
     }
 
-    @Test func `the next start keeps the entry that the leader has sent`() throws {
+    @Test func `an entry repaired after a compaction is still found when the segments are reloaded`() throws {
         try #require(server.applied >= 9)
         server.log.simulateFlush(of: Samples.segment(of: server.uid, 4...6))
         server.log.raiseFloor(to: Samples.snapshot(of: server.uid, 6))
@@ -85,7 +85,7 @@ import Testing
         filled.hiding = .nothing
         end(repair, with: .filled([filled]))
         #expect(server.log.segments.lookUp(2) == filled)
-        // A start reads the segments in this order.
+        // Load the segments from newest to oldest, as recovery does at startup.
         var loaded = LoadedSegments(uid: server.uid)
         for segment in server.log.segments.segments.sorted(by: { $0.number > $1.number }) {
             _ = loaded.addFile(segment.number, segment, [])

@@ -8,9 +8,9 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// A member whose node lacks the state machine, in a busy cluster.
+/// Tests the memory use of a member of a busy cluster that is halted because its node lacks the state machine.
 @Suite struct HaltedMemberMemoryTests {
-    /// Completes every flush, as in MemoryLimitTests.
+    /// Completes all of the node's pending flush jobs successfully, without writing files.
     private func flush(_ node: KernelFleet.Node) {
         let jobs = node.jobs
         node.jobs = []
@@ -28,14 +28,14 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `a halted member releases the memory of flushed entries, and its node takes commands of other clusters`(
+    func `a halted member releases flushed entries, so its node still accepts commands for other clusters`(
         isHalted: Bool
     ) throws {
         var configuration = KernelConfiguration()
         configuration.memoryTableBytes = 1 << 20
         let fleet = try KernelFleet(3, machines: .scripted(Scripted.Recorder()), configuration: configuration)
         try fleet.start("big", machine: "scripted", on: [1, 2, 3])
-        // Node 3 is started again, with or without the machine of the cluster.
+        // Restart node 3, either with or without the cluster's state machine.
         fleet.kill(fleet[3])
         if isHalted { fleet.machinesOfNodes[fleet[3].name] = .shipped }
         try fleet.restart(fleet[3])
@@ -45,7 +45,7 @@ import Testing
         let big = try #require(fleet.server("big", on: 3))
         #expect((big.failure != nil) == isHalted)
 
-        // 3 MiB go through the big cluster, which has a healthy majority. Every flush completes.
+        // Write 3 MiB to the cluster `big`, which has a healthy majority, and complete every flush.
         let leader = try #require(fleet.leader(of: "big"))
         let client = fleet.client(of: fleet[leader])
         let uid = try #require(fleet.server("big", on: leader)).uid

@@ -7,10 +7,10 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// One of three members was made the only one. Another one comes back, and its disk is full. Only its log files have its
-/// entries, and perhaps no other member has them.
+/// Tests a member that a shrink has excluded, and that returns with a full disk. The member's entries exist only in its
+/// node's write-ahead log, and possibly on no other member.
 @Suite(.serialized) struct LastFlushOnFullDiskTests {
-    @Test func `log files stay until the disk has room for the entries of a member that was left behind`() async throws
+    @Test func `WAL files are retained until the disk has space for an excluded member's entries`() async throws
     {
         let fleet = try KernelFleet(3)
         try fleet.start("c", machine: "kv", on: [1, 2, 3])

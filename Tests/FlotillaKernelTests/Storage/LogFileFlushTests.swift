@@ -8,9 +8,9 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaLog
 
-/// Full log files are released when their entries are in segments.
+/// Tests that closed write-ahead log files are released when their entries have been flushed to segments.
 @Suite struct LogFileFlushTests {
-    @Test func `the share of each server is found in a file with many servers`() {
+    @Test func `the summary of a WAL file with many members finds the entries of each member`() {
         let uids = (0..<100).map { ServerUID(high: 1, low: UInt64(2 * $0 + 1)) }
         let shares = uids.map { WALFileContents.Share(server: $0, last: LogIndex($0.low), bytes: 1) }
         let contents = WALFileContents(sequence: 1, shares: shares)
@@ -22,7 +22,7 @@ import Testing
         #expect(WALFileContents(sequence: 1, shares: []).share(of: uids[0]) == nil)
     }
 
-    @Test func `a file is released once all its servers are flushed, and then the next one is emptied`() throws {
+    @Test func `a WAL file is released when all its members are flushed, and the next file follows`() throws {
         var configuration = KernelConfiguration()
         configuration.logFilesBehind = 0
         configuration.carryBytes = 0
@@ -60,7 +60,7 @@ import Testing
     }
 
     @Test(arguments: [(3, false), (4, true)])
-    func `a busy server waits for its snapshot, unless too many files wait for itself`(
+    func `a busy member's flush waits for its snapshot unless it pins too many WAL files`(
         ownFiles: UInt64, isFlushed: Bool
     ) throws {
         var configuration = KernelConfiguration()
@@ -82,7 +82,7 @@ import Testing
     }
 
     @Test(arguments: [(1_000, false), (64 << 20, true)])
-    func `a quiet server leaves a file at once if that costs little`(otherBytes: Int, leaves: Bool) throws {
+    func `a few entries are copied out of a closed WAL file if that is cheap`(otherBytes: Int, leaves: Bool) throws {
         let fleet = try KernelFleet(1)
         try fleet.start("quiet", on: [1])
         let kernel = fleet[1].kernel
@@ -101,7 +101,8 @@ import Testing
         #expect(kernel.logs.closedFileCount == (leaves ? 0 : 1))
     }
 
-    /// Six servers write a command into each of 18 files. Returns after which files each was flushed.
+    /// Makes six members write one command to each of 18 write-ahead log files. Returns, for each member, the numbers
+    /// of the files after which the member was flushed.
     private func flushes(_ change: (inout KernelConfiguration) -> Void) throws -> [[UInt64]] {
         var configuration = KernelConfiguration()
         (configuration.carryBytes, configuration.serversPerExtraLogFile) = (0, 3)
@@ -136,12 +137,12 @@ import Testing
         return flushes
     }
 
-    @Test func `many servers keep more files, and are flushed in turns`() throws {
+    @Test func `a node with many writing members retains more WAL files, and staggers their flushes`() throws {
         let flushes = try flushes { _ in }
         #expect(Set(flushes) == Set((1...6).map { [$0, $0 + 6, $0 + 12] }))
     }
 
-    @Test func `a number of files that was set is kept to`() throws {
+    @Test func `an explicit logFilesBehind setting is not increased for many writing members`() throws {
         #expect(try flushes { $0.logFilesBehind = 4 }.allSatisfy { $0 == [5, 10, 15] })
     }
 }

@@ -8,15 +8,16 @@ import Testing
 @testable import FlotillaLog
 @testable import FlotillaStorage
 
-/// Log files that no server needs are released, also while the log waits for a file.
+/// Tests that write-ahead log files that no member needs are released, even while the log is blocked waiting for a free
+/// file.
 @Suite(.serialized) struct LogFileReleaseTests {
     private func releases(_ node: KernelFleet.Node) -> [UInt64] {
         (node.log + node.unsynced).compactMap { if case .filesReleased(let oldest) = $0 { oldest } else { nil } }
     }
 
-    /// A member flushes nothing while it receives a snapshot. The log file that it needs is not released, and the log
-    /// runs out of files. After the installation the member does not need that file any more.
-    @Test func `a log that waits for a file gets one once a snapshot is installed`() async throws {
+    /// A member that is receiving a snapshot pins a write-ahead log file, and the log runs out of files. After the
+    /// snapshot is installed, the member no longer needs that file.
+    @Test func `a blocked WAL gets a free file when a snapshot installation makes one obsolete`() async throws {
         var configuration = KernelConfiguration()
         configuration.logTail = 0
         let fleet = try KernelFleet(3, configuration: configuration)
@@ -36,7 +37,7 @@ import Testing
         files.duration = { if case .writeChunk = $0.work { 3_000 } else { 0 } }
         fleet.heal()
         #expect(await files.run { server.log.incoming != nil })
-        // Other clusters fill the log meanwhile.
+        // Simulate that other clusters fill the write-ahead log during the transfer.
         let share = WALFileContents.Share(server: server.uid, last: held, bytes: 10_000)
         node.kernel.logs.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
         node.hasPromptDisk = false
@@ -49,8 +50,8 @@ import Testing
         #expect(releases(node) == [2], "the log waits for a file, and nothing on this node becomes durable")
     }
 
-    /// The truncation is in a later file, so the full file still counts the entries.
-    @Test func `a log file that is read at a start does not wait for truncated entries`() throws {
+    /// The truncation is recorded in a later file, so the closed file's summary still includes the truncated entries.
+    @Test func `a WAL file recovered at startup is not retained for entries that were truncated`() throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         fleet.run(milliseconds: 500)
@@ -62,8 +63,9 @@ import Testing
         #expect(fleet[1].kernel.logs.closedFiles.files.first?.share(of: server.uid)?.last == last)
     }
 
-    /// The entries that take the places of the truncated ones can't be flushed: they wait for a log file.
-    @Test func `a log file does not wait for entries that were truncated before it was closed`() async throws {
+    /// The entries that replace the truncated entries cannot be flushed, because they are not durable until the
+    /// write-ahead log has a free file.
+    @Test func `a WAL file is not retained for entries that were truncated before it was closed`() async throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", machine: "kv", on: [1, 2, 3])
         let files = try await FleetFiles(fleet)
@@ -85,8 +87,8 @@ import Testing
         #expect(await files.run(atMost: 10_000) { releases(node) == [2] })
     }
 
-    /// A large snapshot may take hours to come. Other clusters fill the log meanwhile.
-    @Test func `a log file is released though a member with entries in it receives a snapshot`() async throws {
+    /// A large snapshot can take hours to transfer, during which other clusters fill the write-ahead log.
+    @Test func `a WAL file is released even while a member with entries in it receives a snapshot`() async throws {
         var configuration = KernelConfiguration()
         configuration.logTail = 0
         let fleet = try KernelFleet(3, configuration: configuration)
@@ -114,8 +116,9 @@ import Testing
         #expect(server.log.incoming != nil, "the transfer goes on")
     }
 
-    /// The entries behind those that are being written must not keep their log file for the whole transfer either.
-    @Test func `a log file is released though a snapshot was offered during a flush`() async throws {
+    /// The entries after those of the running flush must not pin their write-ahead log file for the whole transfer
+    /// either.
+    @Test func `a WAL file is released even if a snapshot was offered during a flush`() async throws {
         var configuration = KernelConfiguration()
         configuration.logTail = 0
         let fleet = try KernelFleet(3, configuration: configuration)
@@ -148,9 +151,9 @@ import Testing
         #expect(server.log.incoming != nil, "the transfer goes on")
     }
 
-    /// The log has three files in all, and two of them should be ready to be filled. So a single released file is not
+    /// The write-ahead log has three files in total, two of which should be free, so releasing a single file is not
     /// enough.
-    @Test func `entries of small servers are moved out of a file that becomes the oldest later`() async throws {
+    @Test func `small members' entries are also moved out of a WAL file that becomes oldest later`() async throws {
         let fleet = try KernelFleet(1)
         try fleet.start("big", machine: "kv", on: [1])
         try fleet.start("small", machine: "kv", on: [1])
@@ -173,9 +176,9 @@ import Testing
         #expect(releases(node).last == 3, "a minute later the second file is still there, and commands are refused")
     }
 
-    /// The log waits for a server whose segments can't be written, because the disk is full. The server is stopped, and
-    /// then there is space again.
-    @Test(arguments: [false, true]) func `a log that waits for a file gets one though a server was stopped`(
+    /// The write-ahead log is blocked by a member that cannot flush because the disk is full. The member is then
+    /// stopped, and the disk has space again.
+    @Test(arguments: [false, true]) func `a blocked WAL gets a free file even if the member was stopped`(
         stops: Bool
     ) async throws {
         let fleet = try KernelFleet(3)

@@ -6,14 +6,14 @@ import Testing
 @testable import FlotillaLog
 @testable import FlotillaStorage
 
-/// Every second compaction also rewrites the segments with few live entries. Without that, a cluster that overwrites
-/// its values needs more and more of the disk.
+/// Tests major compactions, which also rewrite the segments that have few live entries. Here every second compaction is
+/// major. Without major compactions, the disk usage of a cluster that overwrites its values would keep growing.
 @Suite struct MajorCompactionTests {
     private let fleet: KernelFleet
     private let server: HostedServer
     private let floor: SnapshotFile
 
-    /// The snapshot needs an entry of the log.
+    /// Creates a single-member cluster with one segment, and a snapshot that references one log entry.
     init() throws {
         var configuration = KernelConfiguration()
         configuration.minorCompactions = 2
@@ -28,9 +28,9 @@ import Testing
         fleet[1].jobs = []
     }
 
-    /// Has a compaction made.
+    /// Requests a compaction and completes its job.
     ///
-    /// - Returns: whether it was to rewrite segments.
+    /// - Returns: Whether the compaction was major, that is, allowed to rewrite segments.
     private func compact(failure: StorageError? = nil) throws -> Bool {
         server.log.compaction.request()
         fleet[1].kernel.logs.compactSegmentsIfDue(of: server)
@@ -53,7 +53,7 @@ import Testing
         return order.isMajor
     }
 
-    @Test func `segments are rewritten while a client reads the snapshot`() throws {
+    @Test func `a major compaction runs while a client reads the snapshot`() throws {
         #expect(try !compact())
         let link = try #require(fleet.client(of: fleet[1]).link)
         server.log.clients.beginRead(of: floor, by: link.rawValue, awaitsFlush: false, at: fleet.now)
@@ -61,7 +61,7 @@ import Testing
         #expect(try compact())
     }
 
-    @Test func `segments are rewritten once a full disk has room again`() throws {
+    @Test func `a major compaction that failed on a full disk is retried as a major compaction`() throws {
         #expect(try !compact())
         let error = StorageError(FileSystemError(operation: "write", path: "/servers/a", errno: 28))
         #expect(try compact(failure: error))
@@ -69,10 +69,10 @@ import Testing
         #expect(try endCompaction(), "the compaction is repeated as it was")
     }
 
-    /// The compaction frees the room that the flush needs. A newer snapshot may have been taken since the member was
-    /// offered one.
+    /// The compaction frees the disk space that the flush needs. A newer snapshot may have been taken since a snapshot
+    /// was chosen for the follower.
     @Test(arguments: [false, true])
-    func `segments are rewritten though a member waits for a flush that has found no room`(isOlder: Bool) throws {
+    func `a major compaction runs while a transfer waits for a flush on a full disk`(isOlder: Bool) throws {
         #expect(try !compact())
         let offered = isOlder ? Samples.snapshot(of: server.uid, 5) : floor
         server.log.outgoing[ServerUID(high: 9, low: 9)] = OutgoingTransfer(.awaitingFlush(offered), at: fleet.now)
@@ -87,8 +87,9 @@ import Testing
         #expect(try endCompaction())
     }
 
-    /// Nothing of the server is flushed during a compaction. Meanwhile its entries fill the memory of the node.
-    @Test func `a flush can start before a long compaction continues`() throws {
+    /// A member cannot flush during a compaction, so its entries would fill the node's memory if a long compaction
+    /// never paused.
+    @Test func `a long compaction pauses between its parts, so that a flush can start`() throws {
         #expect(try !compact())
         server.log.compaction.request()
         fleet[1].kernel.logs.compactSegmentsIfDue(of: server)

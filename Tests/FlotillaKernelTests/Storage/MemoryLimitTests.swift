@@ -14,8 +14,8 @@ import Testing
     import Darwin
 #endif
 
-/// After commands were refused because of too many entries in memory, the node soon takes commands again, though no log
-/// file is full.
+/// Tests that a node that rejects commands because of too many entries in memory soon accepts commands again, even
+/// though no write-ahead log file is full.
 @Suite struct MemoryLimitTests {
     private static let bound = 1 << 20
 
@@ -25,7 +25,7 @@ import Testing
         return try KernelFleet(1, configuration: configuration)
     }
 
-    /// Completes every flush, and returns their number.
+    /// Completes all pending flush jobs, and returns the number of those jobs.
     private func flush(_ fleet: KernelFleet) -> Int {
         let jobs = fleet[1].jobs
         fleet[1].jobs = []
@@ -46,7 +46,7 @@ import Testing
         return count
     }
 
-    /// Puts values into the clusters in turn until one is refused, and returns how many were taken.
+    /// Puts values into the clusters in turn until a command is rejected, and returns the number of accepted commands.
     private func fill(_ servers: [ServerUID], _ client: TestClient, valueBytes: Int) throws -> Int {
         for count in 0..<10_000 {
             let value = ByteBuffer(repeating: 1, count: valueBytes)
@@ -69,7 +69,7 @@ import Testing
         }
     }
 
-    @Test func `a server is flushed before the log file is full`() throws {
+    @Test func `a member at the memory limit is flushed before the WAL file is full`() throws {
         let fleet = try fleet()
         let servers = try servers(1, fleet)
         let client = fleet.client(of: fleet[1])
@@ -81,7 +81,7 @@ import Testing
         #expect(try fill(servers, client, valueBytes: 1_000) > first / 2)
     }
 
-    @Test func `the cluster that uses most is refused first`() throws {
+    @Test func `the cluster that uses the most memory has its commands rejected first`() throws {
         let fleet = try fleet()
         let (servers, client) = (try servers(2, fleet), fleet.client(of: fleet[1]))
         _ = try fill([servers[0]], client, valueBytes: 1_000)
@@ -89,7 +89,7 @@ import Testing
         #expect(fleet[1].kernel.entryMemory.bytes <= Self.bound + 100)
     }
 
-    @Test func `clusters that use about as much are refused alike`() throws {
+    @Test func `clusters with similar memory usage are both rejected, while a small cluster is not`() throws {
         let fleet = try fleet()
         let (servers, client) = (try servers(3, fleet), fleet.client(of: fleet[1]))
         _ = try fill([servers[0], servers[0], servers[0], servers[1]], client, valueBytes: 1_000)
@@ -97,7 +97,7 @@ import Testing
         #expect(try fill([servers[2]], client, valueBytes: 1_000) > 20)
     }
 
-    @Test func `a node that refuses long commands for a while says that it has no room`() throws {
+    @Test func `a node that keeps rejecting large commands reports that it is out of capacity`() throws {
         let fleet = try fleet()
         _ = try fill(try servers(1, fleet), fleet.client(of: fleet[1]), valueBytes: 150_000)
         #expect(fleet[1].kernel.entryMemory.bytes < Self.bound / 8 * 7)
@@ -106,7 +106,7 @@ import Testing
         #expect(fleet.run { !fleet[1].kernel.isFull })
     }
 
-    @Test func `a node that refuses a long command and takes a short one is not full`() throws {
+    @Test func `a node that rejects a large command but accepts a small one is not out of capacity`() throws {
         let fleet = try fleet()
         let (servers, client) = (try servers(1, fleet), fleet.client(of: fleet[1]))
         _ = try fill(servers, client, valueBytes: 150_000)
@@ -117,18 +117,18 @@ import Testing
         #expect(client.rejections[number] == nil && !fleet[1].kernel.isFull)
     }
 
-    @Test func `a command that is longer than the limit does not make a node full`() throws {
+    @Test func `a command larger than the memory limit does not make a node report a lack of capacity`() throws {
         let fleet = try fleet()
         #expect(try fill(try servers(1, fleet), fleet.client(of: fleet[1]), valueBytes: Self.bound) == 0)
         fleet.run(milliseconds: 3_000)
         #expect(!fleet[1].events.contains { if case .outOfRoom = $0 { true } else { false } })
     }
 
-    @Test func `no more small servers are flushed than necessary`() throws {
+    @Test func `only as many small members are flushed as are needed to free half of the memory`() throws {
         let fleet = try fleet()
         let servers = try servers(40, fleet)
         let client = fleet.client(of: fleet[1])
-        // Each has less than would be flushed when a log file is full.
+        // Each member stays below `flushBytes`, so a full write-ahead log file would not flush it.
         _ = try fill(servers, client, valueBytes: 1_000)
         fleet.run(milliseconds: 50)
         let flushed = flush(fleet)
@@ -139,7 +139,7 @@ import Testing
         #expect(try fill(servers, client, valueBytes: 1_000) > 200)
     }
 
-    @Test func `on a full disk a flush is not retried all the time`() throws {
+    @Test func `a flush that fails on a full disk is retried only after a pause`() throws {
         let fleet = try fleet()
         let servers = try servers(1, fleet)
         _ = try fill(servers, fleet.client(of: fleet[1]), valueBytes: 1_000)

@@ -8,8 +8,8 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// A segment with a value is missing when a node starts. A compaction merges the segments around it before any query
-/// needs the value.
+/// Tests a segment with a live value that is missing when a node starts. A compaction merges the neighbouring segments
+/// before any query needs the value.
 @Suite(.serialized) struct MissingSegmentCompactionTests {
     private let fleet: KernelFleet
     private let files: FleetFiles
@@ -53,7 +53,7 @@ import Testing
         #expect(files.names(of: server.uid, on: hurt).count { $0.hasSuffix(".seg") } == 1)
     }
 
-    @Test func `a query makes the node fetch the value from the other members`() async throws {
+    @Test func `a query makes the node fetch a missing value from the other members`() async throws {
         try await mergeAroundGap()
         var answer = ""
         for _ in 0..<20 where answer != "value b" {
@@ -64,13 +64,13 @@ import Testing
         #expect(await files.get("a", on: hurt) == "value a")
     }
 
-    @Test func `a leader that needs the value for a snapshot transfer fetches it first`() async throws {
+    @Test func `a leader fetches a missing value before it sends a snapshot that references it`() async throws {
         try await mergeAroundGap()
         let uid = try #require(fleet.server("c", on: hurt)).uid
         let old = try #require(fleet.leader(of: "c"))
         fleet[old].kernel.transferLeadership(of: try #require(fleet.server("c", on: old)), to: uid)
         #expect(await files.run { fleet.leader(of: "c") == hurt })
-        // One member is behind, and the leader's log begins with a snapshot.
+        // Partition a follower and take a snapshot on the leader, so that the follower needs the snapshot.
         for other in 1...3 where other != old { fleet.cut(fleet[old], fleet[other]) }
         #expect(await files.put("y", "new"))
         await files.snapshot(on: hurt)

@@ -7,7 +7,7 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// A segment with a value is missing or damaged when a node starts.
+/// Tests a segment with a live value that is missing or corrupted when a node starts.
 @Suite(.serialized) struct MissingSegmentTests {
     @Test(arguments: [false, true]) func `values of a missing segment are fetched from the other members`(
         isGone: Bool
@@ -33,7 +33,7 @@ import Testing
                 files.flipBit(ofEntry: "value", of: server.uid, on: hurt)
             }
         }
-        // The log files with these entries were released long ago.
+        // Remove the entries from the write-ahead log too, as if their files had been released long ago.
         files.forgetEntries(through: server.core.durableIndex, of: server.uid, on: hurt)
         try await files.restart(hurt)
         var answers: [String] = []

@@ -7,9 +7,10 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// As in MissingSegmentTests, but with constant writes, so that commands are applied while a query reads.
+/// Tests the repair of a missing segment under constant writes, so that commands are applied while a query reads its
+/// entry.
 @Suite struct MissingSegmentUnderWritesTests {
-    @Test(arguments: [false, true]) func `a value of a missing segment is fetched`(isBusy: Bool) async throws {
+    @Test(arguments: [false, true]) func `a missing value is fetched despite writes`(isBusy: Bool) async throws {
         var configuration = KernelConfiguration()
         configuration.logTail = 0
         let fleet = try KernelFleet(3, configuration: configuration)

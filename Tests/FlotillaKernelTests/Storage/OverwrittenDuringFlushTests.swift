@@ -8,14 +8,14 @@ import Testing
 @testable import FlotillaLog
 @testable import FlotillaStorage
 
-/// A leader without connections has written commands that no other member has. Its log is full and waits for a file.
-/// The commands are being flushed when another leader overwrites them.
+/// Tests a partitioned leader that has written commands that no other member has, and whose write-ahead log is blocked
+/// waiting for a free file. A new leader overwrites the commands while they are being flushed.
 @Suite(.serialized) struct OverwrittenDuringFlushTests {
     private func releases(_ node: KernelFleet.Node) -> [UInt64] {
         (node.log + node.unsynced).compactMap { if case .filesReleased(let oldest) = $0 { oldest } else { nil } }
     }
 
-    @Test(arguments: [false, true]) func `the log gets a file`(isOverwritten: Bool) async throws {
+    @Test(arguments: [false, true]) func `the blocked WAL gets a free file`(isOverwritten: Bool) async throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", machine: "kv", on: [1, 2, 3])
         let files = try await FleetFiles(fleet)
@@ -36,7 +36,8 @@ import Testing
         let uid = try #require(fleet.server("c", on: leader)).uid
         let number = client.submit([command("new")], to: uid)[0]
         #expect(await files.run { client.results[number] != nil })
-        // The file with those commands is full, and there is no room for another.
+        // Simulate that the write-ahead log file with the uncommitted commands is full, and that the log cannot create
+        // another file.
         files.duration = { if case .flush = $0.work { 3_000 } else { 0 } }
         node.hasPromptDisk = false
         node.status.waitingForFile = true

@@ -9,14 +9,14 @@ import Testing
 @testable import FlotillaLog
 @testable import FlotillaStorage
 
-/// A disk is full, so the log is full too and waits for a file. Meanwhile another leader overwrites entries that only
-/// this member has. Then there is space again.
+/// Tests a node whose write-ahead log is blocked waiting for a free file because the disk is full. Meanwhile a new
+/// leader overwrites entries that only this node's member has. The disk then has space again.
 @Suite(.serialized) struct OverwrittenOnFullDiskTests {
     private func releases(_ node: KernelFleet.Node) -> [UInt64] {
         (node.log + node.unsynced).compactMap { if case .filesReleased(let oldest) = $0 { oldest } else { nil } }
     }
 
-    @Test(arguments: [0, 1, 8]) func `the log gets a file once there is space`(
+    @Test(arguments: [0, 1, 8]) func `the blocked WAL gets a free file when the disk has space again`(
         commands: Int
     ) async throws {
         let fleet = try KernelFleet(3)

@@ -9,9 +9,9 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// One value of a store is damaged on all members.
+/// Tests a key-value cluster in which one value is corrupted on all members.
 @Suite(.serialized) struct QueryOfLostValueTests {
-    @Test func `clients are told to write that value again, and can read the others`() async throws {
+    @Test func `clients are told to rewrite a value that no member has, and can read other values`() async throws {
         var configuration = KernelConfiguration()
         configuration.logTail = 0
         let fleet = try KernelFleet(3, configuration: configuration)
@@ -33,7 +33,7 @@ import Testing
         await files.run(milliseconds: 15_000)
         #expect(await files.get("a", on: 1).contains("write its value again"))
         #expect(await files.get("b", on: 1) == "second value")
-        // One job reads for the queries of a frame, and it fails as a whole.
+        // One job reads the entries for all queries of a frame, so both queries fail, but with different messages.
         let client = fleet.client(of: fleet[1])
         get(["a", "b"], from: try #require(fleet.server("c", on: 1)), by: client)
         #expect(await files.run { client.rejections.count == 2 })
@@ -44,7 +44,7 @@ import Testing
         #expect(await files.get("a", on: 1) == "new")
     }
 
-    /// Asks for keys in one frame. The correlation of each is its place.
+    /// Sends one frame with a query for each key. Each query's correlation ID is the key's index in `keys`.
     private func get(_ keys: [String], from server: HostedServer, by client: TestClient) {
         client.send { buffer in
             buffer.writeFrame(.queries) { buffer in

@@ -9,11 +9,12 @@ import Testing
 @testable import FlotillaLog
 @testable import FlotillaStorage
 
-/// Servers give back the space of dead data without being asked.
+/// Tests that members automatically reclaim the disk space of obsolete data.
 @Suite struct ReclaimingTests {
     private static let value = String(repeating: "v", count: 20_000)
 
-    /// Rounds take two seconds, or 4 MiB of all clusters. A busy server may keep 16 KiB that it does not need.
+    /// Starts clusters that check for reclaimable space after each `interval`, or after the node has applied 4 MiB. A
+    /// busy member may keep 16 KiB of obsolete data.
     private func started(
         _ names: [String] = ["c"], machine: String = "kv", interval: Duration = .seconds(2), on nodes: [Int] = [1]
     ) async throws -> FleetFiles {
@@ -35,7 +36,7 @@ import Testing
         #expect(await files.run { client.results[number] != nil })
     }
 
-    @Test func `idle members give back the space of deleted values`() async throws {
+    @Test func `idle members reclaim the disk space of deleted values`() async throws {
         let files = try await started(on: [1, 2, 3])
         let servers = (1...3).compactMap { files.fleet.server("c", on: $0) }
         for number in 0..<80 { #expect(await files.put("k\(number)", Self.value)) }
@@ -48,7 +49,7 @@ import Testing
         #expect(servers.allSatisfy { !$0.log.reclaiming.isInRound }, "nothing is left to do")
     }
 
-    @Test func `an idle server gives back the space of its checkpoints`() async throws {
+    @Test func `an idle member reclaims the disk space of its checkpoints`() async throws {
         let files = try await started()
         let server = try #require(files.fleet.server("c", on: 1))
         for number in 0..<60 { #expect(await files.put("\(number)" + String(repeating: "k", count: 300), "v")) }
@@ -61,7 +62,7 @@ import Testing
         #expect(await files.run { server.log.snapshots.checkpoints.isEmpty })
     }
 
-    @Test func `a server gives space back after a restart`() async throws {
+    @Test func `a member reclaims the disk space of overwritten values after a restart`() async throws {
         let files = try await started()
         for _ in 0..<20 { #expect(await files.put("k", Self.value)) }
         files.fleet.kill(files.fleet[1])
@@ -73,7 +74,7 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `a server that restarts often gives back dead segments`(hasSnapshot: Bool) async throws {
+    func `a member reclaims obsolete segments soon after a restart`(hasSnapshot: Bool) async throws {
         let files = try await started(interval: .seconds(60))
         let old = try #require(files.fleet.server("c", on: 1))
         for number in 0..<20 { #expect(await files.put(number == 0 ? "kept" : "k", Self.value)) }
@@ -88,8 +89,8 @@ import Testing
         #expect(await files.get("kept", on: 1) == Self.value)
     }
 
-    /// None of them writes enough for a snapshot of its own, and no round ends by time.
-    @Test func `many busy clusters share the log of a few`() async throws {
+    /// No single cluster writes enough to trigger its own snapshot, and the reclaim interval never elapses.
+    @Test func `the total log size of many busy clusters stays bounded`() async throws {
         let names = (0..<20).map { "c\($0)" }
         let files = try await started(names, interval: .seconds(3_600))
         var most = 0
@@ -101,7 +102,7 @@ import Testing
         #expect(most < 10 << 20, "two rounds and a second, of 14 MB")
     }
 
-    @Test func `the entries of the last round stay for followers`() async throws {
+    @Test func `reclaiming disk space keeps the entries of the latest interval for followers`() async throws {
         let files = try await started()
         let server = try #require(files.fleet.server("c", on: 1))
         #expect(await files.put("k", Self.value))
@@ -112,10 +113,10 @@ import Testing
         #expect(server.core.logTerms.baseIndex == before)
     }
 
-    @Test func `a machine without an estimate is measured by a snapshot`() async throws {
+    @Test func `a state machine without a size estimate is measured by taking a snapshot`() async throws {
         let files = try await started(machine: "counter")
         let server = try #require(files.fleet.server("c", on: 1))
-        // As if the state had been large.
+        // Register a large snapshot, as if the state had been large earlier.
         let large = SnapshotFile(
             directory: server.log.snapshots.directory, kind: .snapshot, index: 1, term: 1, bytes: 1 << 20,
             liveCount: 0)
@@ -125,7 +126,7 @@ import Testing
         #expect(await files.run { server.log.floor?.index == server.applied })
     }
 
-    @Test func `the estimate of a store is near what it needs`() async throws {
+    @Test func `a key-value state machine's estimate of its live data is near its stored size`() async throws {
         let files = try await started()
         let server = try #require(files.fleet.server("c", on: 1))
         for number in 0..<200 { #expect(await files.put("\(number)" + String(repeating: "k", count: 300), "v")) }

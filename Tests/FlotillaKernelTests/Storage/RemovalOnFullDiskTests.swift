@@ -6,8 +6,7 @@ import Testing
 @testable import FlotillaLog
 @testable import FlotillaStorage
 
-/// Some file systems need room to remove a file. The disk is full when a server removes files that it does not need any
-/// more.
+/// Tests removing obsolete files on a full disk, because some file systems need free space to remove a file.
 @Suite struct RemovalOnFullDiskTests {
     private func removals(_ node: KernelFleet.Node) -> [StorageJob] {
         node.jobs.filter { job in
@@ -19,7 +18,7 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `the files are removed once there is room`(areSnapshots: Bool) throws {
+    func `removing obsolete files is retried until the disk has space`(areSnapshots: Bool) throws {
         let fleet = try KernelFleet(1)
         try fleet.start("c", on: [1])
         let server = try #require(fleet.server("c", on: 1))

@@ -8,16 +8,17 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// A member was removed before it knew that its last entries are committed. It never hears of that.
+/// Tests a member that is removed before it learns that its last entries are committed, and that therefore never learns
+/// it.
 @Suite struct RemovedMemberMemoryTests {
-    @Test func `a removed member keeps no entries in memory that are in segments`() async throws {
+    @Test func `a removed member releases all flushed entries from memory`() async throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", machine: "kv", on: [1, 2, 3])
         let files = try await FleetFiles(fleet)
         let leads = await files.run { fleet.server("c", on: 1)?.core.readyToServe == true }
         #expect(leads)
         let leader = try #require(fleet.server("c", on: 1))
-        // Only the third member has the entries on its disk before its connections are cut.
+        // Stall the other disks, so that only the third member has the entries on disk when it is partitioned.
         for number in [1, 2] { fleet[number].hasPromptDisk = false }
         let value = ByteBuffer(repeating: 1, count: 20_000)
         let client = fleet.client(of: fleet[1])

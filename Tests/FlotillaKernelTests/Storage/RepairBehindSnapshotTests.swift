@@ -8,9 +8,10 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// A snapshot ends in the middle of a segment, as most snapshots do, and an entry behind it is damaged.
+/// Tests a snapshot whose index is in the middle of a segment, as is usual, when an entry after that index is
+/// corrupted.
 @Suite(.serialized) struct RepairBehindSnapshotTests {
-    @Test(arguments: [false, true]) func `a repaired segment has all entries behind the snapshot`(
+    @Test(arguments: [false, true]) func `a repaired segment has all entries that follow the snapshot`(
         isDamaged: Bool
     ) async throws {
         var configuration = KernelConfiguration()
@@ -24,7 +25,7 @@ import Testing
         for number in 0..<3 { #expect(await files.put("k", "value \(number)")) }
         await files.run(milliseconds: 500)
         let server = try #require(fleet.server("c", on: hurt))
-        // More commands are applied while the snapshot is written, and a segment gets all of them.
+        // Apply more commands while the snapshot is being written, and flush all entries to one segment.
         files.duration = { if case .snapshot = $0.work { 1_000 } else { 0 } }
         let client = fleet.client(of: fleet[hurt])
         client.ask(.takeSnapshot(server.uid, timeoutMilliseconds: 5_000))
@@ -44,7 +45,7 @@ import Testing
         await files.run(milliseconds: 10_000)
         let again = try #require(fleet.server("c", on: hurt))
         #expect(again.failure == nil && again.applied == again.core.commitIndex)
-        // The next start finds the whole log behind the snapshot.
+        // Check that recovery finds all entries that follow the snapshot.
         fleet.kill(fleet[hurt])
         let segments = try await files.load(hurt).segments
         #expect(segments.gaps(behind: floor.index).isEmpty)

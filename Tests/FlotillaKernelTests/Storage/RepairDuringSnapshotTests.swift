@@ -6,12 +6,12 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// An entry in a follower's segment is damaged. No other member has it any more, and the follower's machine does not
-/// need it. The snapshot after which the log can do without the entry takes long, or fails because the disk is full.
-/// Meanwhile the entry is read again.
+/// Tests a corrupted entry in a follower's segment that no other member still has, and that the follower's state
+/// machine does not need. The snapshot that would make the entry obsolete is slow or fails on a full disk. Meanwhile
+/// the entry is read repeatedly.
 @Suite struct RepairDuringSnapshotTests {
     @Test(arguments: [false, true])
-    func `a server is not given up while that snapshot is written`(isFull: Bool) throws {
+    func `a member is not replaced while a snapshot can make its corrupted entry obsolete`(isFull: Bool) throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         let leader = try #require(fleet.leader(of: "c"))
@@ -32,7 +32,7 @@ import Testing
                     let job = other.jobs.removeFirst()
                     if case .snapshot = job.work {
                         snapshots += 1
-                        // The snapshot does not end, or it fails at once.
+                        // Leave the snapshot job unfinished, or fail it immediately if the disk is full.
                         if !isFull { continue }
                     }
                     answer(job, on: other)

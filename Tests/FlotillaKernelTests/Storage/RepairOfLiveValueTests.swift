@@ -6,7 +6,7 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// A follower's segment has a damaged value that its machine still needs, and no other member has it.
+/// Tests a corrupted value in a follower's segment that the state machine still needs, and that no other member has.
 @Suite struct RepairOfLiveValueTests {
     private let fleet: KernelFleet
     private let leader: Int
@@ -26,19 +26,19 @@ import Testing
         for node in fleet.nodes { node.jobs = [] }
     }
 
-    @Test func `the server stays, since the leader could not bring up a replacement`() {
+    @Test func `a member is not replaced for a corrupted live value that the leader also lacks`() {
         #expect(keepReading() == 1, "a second snapshot would have the same state")
         #expect(!server.isDeleted)
     }
 
-    @Test func `the server takes another snapshot when the value may have been overwritten`() throws {
+    @Test func `a member takes another snapshot when its corrupted value may have been overwritten`() throws {
         try #require(keepReading() == 1)
         _ = try fleet.add(1, at: leader)
         #expect(keepReading() == 1)
         #expect(server.log.floor?.index == server.applied)
     }
 
-    @Test func `the pause between such snapshots grows`() throws {
+    @Test func `the pause between snapshots that try to discard a corrupted value grows`() throws {
         let snapshots = try (0..<30).map { _ in
             _ = try fleet.add(1, at: leader)
             return keepReading(seconds: 10)
@@ -46,7 +46,7 @@ import Testing
         #expect((4...6).contains(snapshots.reduce(0, +)), "at 10, 20, 40, 80 and 160 seconds, or a little later")
     }
 
-    @Test func `the repair of another segment gets its turn`() throws {
+    @Test func `an unrepairable segment does not block the repair of another segment`() throws {
         _ = try fleet.add(1, at: leader)
         _ = keepReading(seconds: 1)
         server.log.simulateFlush(of: Samples.segment(of: server.uid, 7...7, number: 2))
@@ -55,9 +55,9 @@ import Testing
         #expect(node.events.contains { if case .repairBegan(_, segment: 2) = $0 { true } else { false } })
     }
 
-    /// Asks for the repair of the segment ten times a second, as reads of the damaged entry do.
+    /// Requests the segment's repair ten times per second, as repeated reads of the corrupted entry would.
     ///
-    /// - Returns: how many snapshots the server has taken.
+    /// - Returns: The number of snapshots that the member has taken.
     private func keepReading(seconds: Int = 40) -> Int {
         var snapshots = 0
         for _ in 0..<10 * seconds where !server.isDeleted {

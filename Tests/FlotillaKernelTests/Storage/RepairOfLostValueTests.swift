@@ -6,10 +6,10 @@ import Testing
 @testable import FlotillaLog
 @testable import FlotillaStorage
 
-/// A segment covers the index of a missing value that no member has any more. While one member can't be asked, another
-/// segment is repaired first.
+/// Tests a segment whose index range includes a missing value that no member still has. While one member is
+/// unreachable, the repair of another segment goes first.
 @Suite struct RepairOfLostValueTests {
-    @Test(arguments: [false, true]) func `a server is not given up for a value that no member has`(
+    @Test(arguments: [false, true]) func `a member is not replaced because of a value that no member has`(
         givesWay: Bool
     ) throws {
         let fleet = try KernelFleet(3)
@@ -23,7 +23,8 @@ import Testing
         let server = try #require(fleet.server("c", on: leader % 3 + 1))
         server.log.simulateFlush(of: Samples.segment(of: server.uid, 1...3))
         server.log.simulateFlush(of: Samples.segment(of: server.uid, 4...6, number: 2))
-        // A snapshot would not help: the value is live, or the last snapshot has all that was applied.
+        // Disable snapshots to simulate that a snapshot would not help, because the value is live or the last snapshot
+        // is already current.
         server.suspendSnapshots()
         try fleet.releaseAppliedEntries(of: "c")
         for node in fleet.nodes { node.jobs = [] }
@@ -39,7 +40,7 @@ import Testing
         #expect(!server.isDeleted, "all else that it has is whole, and as good as what the others have")
     }
 
-    /// Lets some tenths of a second pass.
+    /// Runs the fleet for `count` tenths of a second, and completes all storage jobs.
     private func run(_ fleet: KernelFleet, _ count: Int) {
         for _ in 0..<count {
             fleet.run(milliseconds: 100)
@@ -52,7 +53,7 @@ import Testing
     private func answer(_ job: StorageJob, on node: KernelFleet.Node) {
         let value: StorageOutcome.Value =
             switch job.work {
-            // The second segment turns out to be whole.
+            // Report a missing entry only in the first segment. The second segment is intact.
             case .examine(let order): .examined(order.slice.segment.number == 1 ? [2] : [])
             case .repair: .repaired(nil)
             case .lookUp(let wanted, _, _): .lookedUp(wanted.map { _ in nil })

@@ -6,13 +6,13 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// One entry on the disk of a cluster's only voter is damaged, and no other member has it.
+/// Tests a corrupted entry on the disk of a cluster's only voter, when no other member has the entry.
 @Suite struct RepairOfOnlyVoterTests {
     private let fleet: KernelFleet
     private let server: HostedServer
     private let client: TestClient
 
-    /// A cluster of one member with six entries, which the kernel takes to be in a segment, gets a second member.
+    /// Creates a single-member cluster with six entries in a simulated segment, and then adds a second member.
     init() throws {
         fleet = try KernelFleet(2)
         try fleet.start("c", on: [1])
@@ -28,7 +28,9 @@ import Testing
         ).get()
     }
 
-    /// - Returns: whether a snapshot was begun.
+    /// Runs the fleet for `seconds`, and completes all storage jobs.
+    ///
+    /// - Returns: Whether a snapshot was started.
     private func run(seconds: Int) -> Bool {
         var hasWritten = false
         for _ in 0..<(10 * seconds) {
@@ -57,14 +59,14 @@ import Testing
             return .failure(StorageError(.corrupt, "entry 3 is damaged", damages: [damage]))
         case .examine: return .success(.examined([3]))
         case .lookUp(let wanted, _, _): return .success(.lookedUp(wanted.map { _ in nil }))
-        // The disk is full, so no snapshot helps either.
+        // Fail snapshots with a disk-full error, so that a snapshot cannot make the corrupted entry obsolete.
         case .snapshot:
             return .failure(StorageError(FileSystemError(operation: "write", path: "/a", errno: 28)))
         default: return .success(.done)
         }
     }
 
-    @Test func `the voter stays, and takes a snapshot so that it does not need the entry`() throws {
+    @Test func `the only voter stays leader, and starts a snapshot to make its corrupted entry obsolete`() throws {
         #expect(run(seconds: 60))
         #expect(fleet.leader(of: "c") == 1)
         #expect(!fleet[1].events.contains { if case .serverLost = $0 { true } else { false } })

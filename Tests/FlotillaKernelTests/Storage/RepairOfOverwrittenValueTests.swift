@@ -8,8 +8,8 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// A member lacks two values of its snapshot. The others have overwritten one of them since. They still have the other
-/// value, but one of these members is down.
+/// Tests a member that lacks two values that its snapshot references. The other members have since overwritten the
+/// first value. They still have the second value, but one of those members may be down.
 @Suite(.serialized) struct RepairOfOverwrittenValueTests {
     private let fleet: KernelFleet
     private let files: FleetFiles
@@ -26,7 +26,8 @@ import Testing
         await files.run(milliseconds: 500)
     }
 
-    /// Puts a value into a new segment on each member, together with some values that are overwritten at once.
+    /// Puts a value and flushes it to a new segment on each member, together with `fill` values that overwrite each
+    /// other.
     private func putApart(_ key: String, _ value: String, fill: Int = 0) async throws {
         #expect(await files.put(key, value))
         for number in 0..<fill { #expect(await files.put("x", "\(number)")) }
@@ -47,7 +48,7 @@ import Testing
         }
     }
 
-    /// Stops the node of the hurt member, deletes the segments that contain these texts, and restarts the node.
+    /// Kills the node `hurt`, deletes its segments that contain `texts`, and restarts the node.
     private func lose(_ texts: [String]) async throws {
         let server = try #require(fleet.server("c", on: hurt))
         let lost = try texts.flatMap { try hold($0, on: hurt) }
@@ -59,7 +60,7 @@ import Testing
         #expect(await files.run { fleet.server("c", on: hurt)?.applied == fleet.server("c", on: others[0])?.applied })
     }
 
-    /// Overwrites a value. The others take snapshots, after which they don't have the old value any more.
+    /// Overwrites a value, and makes the other members take snapshots so that they discard the old value.
     private func overwrite(_ key: String, _ old: String) async throws {
         #expect(await files.put(key, "new"))
         await files.run(milliseconds: 500)
@@ -77,7 +78,7 @@ import Testing
         return answer
     }
 
-    @Test(arguments: [false, true]) func `the value that another member still has is fetched`(
+    @Test(arguments: [false, true]) func `a missing value is fetched even if another is unobtainable`(
         isOneDown: Bool
     ) async throws {
         for (key, value) in [("a", "first value"), ("b", "second value"), ("c", "third value")] {
@@ -93,9 +94,9 @@ import Testing
         #expect(await answer("b", is: "second value", within: isOneDown ? 30 : 2) == "second value")
     }
 
-    /// A compaction has merged the segments around the lost ones. The new segment covers both values and has neither.
-    /// All members are up.
-    @Test func `the value is fetched although a segment covers its index`() async throws {
+    /// A compaction has merged the neighbours of the missing segments. The new segment's index range includes both
+    /// missing values, but the segment contains neither. All members are up.
+    @Test func `a missing value is fetched even if its index is within a segment's range`() async throws {
         for (key, value) in [("a", "zeroth value"), ("b", "first value"), ("d", "second value"), ("e", "last value")] {
             try await putApart(key, value, fill: 8)
         }

@@ -8,10 +8,11 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// One segment of a follower has two damaged entries: a value that its snapshot needs, and a command behind that. The others
-/// have overwritten the value, so the segment can't be repaired, and the follower can't apply what overwrites it.
+/// Tests a follower's segment with two corrupted entries: a value that the follower's snapshot references, and a
+/// command after the snapshot. The other members have overwritten the value, so the segment cannot be repaired, and the
+/// follower cannot apply the later command that overwrites the value.
 @Suite(.serialized) struct RepairOfStuckMemberTests {
-    @Test func `a member that can't apply any more is replaced`() async throws {
+    @Test func `a member that cannot apply entries because of an unrepairable segment is replaced`() async throws {
         var configuration = KernelConfiguration()
         configuration.logTail = 0
         let fleet = try KernelFleet(3, configuration: configuration)
@@ -21,13 +22,14 @@ import Testing
         let server = try #require(fleet.server("c", on: hurt))
         #expect(await files.put("a", "first"))
         await files.run(milliseconds: 500)
-        // The others have the value in a segment of its own, which goes when the value is overwritten.
+        // Flush the value to a separate segment on the other members, so that they delete the segment after the value
+        // is overwritten.
         for number in 1...3 where number != hurt {
             let other = try #require(fleet.server("c", on: number))
             fleet[number].kernel.logs.flush(other, through: other.core.durableIndex)
         }
         await files.run(milliseconds: 100)
-        // The next commands are applied while the snapshot is written, and one segment gets all.
+        // Apply the next commands while the snapshot is being written, and flush all entries to one segment.
         files.duration = { if case .snapshot = $0.work { 1_000 } else { 0 } }
         fleet.client(of: fleet[hurt]).ask(.takeSnapshot(server.uid, timeoutMilliseconds: 5_000))
         await files.run(milliseconds: 100)

@@ -6,9 +6,9 @@ import Testing
 @testable import FlotillaLog
 @testable import FlotillaStorage
 
-/// A follower has two damaged segments. No member has the missing entry of the first. The leader has that of the
-/// second. The third member goes down: before any member is asked, or just after it has replied that it lacks the first
-/// entry.
+/// Tests a follower with two corrupted segments. No member has the first segment's corrupted entry, and the leader has
+/// the second segment's. The third member crashes either before any member is asked, or just after it has replied that
+/// it lacks the first entry.
 @Suite struct RepairOfTwoSegmentsTests {
     @Test(arguments: [true, false]) func `a segment is repaired if a member that is up has its entries`(
         isDownBefore: Bool

@@ -7,12 +7,13 @@ import Testing
 @testable import FlotillaLog
 @testable import FlotillaStorage
 
-/// A follower lacks an entry. One of the other members is down, and the disk of the leader refuses to read the entry
-/// for half a second.
+/// Tests a follower that lacks an entry while one other member is down, and the leader's disk cannot read the entry for
+/// half a second.
 @Suite struct RepairRetryTests {
-    /// The entry is damaged in a segment. Or its segment is gone, with another entry that the leader never has.
+    /// Either the entry is corrupted in its segment, or the whole segment is missing together with another entry that
+    /// the leader can never supply.
     @Test(arguments: [false, true])
-    func `a member that lacked an entry for a moment is asked again while another is down`(isGone: Bool) throws {
+    func `a repair retries a member whose read failed while another member is down`(isGone: Bool) throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         let leader = try #require(fleet.leader(of: "c"))

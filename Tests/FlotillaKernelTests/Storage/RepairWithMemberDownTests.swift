@@ -7,11 +7,11 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// A segment of one member has a damaged entry. One of the other members is down. The other one has received a
-/// snapshot, and so lacks the entry.
+/// Tests a member with a corrupted entry that no other member can currently supply. One other member is down, and the
+/// third member lacks the entry because it caught up from a snapshot.
 @Suite struct RepairWithMemberDownTests {
     @Test(arguments: [false, true])
-    func `log files are released though no member can send a damaged entry at the moment`(isDown: Bool) async throws {
+    func `WAL files are released even while no member can supply a corrupted entry`(isDown: Bool) async throws {
         var configuration = KernelConfiguration()
         configuration.logTail = 0
         let fleet = try KernelFleet(3, configuration: configuration)
@@ -23,8 +23,8 @@ import Testing
         for other in [leader, hurt] { fleet.cut(fleet[late], fleet[other]) }
         for number in 0..<5 { #expect(await files.put("k", "value \(number)")) }
         await files.run(milliseconds: 500)
-        // One member flushes its log, the leader compacts its own after a snapshot, and the late member receives that
-        // snapshot.
+        // Flush one follower's log, compact the leader's log with a snapshot, and let the partitioned follower receive
+        // that snapshot.
         let server = try #require(fleet.server("c", on: hurt))
         fleet[hurt].kernel.logs.flush(server, through: server.core.durableIndex)
         await files.run(milliseconds: 100)
@@ -32,7 +32,7 @@ import Testing
         fleet.heal()
         #expect(await files.run { fleet.server("c", on: late)?.applied == fleet.server("c", on: leader)?.applied })
 
-        // One bit of an overwritten value flips, and the node restarts. It applies its log from the first entry on.
+        // Corrupt an overwritten value and restart the node, which then replays its log from the first entry.
         fleet.kill(fleet[hurt])
         files.flipBit(ofEntry: "value 1", of: server.uid, on: hurt)
         if isDown { fleet.kill(fleet[leader]) }
@@ -40,7 +40,7 @@ import Testing
         await files.run(milliseconds: 30_000)
         var waiting = 0
         for sequence in UInt64(1)...12 {
-            // Log files become full.
+            // In each iteration, write more entries and close one write-ahead log file.
             guard let server = fleet.server("c", on: hurt) else { break }
             for _ in 0..<20 { await files.put("l", String(repeating: "x", count: 5_000)) }
             let share = WALFileContents.Share(server: server.uid, last: server.core.durableIndex, bytes: 100_000)

@@ -7,14 +7,15 @@ import Testing
 @testable import FlotillaLog
 @testable import FlotillaStorage
 
-/// Damaged entries of a segment are fetched from the other members.
+/// Tests that the corrupted entries of a segment are fetched from the other members.
 @Suite struct SegmentRepairTests {
     private let fleet: KernelFleet
     private let server: HostedServer
     private let node: KernelFleet.Node
     private let others: [KernelFleet.Node]
 
-    /// A cluster of three members with some commands. The kernel takes a follower's first entries to be in a segment.
+    /// Creates a three-member cluster with a few commands, and simulates that a follower's first entries are in a
+    /// segment.
     init() throws {
         fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
@@ -60,7 +61,7 @@ import Testing
         return segment
     }
 
-    @Test func `missing entries come from another member`() throws {
+    @Test func `corrupted entries are fetched from another member and written to a new segment`() throws {
         try damage()
         try end(on: node, with: .success(.examined([3, 5])))
         guard case .repair(_, let entries)? = node.jobs.first?.work else {
@@ -84,7 +85,7 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `a repair that waits for a snapshot begins when the transfer ends`(isFailure: Bool) throws {
+    func `a repair delayed by a snapshot transfer begins when the transfer ends`(isFailure: Bool) throws {
         let kernel = node.kernel
         kernel.logs.receiveOffer(
             of: SnapshotName(index: 90, term: server.core.term), from: ServerUID(high: 9, low: 1), for: server)
@@ -100,7 +101,7 @@ import Testing
         #expect(server.log.incoming == nil && server.log.repair != nil)
     }
 
-    @Test func `if a member lacks the entry, another one is asked`() throws {
+    @Test func `a repair asks another member if the first member lacks the entry`() throws {
         let number = try #require(fleet.nodes.firstIndex { $0 === others[0] }) + 1
         let first = try #require(fleet.server("c", on: number))
         first.table.release(through: first.applied)
@@ -119,7 +120,7 @@ import Testing
         #expect(entries == server.table.entry(at: 3))
     }
 
-    @Test func `the other member reads the entry from a segment`() throws {
+    @Test func `a member serves a repair from its segments, and another is asked if that read fails`() throws {
         let entry = try #require(server.table.entry(at: 3))
         for number in 1...3 {
             let other = try #require(fleet.server("c", on: number))
@@ -140,7 +141,7 @@ import Testing
         #expect(entries == entry)
     }
 
-    @Test(arguments: [0, 8, 30, 60]) func `a wrong or damaged entry is not accepted`(place: Int) throws {
+    @Test(arguments: [0, 8, 30, 60]) func `a repair rejects a wrong or corrupted entry`(place: Int) throws {
         let right = try #require(server.table.entry(at: 3))
         for number in 1...3 {
             let other = try #require(fleet.server("c", on: number))
@@ -157,12 +158,12 @@ import Testing
         #expect(node.jobs.isEmpty, "nothing is written")
         let second = try #require(others.first { !$0.jobs.isEmpty })
         #expect(second !== lender, "the other member is asked")
-        // An intact entry of another index is wrong too.
+        // An intact entry with a different index must also be rejected.
         try end(on: second, with: .success(.lookedUp([server.table.entry(at: 5)])))
         #expect(node.jobs.isEmpty)
     }
 
-    @Test func `if no member has the entry and no snapshot helps, the server has itself replaced`() throws {
+    @Test func `a member requests its replacement if neither other members nor a snapshot can repair it`() throws {
         server.suspendSnapshots()
         for number in 1...3 {
             let other = try #require(fleet.server("c", on: number))
@@ -189,7 +190,7 @@ import Testing
             })
     }
 
-    @Test func `if no reply comes, another member is asked`() throws {
+    @Test func `a repair waits while the other members are unreachable, and resumes when they return`() throws {
         for other in others { fleet.cut(node, other) }
         try damage()
         try end(on: node, with: .success(.examined([3])))

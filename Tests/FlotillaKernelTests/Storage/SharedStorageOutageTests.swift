@@ -7,10 +7,10 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// Two of three nodes share a storage system. After both have restarted, it refuses reads for a little more than a
-/// minute.
+/// Tests a three-node cluster in which two nodes share a storage system. After both nodes have restarted, the storage
+/// system fails reads for a little more than a minute.
 @Suite struct SharedStorageOutageTests {
-    @Test func `a cluster continues when the disks of two members work again`() async throws {
+    @Test func `a cluster recovers when the disks of two members become readable again`() async throws {
         var configuration = KernelConfiguration()
         configuration.logTail = 0
         let fleet = try KernelFleet(3, configuration: configuration)

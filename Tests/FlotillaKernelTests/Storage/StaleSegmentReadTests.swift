@@ -9,10 +9,10 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// A leader reads entries from a segment for a follower, and the disk is slow. Meanwhile another leader overwrites
-/// these entries. Then the first one leads again, and the read ends.
+/// Tests a leader's slow segment read for a follower. During the read, another leader overwrites the entries. The first
+/// member then becomes leader again before the read finishes.
 @Suite struct StaleSegmentReadTests {
-    @Test func `entries that were overwritten during the read are not sent`() async throws {
+    @Test func `entries that were overwritten during a segment read are not sent to a follower`() async throws {
         let fleet = try KernelFleet(5)
         try fleet.start("c", machine: "kv", on: [1, 2, 3, 4, 5])
         let files = try await FleetFiles(fleet)
@@ -21,7 +21,7 @@ import Testing
         let (b, d) = (others[3], others[2])
         #expect(await files.put("k", "committed"))
         await files.run(milliseconds: 1_500)
-        // The leader is alone. It flushes entries that are never committed.
+        // Kill all followers, and make the leader flush entries that will never be committed.
         for other in others { fleet.kill(fleet[other]) }
         let server = try #require(fleet.server("c", on: first))
         let client = fleet.client(of: fleet[first])
@@ -35,13 +35,14 @@ import Testing
         await files.run(milliseconds: 50)
         fleet.kill(fleet[first])
 
-        // It leads again, with two others, and reads those entries for them. Only reads for followers are held back:
-        // those of 1 MiB.
+        // Restart the leader with two followers, so that it reads those entries for them. Hold only the reads for
+        // followers, which are recognized by their 1 MiB limit.
         files.holds = { if case .read(_, let maxBytes) = $0.work { maxBytes == 1 << 20 } else { false } }
         for number in [first, others[0], others[1]] { try await files.restart(number) }
         #expect(await files.run { fleet.leader(of: "c") == first && files.heldReads > 0 })
 
-        // The leader's connections are cut. The others go on without those entries, and overwrite them later.
+        // Partition the leader. The other members elect a new leader without those entries, which overwrites them after
+        // the partition heals.
         for other in others { fleet.cut(fleet[first], fleet[other]) }
         try await files.restart(d)
         #expect(
@@ -60,7 +61,7 @@ import Testing
         fleet[leader].kernel.transferLeadership(of: fleet.server("c", on: leader)!, to: again.uid)
         await files.run(milliseconds: 1_000)
 
-        // The last member returns, which lacks all these entries, and the read ends.
+        // Restart the last member, which lacks all these entries, and then let the stale read finish.
         try await files.restart(b)
         await files.run(milliseconds: 1_000)
         await files.letGo()

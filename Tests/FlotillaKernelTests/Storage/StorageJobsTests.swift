@@ -8,7 +8,7 @@ import Testing
 @testable import FlotillaLog
 @testable import FlotillaStorage
 
-/// What the kernel does when storage jobs end or fail.
+/// Tests how the kernel handles the results and failures of storage jobs.
 @Suite struct StorageJobsTests {
     private func started() throws -> (KernelFleet, HostedServer, TestClient) {
         let fleet = try KernelFleet(1)
@@ -27,7 +27,7 @@ import Testing
 
     private let readError = StorageError(FileSystemError(operation: "read", path: "/servers/a", errno: 5))
 
-    @Test func `reading a snapshot is retried if the disk refuses it`() throws {
+    @Test func `reading a snapshot is retried after a file system error, but corruption halts the member`() throws {
         let (fleet, server, client) = try started()
         server.restore.markMachineMissing(afterInstallation: false)
         fleet[1].kernel.restoreMachine(of: server, from: Samples.snapshot(of: server.uid, 1), nil)
@@ -46,7 +46,7 @@ import Testing
         #expect(client.rejection(client.query(server.uid, .local))?.code == .halted)
     }
 
-    @Test func `reading entries is retried if the disk refuses it, but not if they are damaged`() throws {
+    @Test func `reading entries is retried after a file system error, but not if the segment is missing`() throws {
         let (fleet, server, _) = try started()
         server.log.simulateFlush(of: Samples.segment(of: server.uid, 1...9))
         server.table.reset(after: 9)
@@ -61,7 +61,7 @@ import Testing
         fleet[1].kernel.readForReplay(of: server, through: 9)
         fleet.settle()
         #expect(fleet[1].jobs.count == 1)
-        // Another segment has the entry by now.
+        // Simulate a compaction that has moved the entry to another segment during the read.
         server.log.simulateCompaction(into: Samples.segment(of: server.uid, 1...9, number: 2))
         try end(fleet, with: .failure(StorageError(.gone, "segment 1 is gone")))
         #expect(server.failure == nil)
@@ -71,8 +71,9 @@ import Testing
         #expect(server.failure?.message.contains("segment 2 is gone") == true)
     }
 
-    /// If the server started from an older state, the log would lose entries that the new snapshot covers.
-    @Test func `a stopped server starts only when its snapshot is written`() throws {
+    /// If the member restarted from an older state, it could need log entries that are discarded when the new snapshot
+    /// completes.
+    @Test func `a stopped member can start again only after its running snapshot is written`() throws {
         let (fleet, server, client) = try started()
         _ = client.add(5, to: server.uid)
         client.ask(.takeSnapshot(server.uid, timeoutMilliseconds: 1_000))
@@ -98,7 +99,7 @@ import Testing
         let (fleet, server, client) = try started()
         _ = client.add(5, 6, to: server.uid)
         let name = server.creation.clusterName
-        // The snapshot covers the first entries. The others are in memory, and committed.
+        // Register a snapshot that covers the first entries. The remaining entries are committed and in memory.
         server.log.raiseFloor(to: Samples.snapshot(of: server.uid, 2))
         server.log.addWritten(Samples.snapshot(of: server.uid, 2))
         #expect(fleet[1].kernel.stopServer(of: name) == nil)
@@ -115,7 +116,7 @@ import Testing
         }
     }
 
-    @Test func `a read that fails after its server was stopped does not end the node`() throws {
+    @Test func `a read that fails after its member was stopped does not make the node exit`() throws {
         let (fleet, server, _) = try started()
         server.segmentReads.beginFetch(in: server.core.logEpoch)
         fleet[1].kernel.start(
@@ -138,7 +139,7 @@ import Testing
         #expect(fleet[1].kernel.stopServer(of: server.creation.clusterName)?.code == .busy)
     }
 
-    @Test func `the outcome of a read is ignored if its server was stopped meanwhile`() throws {
+    @Test func `the result of a segment read is ignored if its member was restarted meanwhile`() throws {
         let (fleet, server, _) = try started()
         server.segmentReads.beginReplay()
         fleet[1].kernel.start(
@@ -152,8 +153,9 @@ import Testing
         #expect(fleet.run(atMost: 1_000) { fleet.leader(of: "c") == 1 })
     }
 
-    /// A query that finds its segment removed then looks its entry up again. Otherwise it would fail.
-    @Test func `the files of segments are removed after the set of segments has changed`() throws {
+    /// With this order, a query that finds its segment file removed can look up the entry's new segment instead of
+    /// failing.
+    @Test func `obsolete segment files are removed only after the in-memory segment set is updated`() throws {
         let (fleet, server, _) = try started()
         server.log.simulateCompaction(into: Samples.segment(of: server.uid, 1...9))
         server.log.simulateCompaction(into: Samples.segment(of: server.uid, 10...19, number: 2))
@@ -199,7 +201,7 @@ import Testing
         #expect(fleet[1].kernel.output.failure != nil, "a disk that can't write ends the node")
     }
 
-    @Test func `a snapshot that is being sent is kept`() throws {
+    @Test func `an old snapshot is retained while it is offered to a follower`() throws {
         let (fleet, server, _) = try started()
         let old = Samples.snapshot(of: server.uid, 5)
         let new = Samples.snapshot(of: server.uid, 9)
@@ -226,7 +228,7 @@ import Testing
             return
         }
         #expect(order.metadata.index == server.applied)
-        // That snapshot does not cover this command.
+        // Apply another command, which the running snapshot does not cover.
         #expect(client.number(client.add(4, to: server.uid)[0]) == 7)
         let second = client.ask(.takeSnapshot(server.uid, timeoutMilliseconds: 5_000))
         try end(fleet, with: .success(.snapshot(Samples.snapshot(of: server.uid, order.metadata.index))))
@@ -256,8 +258,8 @@ import Testing
         #expect(fleet[1].jobs.isEmpty)
     }
 
-    /// Segments with entries of the old log would hide the live entries that have come with the snapshot.
-    @Test func `no entries are flushed between the end of a transfer and the installation`() throws {
+    /// Segments with entries of the old log would take precedence over the live entries that arrived with the snapshot.
+    @Test func `no entries are flushed between receiving a snapshot and installing it`() throws {
         let (fleet, server, client) = try started()
         #expect(client.number(client.add(3, to: server.uid)[0]) == 3)
         let kernel = fleet[1].kernel
@@ -281,9 +283,9 @@ import Testing
         #expect(server.log.segments.lookUp(2)?.number == 7)
     }
 
-    /// The files of two servers may differ for the same snapshot, so their chunks can't be mixed.
+    /// Two members may have different files for the same snapshot, so their chunks must not be mixed.
     @Test(arguments: [true, false])
-    func `a transfer restarts if the sender changes`(isWriting: Bool) throws {
+    func `a snapshot transfer restarts if the sender changes`(isWriting: Bool) throws {
         let (fleet, server, _) = try started()
         let kernel = fleet[1].kernel
         let name = SnapshotName(index: 9, term: 1)
@@ -297,7 +299,8 @@ import Testing
         #expect(server.log.incoming?.phase == phase, "the same sender only repeats itself")
         kernel.logs.receiveOffer(of: name, from: second, for: server)
         #expect(server.log.incoming?.sender == second)
-        // The chunk of the first sender that was being written may even have been its last.
+        // Complete the first sender's write as if it were the last chunk. The transfer must still restart from the
+        // beginning.
         if isWriting { try end(fleet, with: .success(.progress(nil))) }
         #expect(server.log.incoming?.phase == .awaitingChunk(.file(offset: 0)))
         kernel.writeSampleChunk(for: server)
@@ -307,7 +310,7 @@ import Testing
     }
 
     @Test(arguments: [true, false])
-    func `the outcome of a flush is ignored if its server was deleted meanwhile`(fails: Bool) throws {
+    func `the result of a flush is ignored if its member was deleted meanwhile`(fails: Bool) throws {
         let (fleet, server, client) = try started()
         _ = client.add(3, to: server.uid)
         fleet[1].kernel.logs.flush(server, through: server.table.lastIndex)
@@ -318,7 +321,7 @@ import Testing
         }
         try fleet[1].kernel.deleteServer(of: server.creation.clusterName)
         fleet.settle()
-        // The directory is removed after the flush, or during it.
+        // The flush either succeeds, or fails because the member's directory was removed while it ran.
         let gone = StorageError(FileSystemError(operation: "rename", path: "/servers/a", errno: 2))
         let segments = [Samples.segment(of: server.uid, 1...server.table.lastIndex)]
         try end(fleet, with: fails ? .failure(gone) : .success(.flushed(segments)))
@@ -327,7 +330,7 @@ import Testing
         #expect(left.isEmpty && fleet[1].jobs.count == 1)
     }
 
-    @Test func `a received snapshot is installed after the server's own one is written`()
+    @Test func `a received snapshot is installed only after the member's own snapshot is written`()
         throws
     {
         let (fleet, server, client) = try started()
@@ -357,7 +360,7 @@ import Testing
         #expect(fleet[1].jobs.contains { if case .restore = $0.work { true } else { false } })
     }
 
-    @Test func `a chunk that does not come is requested again, and a transfer without chunks is given up`() throws {
+    @Test func `a missing snapshot chunk is requested again, and a stalled transfer is abandoned`() throws {
         let fleet = try KernelFleet(2)
         try fleet.start("c", machine: "counter", on: [1, 2])
         let leader = try #require(fleet.leader(of: "c"))
@@ -366,7 +369,7 @@ import Testing
         sender.log.addWritten(Samples.snapshot(of: sender.uid, 9))
         fleet[3 - leader].kernel.logs.receiveOffer(of: SnapshotName(index: 9, term: 1), from: sender.uid, for: receiver)
         fleet.settle()
-        // The sender's read never ends, and no second read of the same chunk is started.
+        // The sender's read never completes, and repeated requests must not start a second read of the same chunk.
         func asked() -> Int { fleet[3 - leader].sentToPeers.count { $0 == .snapshotRequest } }
         func reads() -> Int { fleet[leader].jobs.count { if case .readChunk = $0.work { true } else { false } } }
         #expect(asked() == 1 && reads() == 1)
@@ -382,7 +385,7 @@ import Testing
         #expect(receiver.log.incoming?.awaitedChunk == .file(offset: 0))
     }
 
-    @Test func `the tail that is kept for followers is limited in bytes`() throws {
+    @Test func `the segments retained for lagging followers are limited by logTailBytes`() throws {
         var configuration = KernelConfiguration()
         configuration.logTailBytes = 500
         let fleet = try KernelFleet(1, configuration: configuration)

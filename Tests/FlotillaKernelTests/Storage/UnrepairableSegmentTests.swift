@@ -6,11 +6,11 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// A follower's segment is damaged, and no other member has the entry any more. The entry is read again and again.
+/// Tests a follower's corrupted segment whose entry no other member still has, while the entry is read repeatedly.
 @Suite struct UnrepairableSegmentTests {
-    /// Segments 1 and 2 are damaged, or only the first.
+    /// Either only segment 1 is corrupted, or segments 1 and 2 are.
     @Test(arguments: [1, 2] as [UInt64])
-    func `the server is given up in the end, however often the entry is read`(segments: UInt64) throws {
+    func `a member with an unrepairable segment is replaced despite repeated reads`(segments: UInt64) throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         let leader = try #require(fleet.leader(of: "c"))

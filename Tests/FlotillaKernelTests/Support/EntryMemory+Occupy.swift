@@ -4,13 +4,13 @@ import NIOCore
 @testable import FlotillaKernel
 
 extension EntryMemory {
-    /// Counts memory for waiting commands that belong to no server.
+    /// Adds `bytes` to the memory usage, as if commands that belong to no member were waiting.
     mutating func occupy(_ bytes: Int) {
         var queue = WaitingCommands()
         update(&queue) { $0.append(.sample(bytes: bytes)) }
     }
 
-    /// Reverses `occupy`.
+    /// Subtracts `bytes` that an earlier call to `occupy` added to the memory usage.
     mutating func vacate(_ bytes: Int) {
         var queue = WaitingCommands()
         queue.append(.sample(bytes: bytes))

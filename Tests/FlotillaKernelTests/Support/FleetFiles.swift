@@ -9,11 +9,13 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// Real files for the servers of a `KernelFleet`. Each node has a directory and a real `StorageWorker`, which runs the
-/// kernel's jobs one after the other, as the thread `flotilla-io` does. Urgent reads run at once, as on their own
-/// thread. The write-ahead logs stay in memory, as in the fleet.
+/// Gives the members of a `KernelFleet` real segment and snapshot files.
+///
+/// Each node has a directory and a real `StorageWorker`, which runs the kernel's jobs sequentially, like the
+/// `flotilla-io` thread. Urgent reads run immediately, as if on their own thread. The write-ahead logs stay in memory.
 final class FleetFiles {
-    /// A disk that refuses to read some files, as one with bad sectors does.
+    /// A file system that can fail the reads of selected files, like a disk with bad sectors, and can simulate a full
+    /// disk.
     final class Disk: FileSystem {
         private let real: PosixFileSystem
         private let handler: FileCompletionHandler
@@ -27,7 +29,7 @@ final class FleetFiles {
 
         func refuse(_ which: @escaping @Sendable (String) -> Int32?) { refused.withLock { $0 = which } }
 
-        /// Whether the disk is full.
+        /// Whether writes and renames fail as if the disk were full.
         let isFull = Mutex(false)
 
         func submit(_ operation: FileOperation, token: UInt64) {
@@ -57,9 +59,10 @@ final class FleetFiles {
     let fleet: KernelFleet
     private let root = NSTemporaryDirectory() + "fleet-files-\(UUID().uuidString)"
     private var places: [NodeName: Place] = [:]
-    /// How many milliseconds a job takes.
+    /// Returns the simulated duration of a job in milliseconds.
     var duration: (StorageJob) -> Int = { _ in 0 }
-    /// Which urgent reads do not end before `letGo`, as those of a bad sector that the disk tries again and again.
+    /// Selects the urgent reads that hang until `letGo` is called, like reads of a bad sector that the disk keeps
+    /// retrying.
     var holds: (StorageJob) -> Bool = { _ in false }
     private var held: [(node: NodeName, job: StorageJob)] = []
 
@@ -84,13 +87,13 @@ final class FleetFiles {
 
     func disk(_ number: Int) -> Disk { places[fleet[number].name]!.disk }
 
-    /// The names of a server's files.
+    /// Returns the sorted names of the files of the member `uid` on the node `number`.
     func names(of uid: ServerUID, on number: Int) -> [String] {
         let directory = SegmentFormat.directory(of: uid, in: "\(places[fleet[number].name]!.path)/servers")
         return ((try? FileManager.default.contentsOfDirectory(atPath: directory)) ?? []).sorted()
     }
 
-    /// Changes a file without the node's knowledge.
+    /// Modifies a member's file on disk without notifying the node.
     func change(_ name: String, of uid: ServerUID, on number: Int, _ body: (inout Data) -> Void) {
         let path = SegmentFormat.directory(of: uid, in: "\(places[fleet[number].name]!.path)/servers") + "/" + name
         guard var bytes = FileManager.default.contents(atPath: path) else { return }
@@ -98,13 +101,13 @@ final class FleetFiles {
         _ = FileManager.default.createFile(atPath: path, contents: bytes)
     }
 
-    /// Removes a file without the node's knowledge.
+    /// Deletes a member's file on disk without notifying the node.
     func discard(_ name: String, of uid: ServerUID, on number: Int) {
         let directory = SegmentFormat.directory(of: uid, in: "\(places[fleet[number].name]!.path)/servers")
         try? FileManager.default.removeItem(atPath: "\(directory)/\(name)")
     }
 
-    /// Lets time pass.
+    /// Advances the simulated time, and runs the storage jobs that finish during that time.
     func run(milliseconds: Int) async {
         await work()
         for _ in 0..<(milliseconds / 5) {
@@ -152,10 +155,10 @@ final class FleetFiles {
         }
     }
 
-    /// How many reads are held.
+    /// The number of reads that are hanging because `holds` selected them.
     var heldReads: Int { held.count }
 
-    /// Ends the reads that are held.
+    /// Completes the reads that are hanging because of `holds`, and stops holding further reads.
     func letGo() async {
         let jobs = held
         held = []
@@ -167,13 +170,13 @@ final class FleetFiles {
         fleet.settle()
     }
 
-    /// The files of all servers, as a start finds them.
+    /// Loads the files of all members on the node `number`, as recovery does at startup.
     func loadAll(_ number: Int) async throws -> ServersDirectory.Contents {
         guard let place = places[fleet[number].name] else { return ServersDirectory.Contents() }
         return try await ServersDirectory(of: place.path, files: place.files).load()
     }
 
-    /// Starts a killed node again from its files and the durable part of its log.
+    /// Restarts a killed node from its files and the durable part of its write-ahead log.
     func restart(_ number: Int) async throws {
         let node = fleet[number]
         let path = places[node.name]!.path
@@ -220,7 +223,7 @@ final class FleetFiles {
 // MARK: - Key-value clusters
 
 extension FleetFiles {
-    /// Puts a value through the leader.
+    /// Puts a value through the cluster's leader, and returns whether the command succeeded within two seconds.
     @discardableResult
     func put(_ key: String, _ value: String, of cluster: String = "c") async -> Bool {
         guard let leader = fleet.leader(of: cluster), let server = fleet.server(cluster, on: leader) else {
@@ -233,7 +236,7 @@ extension FleetFiles {
         return await run(atMost: 2_000) { client.results[number] != nil }
     }
 
-    /// The value of a key by a node's member.
+    /// Reads `key` from the member on the node `number`, and returns the value or a description of the failure.
     func get(
         _ key: String, on number: Int, _ consistency: QueryConsistency = .local, of cluster: String = "c"
     ) async -> String {
@@ -241,10 +244,11 @@ extension FleetFiles {
         return await answer(to: client)
     }
 
-    /// The correlation of the query.
+    /// The correlation ID of the queries that `ask(for:on:_:of:)` sends.
     private static let question: UInt64 = 1 << 40
 
-    /// Asks a node's member for a key through a new client.
+    /// Sends a query for `key` to the member on the node `number`, and returns the new client that waits for the
+    /// result.
     func ask(
         for key: String, on number: Int, _ consistency: QueryConsistency = .local, of cluster: String = "c"
     ) -> TestClient? {
@@ -264,7 +268,7 @@ extension FleetFiles {
         return client
     }
 
-    /// The answer to a client that has asked for a key.
+    /// Waits for the result of the client's query, and returns the value or a description of the failure.
     func answer(to client: TestClient) async -> String {
         _ = await run(atMost: 2_000) {
             client.results[Self.question] != nil || client.rejections[Self.question] != nil
@@ -277,7 +281,7 @@ extension FleetFiles {
         return "\(answer)"
     }
 
-    /// Has a node's member take a snapshot.
+    /// Makes the member on the node `number` take a snapshot, and waits for the response.
     func snapshot(on number: Int, of cluster: String = "c") async {
         guard let server = fleet.server(cluster, on: number) else { return }
         let client = fleet.client(of: fleet[number])
@@ -286,10 +290,10 @@ extension FleetFiles {
     }
 }
 
-// MARK: - Damage
+// MARK: - Corruption
 
 extension FleetFiles {
-    /// Flips a bit of the first entry with a text, in each of a server's segments.
+    /// Corrupts each of a member's segments that contains `text` by flipping one bit in the first occurrence.
     func flipBit(ofEntry text: String, of uid: ServerUID, on number: Int) {
         for name in names(of: uid, on: number) where name.hasSuffix(".seg") {
             change(name, of: uid, on: number) { bytes in
@@ -299,14 +303,16 @@ extension FleetFiles {
         }
     }
 
-    /// Removes entries from a node's log, as if the log files with them had been released.
+    /// Removes a member's entries through `last` from a node's write-ahead log, as if their log files had been
+    /// released.
     func forgetEntries(through last: LogIndex, of uid: ServerUID, on number: Int) {
         fleet[number].log.removeAll { record in
             if case .entries(let entries) = record { entries.uid == uid && entries.last <= last } else { false }
         }
     }
 
-    /// The files of the first server, as a start finds them.
+    /// Loads the files of one member on the node `number`, as recovery does at startup. Intended for nodes with a
+    /// single member.
     func load(_ number: Int) async throws -> ServerFiles {
         try #require(await loadAll(number).servers.values.first)
     }

@@ -6,18 +6,18 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A frame of the golden vectors.
+/// One encoded frame from the reference test vectors in `Tests/Vectors/wire`.
 struct FrameVector: Sendable, CustomTestStringConvertible {
     let name: String
     let bytes: [UInt8]
     var testDescription: String { name }
 
-    /// All golden vectors, in the order of their names.
+    /// All reference test vectors, sorted by name.
     static let all: [FrameVector] = {
         let tests = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
             .deletingLastPathComponent()
         let folder = tests.appendingPathComponent("Vectors/wire")
-        // If the folder can't be read, a test that needs vectors fails.
+        // If the folder cannot be read, the list is empty, which makes the tests that need vectors fail.
         let names = (try? FileManager.default.contentsOfDirectory(atPath: folder.path)) ?? []
         return names.sorted().compactMap { name in
             let text = try? String(contentsOf: folder.appendingPathComponent(name), encoding: .utf8)
@@ -28,10 +28,10 @@ struct FrameVector: Sendable, CustomTestStringConvertible {
     }()
 }
 
-/// A node that tests send frames to, as a client and as another node.
+/// A fixture that sends raw frames to node 1, posing either as a client or as another node.
 ///
-/// Cluster `kv` has a member on this node, one on node 2, which runs, and one on node 3, which is killed: the tests
-/// send its frames. Cluster `other` is on this node alone.
+/// The cluster `kv` has members on nodes 1, 2 and 3. Node 3 is killed, so that the tests can send frames in its name.
+/// The cluster `other` has a single member on node 1.
 final class FrameRig {
     enum Sender: CaseIterable {
         case client
@@ -40,7 +40,7 @@ final class FrameRig {
 
     let fleet: KernelFleet
     private let cluster: ClusterID
-    /// The members of `kv`, by their nodes.
+    /// The UIDs of the members of `kv`, in node order.
     private let servers: [ServerUID]
     private let other: ServerUID
     private var links: [Sender: LinkID] = [:]
@@ -59,10 +59,10 @@ final class FrameRig {
 
     var kernel: Kernel { fleet[1].kernel }
 
-    /// Whether the node's member of `kv` has failed or is gone.
+    /// Whether node 1's member of `kv` has halted or no longer runs.
     var isSpent: Bool { fleet.server("kv", on: 1).map { $0.failure != nil } ?? true }
 
-    /// Whether the node still serves the cluster that no frame was for.
+    /// Returns whether node 1 still applies commands for the cluster `other`, to which no test frame is addressed.
     func servesOther() -> Bool {
         let client = fleet.client(of: fleet[1])
         let number = client.add(1, to: other)[0]
@@ -71,7 +71,7 @@ final class FrameRig {
 
     // MARK: Frames
 
-    /// The hello of node 3.
+    /// Returns the encoded handshake frame of node 3.
     func hello() -> [UInt8] {
         let node = fleet[3]
         let identity = Hello.Node(id: node.id, name: node.name, incarnation: node.incarnation, address: node.address)
@@ -80,7 +80,8 @@ final class FrameRig {
         return Array(buffer.readableBytesView)
     }
 
-    /// A vector with the identities of this fleet. A message to another server becomes one to this node's member.
+    /// Returns the vector's frame with its sample IDs replaced by the IDs of this fleet. A Raft message is always
+    /// addressed to the member on node 1.
     func frame(of vector: FrameVector) -> [UInt8] {
         func identity(_ identifier: some UniqueIdentifier) -> [UInt8] {
             var buffer = ByteBuffer()
@@ -103,16 +104,17 @@ final class FrameRig {
         return bytes
     }
 
-    /// Has the node receive bytes. If it closes the connection, the next bytes get a new one.
+    /// Delivers `bytes` to node 1. If the node rejects the bytes, the connection is closed, and the next call opens a
+    /// new connection.
     func send(_ bytes: [UInt8], by sender: Sender) throws {
         let link = try open(sender)
         var buffer = ByteBuffer(bytes: bytes)
-        // An error is fine. Only a crash is not.
+        // Ignore errors, because the node may reject the bytes as long as it does not crash.
         let isRead = (try? kernel.receive(&buffer, on: link)) != nil && buffer.readableBytes == 0
         if !isRead { close(sender) }
     }
 
-    /// Sends a message to the node's member of `kv`, as the member on node 3.
+    /// Sends a Raft message to node 1's member of `kv`, posing as the member on node 3.
     func send(_ message: ConsensusMessage, _ entries: [UInt8] = []) throws {
         let address = ConsensusAddress(cluster: cluster, sender: servers[2], target: servers[0])
         var buffer = ByteBuffer()
@@ -143,7 +145,7 @@ final class FrameRig {
 }
 
 extension [UInt8] {
-    /// Replaces some bytes wherever they occur by as many others.
+    /// Replaces every occurrence of `old` with `new`, which must have the same length.
     fileprivate mutating func replace(_ old: [UInt8], with new: [UInt8]) {
         var place = 0
         while place + old.count <= count {
@@ -157,7 +159,7 @@ extension [UInt8] {
         }
     }
 
-    /// The bytes with a little-endian number in them.
+    /// Returns a copy of the bytes with `number` written at offset `place` in little-endian order.
     func with(_ number: some FixedWidthInteger, at place: Int) -> [UInt8] {
         var changed = self
         Swift.withUnsafeBytes(of: number.littleEndian) { changed.replaceSubrange(place..<place + $0.count, with: $0) }

@@ -5,7 +5,7 @@ import NIOCore
 @testable import FlotillaKernel
 
 extension HostedServer {
-    /// Corrupts the state of the machine, as faulty memory would: it applies a command that is not in the log.
+    /// Corrupts the state machine's state, as faulty memory would, by applying a command that is not in the Raft log.
     func spoil(with command: some WireCodable, at index: LogIndex? = nil) throws {
         var body = ByteBuffer()
         CommandPrefix().encode(into: &body)

@@ -3,7 +3,8 @@ import FlotillaConsensus
 @testable import FlotillaKernel
 
 extension HostedServer {
-    /// Makes the server behave as if its state machine had no snapshots, for longer than any test runs.
+    /// Disables the member's automatic snapshots for the rest of the test, as if its state machine did not support
+    /// snapshots.
     func suspendSnapshots() {
         snapshotRetry.recordFailure(.unsupported, at: Instant(nanoseconds: 1 << 62))
     }

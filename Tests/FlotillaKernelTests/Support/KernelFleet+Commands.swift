@@ -5,9 +5,9 @@ import Testing
 @testable import FlotillaKernel
 
 extension KernelFleet {
-    /// Adds to a counter at a node's member.
+    /// Sends a command that adds `amount` to a counter to the member on the node `number`.
     ///
-    /// - Returns: the sum; `nil` where there is no answer within a second.
+    /// - Returns: The counter's new value, or `nil` if no reply arrives within one second.
     func add(_ amount: Int64, at number: Int, of cluster: String = "c") throws -> Int64? {
         let server = try #require(self.server(cluster, on: number))
         let client = self.client(of: self[number])

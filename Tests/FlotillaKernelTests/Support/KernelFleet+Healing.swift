@@ -9,7 +9,8 @@ import Testing
 @testable import FlotillaKernel
 
 extension KernelFleet {
-    /// A fleet that heals, with a second for each minute of the usual waits. It has a node for each letter of `zones`.
+    /// Creates a fleet with automatic healing, in which each minute of the default healing delays takes one second. The
+    /// fleet has one node for each character of `zones`, which names the node's zone.
     static func healing(
         _ zones: String, machines: MachineRegistry = .shipped, _ change: (inout KernelConfiguration) -> Void = { _ in }
     ) throws -> KernelFleet {
@@ -39,7 +40,7 @@ extension KernelFleet {
         try #require(ask(.fleet(.findCluster(try ClusterName(name), size: size)), at: number)?.search)
     }
 
-    /// Starts a managed cluster as `create` does, and waits until the fleet has its catalogue.
+    /// Creates a managed cluster in the same way as the SDK's `create`, and waits until the fleet has a catalogue.
     func create(
         _ name: String = "c", machine: String = "counter", size: Int = 3, on numbers: [Int]? = nil, at number: Int = 1
     ) throws {
@@ -60,36 +61,36 @@ extension KernelFleet {
 
     func hasCatalogue(at number: Int) -> Bool { self[number].kernel.registrar.target != nil }
 
-    /// The members of a cluster as its leader has committed them.
+    /// Returns the committed configuration of the cluster's leader, or `nil` if there is no leader.
     func members(of name: String = "c") -> ClusterConfiguration? {
         leader(of: name).flatMap { server(name, on: $0)?.core.committedConfiguration }
     }
 
-    /// What the leader of the cluster "c" reports.
+    /// Returns the `ServerSummary` of the leader of the cluster `c`.
     func summary() -> ServerSummary? {
         leader(of: "c").flatMap { self[$0].kernel.servers(after: nil).servers.first { $0.name.description == "c" } }
     }
 
-    /// The numbers of the nodes whose disks have a vote.
+    /// Returns the numbers of the nodes whose current data directory hosts a voter of the cluster.
     func voters(of name: String = "c") -> [Int] {
         nodes.indices.filter { place in members(of: name)?.voters.contains { $0.nodeID == nodes[place].id } ?? false }
             .map { $0 + 1 }
     }
 
-    /// Gives a node an empty disk, and waits until it has met the others.
+    /// Restarts a node with an empty data directory, and waits long enough for it to connect to the other nodes.
     func replaceDisk(_ number: Int) throws {
         if self[number].isRunning { kill(self[number]) }
         try wipe(self[number], as: NodeID(high: 8, low: now.nanoseconds))
         run(milliseconds: 1_200)
     }
 
-    /// Why a node is not ready after a while; `nil` if it is.
+    /// Waits for a node to become ready, and returns the reason if it does not, or `nil` if the node is ready.
     func obstacle(of number: Int, within milliseconds: UInt32 = 3_000) -> String? {
         let response = ask(.awaitReadiness(store: nil), at: number, within: milliseconds)
         return response == .done ? nil : response?.failure?.message ?? "no answer"
     }
 
-    /// The automatic steps of users' clusters, as the logs have them.
+    /// Descriptions of the healing steps that the nodes have logged for all clusters except the catalogue.
     var steps: [String] {
         nodes.flatMap(\.healing).compactMap { event in
             if case .stepTaken(let name, _, _) = event, !name.isCatalogue { "\(event)" } else { nil }

@@ -4,7 +4,8 @@ import Testing
 @testable import FlotillaStorage
 
 extension KernelFleet {
-    /// Has the member on each node drop its applied entries from memory, so that it must read them from its files.
+    /// Releases the applied entries of every member of `cluster` from memory, so that the members must read them from
+    /// segments.
     func releaseAppliedEntries(of cluster: String) throws {
         for number in 1...nodes.count {
             let member = try #require(server(cluster, on: number))

@@ -7,7 +7,7 @@ import Testing
 @testable import FlotillaStorage
 
 extension KernelFleet {
-    /// A request that is under way.
+    /// A request that has been sent and whose response may not have arrived yet.
     struct Pending {
         let client: TestClient
         let correlation: UInt64
@@ -15,14 +15,14 @@ extension KernelFleet {
         var response: ClientResponse? { client.response(correlation) }
     }
 
-    /// Sends a request through a new client of a node.
+    /// Connects a new client to the node `number`, and sends `request` without waiting for the response.
     @discardableResult
     func send(_ request: ClientRequest, to number: Int) -> Pending {
         let client = client(of: self[number])
         return Pending(client: client, correlation: client.ask(request))
     }
 
-    /// Waits for the answer to a request.
+    /// Runs the fleet until the response to `pending` arrives, and returns `nil` after a timeout.
     func answer(to pending: Pending) -> ClientResponse? {
         _ = run { pending.response != nil }
         return pending.response
@@ -34,7 +34,8 @@ extension KernelFleet {
 
     // MARK: Names
 
-    /// Asks the first of some nodes to start a counter named `c` on all of them.
+    /// Asks the first node in `numbers` to start a counter cluster named `c` on all of those nodes, without waiting for
+    /// the response.
     func beginStart(id: UInt64, on numbers: [Int], _ mode: ClientRequest.StartCluster.Mode?) throws -> Pending {
         var request = ClientRequest.StartCluster(
             cluster: ClusterID(high: 1, low: id), name: try ClusterName("c"), machine: "counter",
@@ -43,12 +44,13 @@ extension KernelFleet {
         return send(.startCluster(request), to: numbers[0])
     }
 
-    /// The same, and waits for the answer.
+    /// Asks the first node in `numbers` to start a counter cluster named `c` on all of those nodes, and returns the
+    /// response.
     func tryStart(id: UInt64, on numbers: [Int], _ mode: ClientRequest.StartCluster.Mode?) throws -> ClientResponse? {
         answer(to: try beginStart(id: id, on: numbers, mode))
     }
 
-    /// Starts a cluster whose name another one has, while its nodes reach no others.
+    /// Starts a second cluster with an existing name, by partitioning its nodes from all other nodes during the start.
     func startNamesake(_ name: String, on numbers: [Int]) throws {
         let others = nodes.indices.map { $0 + 1 }.filter { !numbers.contains($0) }
         for number in numbers { for other in others { cut(self[number], self[other]) } }
@@ -56,26 +58,27 @@ extension KernelFleet {
         for number in numbers { for other in others { heal(self[number], self[other]) } }
     }
 
-    /// The nodes that have a running server of `c`.
+    /// The numbers of the nodes that have a running member of the cluster `c`.
     var hosts: [Int] { nodes.indices.map { $0 + 1 }.filter { self[$0].isRunning && server("c", on: $0) != nil } }
 
     // MARK: Members
 
-    /// The server that leads `c` and takes commands, and its node.
+    /// Waits until the cluster `c` has a leader that accepts commands, and returns the leader and its node's number.
     func servingLeader() throws -> (server: HostedServer, node: Int) {
         try #require(waitForLeader())
         let number = try #require(leader(of: "c"))
         return (try #require(server("c", on: number)), number)
     }
 
-    /// Has the leader of `c` change its members, and waits until that is committed.
+    /// Asks the leader of the cluster `c` for a membership change, and waits until the change is committed.
     @discardableResult
     func changeMembers(_ change: MemberChange) throws -> ClientResponse? {
         let (server, number) = try servingLeader()
         return ask(.changeMembers(server.uid, change, waits: true, timeoutMilliseconds: 5_000), at: number)
     }
 
-    /// Whether `c` has a leader and exactly these members, which all vote and apply entries.
+    /// Returns whether the cluster `c` has a leader and members on exactly the given nodes, all of which are voters and
+    /// have applied the whole log.
     func isWhole(on numbers: [Int]) -> Bool {
         guard let leader = leader(of: "c").flatMap({ server("c", on: $0) }), leader.core.membershipRefusal == nil,
             leader.core.configuration.members.count == numbers.count
@@ -87,7 +90,8 @@ extension KernelFleet {
         }
     }
 
-    /// Has the member of `c` on a node find its snapshot damaged, as at a start.
+    /// Makes the member of the cluster `c` on the node `number` find that its snapshot is corrupted, as it would at
+    /// startup.
     @discardableResult
     func damageSnapshot(on number: Int) throws -> HostedServer {
         let (node, server) = (self[number], try #require(self.server("c", on: number)))
@@ -102,7 +106,7 @@ extension KernelFleet {
 
     // MARK: Nodes
 
-    /// Kills a node if it runs, and starts it with other settings.
+    /// Kills the node `number` if it is running, and restarts the node with the settings that `change` produces.
     func restart(_ number: Int, changing change: (inout KernelConfiguration) -> Void = { _ in }) throws {
         let common = configuration
         defer { configuration = common }
@@ -111,10 +115,10 @@ extension KernelFleet {
         try restart(self[number])
     }
 
-    /// Starts one more node, on an empty disk. Its name may be that of another.
+    /// Starts an additional node with an empty data directory. The node may have the same name as an existing node.
     ///
-    /// - Parameter peers: the names and ports that its settings have.
-    /// - Returns: its number, which is its port too.
+    /// - Parameter peers: The names and ports in the node's `peers` setting.
+    /// - Returns: The node's number, which is also its port.
     @discardableResult
     func addNode(_ name: String, peers: KeyValuePairs<String, Int> = [:]) throws -> Int {
         let number = nodes.count + 1
@@ -127,19 +131,19 @@ extension KernelFleet {
         return number
     }
 
-    /// Whether a node sees another as up.
+    /// Returns whether the node `number` considers the node `other` to be up.
     func sees(_ number: Int, _ other: Int) -> Bool { self[number].kernel.peersByID[self[other].id]?.isUp == true }
 
-    /// The marks that the running nodes have for an identity.
+    /// Returns the set of statuses that the rosters of the running nodes record for the node `id`.
     func marks(of id: NodeID) -> Set<NodeMark?> { Set(nodes.filter(\.isRunning).map { $0.kernel.roster[id]?.mark }) }
 
-    /// Asks a node to set the mark of another.
+    /// Asks the node `number` to set the status of the node `other` in the roster.
     @discardableResult
     func mark(_ other: Int, _ mark: NodeMark, at number: Int) -> ClientResponse? {
         ask(.fleet(.markNode(self[other].id, mark, count: 0)), at: number)
     }
 
-    /// Asks a node to forget another.
+    /// Asks the node `number` to remove the node `other` from the fleet, as `node forget` does.
     func forget(_ other: Int, at number: Int) -> ClientResponse? {
         ask(.forgetNode(self[other].name, [self[other].id], isTrial: false, timeoutMilliseconds: 5_000), at: number)
     }

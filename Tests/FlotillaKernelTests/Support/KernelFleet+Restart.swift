@@ -5,14 +5,14 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-// Nodes that come back, with their disk or an empty one.
+// Restarts killed nodes, either with their existing data or with an empty data directory.
 extension KernelFleet {
-    /// Starts a killed node again with what was durable on its disk.
+    /// Restarts a killed node from the records that were durable on its disk.
     ///
     /// - Parameters:
-    ///   - damaged: servers with a damaged file.
-    ///   - refused: a server with a file that the disk refuses to read at this start.
-    ///   - closedFiles: the full files of its log.
+    ///   - damaged: The members that recovery reports as having a corrupted file.
+    ///   - refused: A member with a file that cannot be read at this start because of a file system error.
+    ///   - closedFiles: The closed files of the node's write-ahead log.
     func restart(
         _ node: Node, damaged: Set<ServerUID> = [], refusing refused: ServerUID? = nil,
         closedFiles: [WALFileContents] = []
@@ -58,7 +58,8 @@ extension KernelFleet {
         )
     }
 
-    /// Starts a killed node again with an empty disk: another node of the same name and address.
+    /// Restarts a killed node with an empty data directory. The node keeps its name and address, but gets the new ID
+    /// `id`.
     func wipe(_ node: Node, as id: NodeID) throws {
         shelf[node.id] = (node.log, node.roster, node.formatLevel)
         node.id = id
@@ -67,7 +68,7 @@ extension KernelFleet {
         try start(node, RecoveredNode(nodeID: id))
     }
 
-    /// Starts a killed node with the disk that it had before it was wiped.
+    /// Restarts a killed node with the data directory `id`, which the node had before an earlier call to `wipe`.
     func restart(_ node: Node, as id: NodeID) throws {
         shelf[node.id] = (node.log, node.roster, node.formatLevel)
         node.id = id

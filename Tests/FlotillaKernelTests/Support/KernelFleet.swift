@@ -8,10 +8,10 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Kernels in one thread, with connections and disks in memory and a clock that only tests move. Frames arrive at once,
-/// and records are durable at once, unless a test says otherwise.
+/// A fleet of kernels that run in one thread, with in-memory connections and disks, and a clock that only the test
+/// advances. By default, frames are delivered and records become durable immediately.
 final class KernelFleet {
-    /// One node: a kernel, and the disk and the connections around it.
+    /// One simulated node, which consists of a kernel, its disk and its connections.
     final class Node {
         let name: NodeName
         var id: NodeID
@@ -19,7 +19,8 @@ final class KernelFleet {
         var kernel: Kernel
         var isRunning = true
         var incarnation = Incarnation(1)
-        /// Whether records become durable at once, or only by `sync`.
+        /// Whether write-ahead log records become durable immediately. If `false`, records become durable only when the
+        /// test calls `sync`.
         var hasPromptDisk = true
         var unsynced: [WALRecord] = []
         var log: [WALRecord] = []
@@ -27,32 +28,36 @@ final class KernelFleet {
         var wires: [LinkID: Wire] = [:] {
             didSet { orderedWires = wires.sorted { $0.key.rawValue < $1.key.rawValue }.map(\.value) }
         }
-        /// The wires in the order of their links. Sorting them in each turn would take most of the time of a test.
+        /// The values of `wires`, sorted by link ID. The order is cached, because sorting in every turn would take most
+        /// of a test's time.
         fileprivate var orderedWires: [Wire] = []
-        /// Background jobs of its kernel that have not been run.
+        /// The background jobs that the kernel has requested and that have not been run.
         var jobs: [StorageJob] = []
-        /// How many jobs have looked for old data of deleted servers. They are not in `jobs`.
+        /// The number of jobs that the kernel has requested to clean up the retained files of deleted members. These
+        /// jobs are not added to `jobs`.
         var tidyings = 0
-        /// The approved versions in its data directory.
+        /// The approved state machine versions that are saved in the node's data directory.
         var approvals: [Approval]?
-        /// The roster in its data directory, and the level that the directory is marked with.
+        /// The roster that is saved in the node's data directory. `formatLevel` is the directory's format level.
         var roster: Roster?
         var formatLevel = FormatLevel.original
-        /// Whether the jobs that write these end at once. Otherwise they are in `jobs`.
+        /// Whether the jobs that save the roster and the format level complete immediately. If `false`, the jobs are
+        /// added to `jobs`.
         var savesRosterPromptly = true
         var calls: [HandlerCall] = []
-        /// The deletions that its log may forget.
+        /// The deleted members whose deletion records the node's write-ahead log no longer needs to retain.
         var settledDeletions: [ServerUID] = []
-        /// The events of its kernel.
+        /// All events that the node's kernel has reported.
         var events: [KernelEvent] = []
         var healing: [HealingEvent] = []
         var audits: [String] = []
         var warnings: [MachineWarning] = []
-        /// Why its kernel wants the node to end; `nil` if it doesn't.
+        /// The disk error for which the kernel has asked the node to exit, or `nil` if there is none.
         var failure: StorageError?
-        /// How many frames with a `HealingMessage` it has sent. These have no `FrameType`.
+        /// The number of `HealingMessage` frames that the node has sent. These frames are counted separately because
+        /// they have no `FrameType`.
         var healingFramesSent = 0
-        /// The types of all other frames that it has sent to other nodes.
+        /// The types of the frames that the node has sent to other nodes, except for `HealingMessage` frames.
         var sentToPeers: [FrameType] = []
 
         init(name: NodeName, id: NodeID, address: NodeAddress, kernel: Kernel) {
@@ -63,7 +68,7 @@ final class KernelFleet {
         }
     }
 
-    /// Where a connection leads.
+    /// The receiving end of a connection: another node or a test client.
     enum End {
         case node(Node, LinkID)
         case client(TestClient)
@@ -73,9 +78,9 @@ final class KernelFleet {
     final class Wire {
         let to: End
         var bytes = ByteBuffer()
-        /// Bytes that are on their way, and when they arrive.
+        /// The bytes that are in transit, each chunk with its arrival time.
         var late: [(due: Instant, bytes: ByteBuffer)] = []
-        /// Whether the socket takes nothing.
+        /// Whether the connection is stalled, so that the sent bytes stay in the socket's buffer.
         var isStalled = false
         init(to: End) { self.to = to }
     }
@@ -84,38 +89,43 @@ final class KernelFleet {
     var now = Instant(nanoseconds: 1_000_000_000)
     var configuration = KernelConfiguration()
     let machines: MachineRegistry
-    /// The machines of nodes that do not have `machines`.
+    /// The state machine registries of the nodes that do not use the common registry `machines`.
     var machinesOfNodes: [NodeName: MachineRegistry] = [:]
-    /// The peers in the settings of nodes that were added later.
+    /// The `peers` setting of each node that was added with `addNode`.
     var peersOfNodes: [NodeID: [(name: NodeName, address: NodeAddress)]] = [:]
-    /// Nodes that stand for an earlier release: no hello from or to them has `Hello.fleetFeature`.
+    /// The nodes that simulate an earlier release. Handshakes from and to these nodes lack `Hello.fleetFeature`.
     var olderNodes: Set<NodeName> = []
-    /// The features that those hellos have instead.
+    /// The feature bits that handshakes from and to `olderNodes` announce instead of the current features.
     var olderFeatures: UInt64 = 0
-    /// The random numbers of a node's next start and of the one before. They are zero for other nodes.
+    /// For each node, the random numbers that identify its next run and its previous run. Nodes without an entry use
+    /// zeros.
     var starts: [NodeName: (number: UInt64, previous: UInt64)] = [:]
-    /// How far the wall clocks of nodes are ahead. Those of other nodes show the true time.
+    /// The amount by which each node's wall clock is ahead of the true time. Nodes without an entry have accurate
+    /// clocks.
     var clockLeads: [NodeName: Duration] = [:]
-    /// The pages in which nodes note what they apply. They outlive the kernels.
+    /// The memory pages in which the nodes record the entries that they are applying. The pages survive a restart of
+    /// the node.
     var marks: [NodeName: ApplyMarkPage] = [:]
-    /// What nodes show of themselves when they connect with others. Other nodes show nothing.
+    /// The certificate identity that each node presents to other nodes. Nodes without an entry present no certificate.
     var speakers: [NodeName: Speaker] = [:]
-    /// How long bytes take from one node to another; `nil` if they never arrive, without notice.
+    /// Returns the network delay from one node to another, or `nil` to drop the data silently.
     var delay: (_ from: Node, _ to: Node) -> Duration? = { _, _ in .zero }
     /// Addresses that refuse connections.
     var closedAddresses: Set<NodeAddress> = []
-    /// The disks that nodes had before they were wiped.
+    /// The contents of the data directories that `wipe` has replaced, indexed by node ID.
     var shelf: [NodeID: (log: [WALRecord], roster: Roster?, formatLevel: FormatLevel)] = [:]
     /// Pairs of nodes that can't reach each other.
     private var cuts: Set<Set<NodeName>> = []
 
     /// Whether every node is started with the addresses of the others.
     private let knowsAll: Bool
-    /// The zones of the first nodes.
+    /// The zones of the initial nodes, in node order. Nodes beyond the end of the array have no zone.
     private let zones: [String]
 
-    /// - Parameter heals: whether the fleet gets a catalogue, and moves members and leaders by itself. Most tests count servers,
-    ///   records and jobs, and need their leaders to stay.
+    /// Creates a fleet of `count` nodes named `n1`, `n2` and so on.
+    ///
+    /// - Parameter heals: Whether the fleet creates a catalogue and moves members and leaders automatically. Healing is
+    ///   off by default, because most tests count members, records and jobs, and need stable leaders.
     init(
         _ count: Int, machines: MachineRegistry = .shipped, configuration: KernelConfiguration = .init(),
         knowsAll: Bool = true, heals: Bool = false, zones: String = ""
@@ -163,7 +173,7 @@ final class KernelFleet {
     /// The true time in nanoseconds since 1970. It begins in November 2026.
     var trueTime: UInt64 { 1_795_000_000_000_000_000 + now.nanoseconds }
 
-    /// What the wall clock of a node shows, in nanoseconds since 1970.
+    /// Returns the time on a node's wall clock, in nanoseconds since 1970.
     func wallClock(of node: NodeName) -> UInt64 {
         let lead = clockLeads[node] ?? .zero
         return lead < .zero ? trueTime - (.zero - lead).wholeNanoseconds : trueTime + lead.wholeNanoseconds
@@ -179,7 +189,7 @@ final class KernelFleet {
         }
     }
 
-    /// Moves the clock in steps of 5 ms, and lets everything happen that is due.
+    /// Advances the clock in steps of 5 ms, and runs all work that becomes due.
     func run(milliseconds: Int) {
         settle()
         for _ in 0..<(milliseconds / 5) {
@@ -192,9 +202,9 @@ final class KernelFleet {
         }
     }
 
-    /// Runs until a condition holds, or the time is over.
+    /// Runs the fleet until `holds` returns `true` or the time limit is reached.
     ///
-    /// - Returns: whether it holds.
+    /// - Returns: Whether the condition was met.
     func run(atMost milliseconds: Int = 10_000, until holds: () -> Bool) -> Bool {
         for _ in 0..<(milliseconds / 5) {
             if holds() { return true }
@@ -209,7 +219,8 @@ final class KernelFleet {
         let output = node.kernel.output
         node.kernel.output = Kernel.Output()
         if let failure = output.failure { node.failure = failure }
-        // Most turns have no output, and unoptimised code is slow even with empty arrays.
+        // Return early if the turn has no output, which is the usual case, because a debug build is slow even with
+        // empty arrays.
         let reports: Int = output.events.count + output.healing.count + output.warnings.count + output.calls.count
         let writes: Int = output.jobs.count + output.settledDeletions.count + output.records.count
         if reports + writes + output.links.count + output.dials.count == 0 { return more }
@@ -226,9 +237,10 @@ final class KernelFleet {
         return more || wasNoted || !output.records.isEmpty || !output.links.isEmpty || !output.dials.isEmpty
     }
 
-    /// Runs the jobs that every node has now and then, and keeps the others for the test.
+    /// Completes the routine jobs, such as saving the roster, and adds all other jobs to `node.jobs` for the test to
+    /// handle.
     ///
-    /// - Returns: whether the end of a job was reported to the kernel.
+    /// - Returns: Whether a job's completion was reported to the kernel.
     private func acceptJobs(_ jobs: [StorageJob], of node: Node) -> Bool {
         var wasNoted = false
         for job in jobs {
@@ -249,8 +261,8 @@ final class KernelFleet {
         return wasNoted
     }
 
-    /// Checks that each server that needs periodic checks is on the lists for them. With many servers this would take
-    /// too long.
+    /// Verifies that every member that needs periodic checks is on the kernel's lists for those checks. Skipped on
+    /// nodes with more than 16 members, where the verification would be too slow.
     private func checkLists(of node: Node) {
         guard node.kernel.servers.slotCount <= 16 else { return }
         for server in node.kernel.hostedServers {
@@ -328,7 +340,7 @@ final class KernelFleet {
         if wire.bytes.readableBytes > 0, !wire.isStalled {
             var time: Duration? = .zero
             if case .node(let target, _) = wire.to { time = delay(node, target) }
-            // In order, as a connection delivers.
+            // A chunk never arrives before the preceding chunk, because a TCP connection preserves order.
             if let time { wire.late.append((max(now + time, wire.late.last?.due ?? now), wire.bytes)) }
             wire.bytes = ByteBuffer()
         }
@@ -349,7 +361,7 @@ final class KernelFleet {
         return delivered
     }
 
-    /// Clears the features of a hello, which is the first frame of a connection.
+    /// Replaces the feature bits with `olderFeatures` if `bytes` starts with a handshake frame.
     private func removeFeatures(from bytes: inout ByteBuffer) {
         let start = bytes.readerIndex + FrameHeader.byteCount
         guard let type = bytes.getInteger(at: bytes.readerIndex + 4, as: UInt8.self).flatMap(FrameType.init),
@@ -392,8 +404,8 @@ final class KernelFleet {
         for link in node.wires.keys.sorted(by: { $0.rawValue < $1.rawValue }) { close(link, of: node) }
     }
 
-    /// Ends a node as if its computer had lost power: the other nodes do not notice that their connections to it are
-    /// gone.
+    /// Stops a node as if its host had lost power, so that the other nodes are not notified that their connections are
+    /// closed.
     func vanish(_ node: Node) {
         node.isRunning = false
         node.unsynced = []
@@ -405,7 +417,7 @@ final class KernelFleet {
         }
     }
 
-    /// Has the socket of a node's connection take nothing, or everything again.
+    /// Stalls or resumes the data that `node` sends on the connection `id`.
     func setStalled(_ isStalled: Bool, _ id: LinkID?, of node: Node) {
         guard let id, let link = node.kernel.links[id] else { return }
         node.wires[id]?.isStalled = isStalled
@@ -413,7 +425,7 @@ final class KernelFleet {
         settle()
     }
 
-    /// Separates two nodes.
+    /// Creates a network partition between two nodes, and closes their connections.
     func cut(_ left: Node, _ right: Node) {
         cuts.insert([left.name, right.name])
         for (link, wire) in left.wires.sorted(by: { $0.key.rawValue < $1.key.rawValue }) {
@@ -450,12 +462,12 @@ final class KernelFleet {
         return started
     }
 
-    /// The server of a cluster on a node.
+    /// Returns the running member of `cluster` on the node `number`, if any.
     func server(_ cluster: String, on number: Int) -> HostedServer? {
         (try? ClusterName(cluster)).flatMap { self[number].kernel.servers[$0] }
     }
 
-    /// The number of the node that leads a cluster.
+    /// Returns the number of the first running node whose member of `cluster` is leader.
     func leader(of cluster: String) -> Int? {
         nodes.indices.map { $0 + 1 }.first {
             self[$0].isRunning && server(cluster, on: $0)?.core.role == .leader

@@ -5,10 +5,11 @@ import NIOCore
 @testable import FlotillaKernel
 @testable import FlotillaLog
 
-// These functions bring a log into a state through the log's own transitions, without the jobs that would write files.
+// These helpers put a member's log into a given state by calling the log's real state transitions, without running the
+// jobs that would write files.
 
 extension ServerLog {
-    /// Begins and ends a flush that writes a segment.
+    /// Simulates a completed flush that has written `segment`.
     func simulateFlush(of segment: Segment, truncatedFrom index: LogIndex? = nil) {
         work.begin(.flush)
         if let index { truncate(from: index) }
@@ -16,7 +17,7 @@ extension ServerLog {
         work.end(.flush)
     }
 
-    /// Begins and ends a compaction that writes a segment. `flushed` does not change.
+    /// Simulates a completed compaction that has written `segment`. The log's `flushed` index does not change.
     func simulateCompaction(into segment: Segment) {
         work.begin(.compaction)
         addCommitted([segment])
@@ -25,15 +26,15 @@ extension ServerLog {
 }
 
 extension Kernel {
-    /// Begins and ends the write of a server's own snapshot.
+    /// Simulates that `server` has finished writing its own snapshot `file`.
     func simulateSnapshot(_ file: SnapshotFile, of server: HostedServer) {
         server.log.work.beginSnapshot()
         logs.snapshotWritten(file, for: server)
     }
 
-    /// Begins an incoming transfer whose earlier chunks are already written. No message is sent.
+    /// Simulates an incoming snapshot transfer whose earlier chunks are already written. No message is sent.
     ///
-    /// - Parameter next: the position of the next chunk; `nil` if the snapshot is complete.
+    /// - Parameter next: The position of the next chunk, or `nil` if the snapshot is complete.
     func simulateTransfer(
         of name: SnapshotName, from sender: ServerUID, to server: HostedServer, awaiting next: SnapshotPosition?
     ) {
@@ -44,11 +45,12 @@ extension Kernel {
         trackTimeouts(of: server)
     }
 
-    /// Starts the job that writes a chunk of the incoming snapshot. The job must end with `progress` or an error.
+    /// Starts the job that writes a chunk of the incoming snapshot. The test must complete the job with a `progress`
+    /// result or an error.
     func writeSampleChunk(for server: HostedServer) {
         logs.writeChunk(.file(bytes: ByteBuffer(string: "12345"), length: 5), for: server)
     }
 
-    /// Ends the incoming transfer as if the sender no longer had the snapshot.
+    /// Aborts the incoming snapshot transfer as if the sender no longer had the snapshot.
     func abandonTransfer(of server: HostedServer) { logs.writeChunk(.gone, for: server) }
 }

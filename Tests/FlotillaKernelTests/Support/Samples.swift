@@ -2,9 +2,9 @@ import FlotillaWire
 
 @testable import FlotillaStorage
 
-/// Descriptions of files for tests that have no disk.
+/// Creates metadata of segment and snapshot files for tests that do not use a real disk.
 enum Samples {
-    /// A segment with consecutive entries. There is no file.
+    /// Returns the metadata of a segment with the entries in `range`. No file is created.
     static func segment(of uid: ServerUID, _ range: ClosedRange<LogIndex>, number: UInt64 = 1) -> Segment {
         let count = range.upperBound - range.lowerBound + 1
         return Segment(
@@ -14,7 +14,7 @@ enum Samples {
             isReadable: true)
     }
 
-    /// A snapshot. There is no file.
+    /// Returns the metadata of a snapshot at `index`. No file is created.
     static func snapshot(of uid: ServerUID, _ index: LogIndex, term: Term = 1) -> SnapshotFile {
         SnapshotFile(
             directory: SnapshotDirectory(path: "/servers", server: uid, cluster: .none), kind: .snapshot,

@@ -4,7 +4,7 @@ import FlotillaWire
 import NIOCore
 import Synchronization
 
-/// A text as a command, a message or a reply.
+/// A string that test state machines use as a command, a message or a reply.
 struct Text: WireCodable, Equatable, ExpressibleByStringLiteral {
     var text: String
     init(_ text: String) { self.text = text }
@@ -13,9 +13,9 @@ struct Text: WireCodable, Equatable, ExpressibleByStringLiteral {
     init(from reader: inout WireReader) throws(WireError) { text = try reader.string() }
 }
 
-/// A state machine that issues the effects that its commands name, and remembers the events that it gets.
+/// A test state machine that requests the effects that its text commands name, and records the events that it receives.
 struct Scripted: StateMachine {
-    /// Notes calls of the machines of all nodes that are not part of their state.
+    /// Records the callbacks that the state machines on all nodes receive, outside their replicated state.
     final class Recorder: Sendable {
         private let notes = Mutex<[String]>([])
         func note(_ text: String) { notes.withLock { $0.append(text) } }
@@ -25,10 +25,10 @@ struct Scripted: StateMachine {
 
     static let versions: ClosedRange<MachineVersion> = 0...2
     let recorder: Recorder
-    /// The effects that it issues when its server becomes the leader.
+    /// The scripted effects that the state machine requests when its member becomes leader.
     var atLead: [String] = []
     var told: [String] = []
-    /// The commands that get their replies later, by the words that they wait for.
+    /// The log indexes of the commands whose replies are deferred, indexed by the word that triggers each reply.
     var waiting: [String: LogIndex] = [:]
 
     init(_ recorder: Recorder) { self.recorder = recorder }
@@ -99,7 +99,7 @@ struct Scripted: StateMachine {
         }
     }
 
-    /// Issues effects that only the member on a certain node carries out.
+    /// Requests effects that only the member on the node named in `words[1]` executes.
     private static func wantElsewhere(_ words: [String], _ effects: inout Effects) {
         guard let node = try? NodeName(words[1]) else { return }
         if words[0] == "callon" { return effects.call("handler", Text(words[2]), on: node) }
@@ -196,7 +196,8 @@ struct Scripted: StateMachine {
 }
 
 extension MachineRegistry {
-    /// The machines that come with Flotilla, and "scripted", whose notes go to a recorder.
+    /// Returns a registry with the built-in state machines and the state machine `scripted`, which reports its
+    /// callbacks to `recorder`.
     static func scripted(_ recorder: Scripted.Recorder) -> MachineRegistry {
         var registry = MachineRegistry.shipped
         registry.register("scripted") { _ in MachineHost(Scripted(recorder), aux: []) }

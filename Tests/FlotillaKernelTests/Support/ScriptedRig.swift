@@ -6,7 +6,7 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A running cluster of the scripted machine, and a client of its leader.
+/// A fixture with a running cluster of the `Scripted` state machine, and clients of its nodes.
 final class ScriptedRig {
     let recorder = Scripted.Recorder()
     let fleet: KernelFleet
@@ -46,7 +46,7 @@ final class ScriptedRig {
         return client.results[number].flatMap { try? Text(wholePiece: $0.reply).text }
     }
 
-    /// Begins a session over a connection to a node's member.
+    /// Opens a session through the member on the node `number`, and returns the session's ID.
     func session(at number: Int, home: String? = nil) throws -> UInt64 {
         let client = client(number)
         let home = try home.map { try NodeName($0) }
@@ -58,7 +58,7 @@ final class ScriptedRig {
         return opened.id
     }
 
-    /// The events that the machine of a node's member has got.
+    /// Returns the events and `say` commands that the state machine on the node `number` has recorded.
     func told(_ number: Int) throws -> [String] {
         let server = try #require(fleet.server("c", on: number))
         var answer = ByteBuffer()
@@ -67,9 +67,10 @@ final class ScriptedRig {
         return try Text(wholePiece: answer).text.split(separator: "; ").map(String.init)
     }
 
-    /// Whether the machines of all members get exactly these events, within some time.
+    /// Waits until the state machines of all members have recorded exactly `texts`, and returns `false` after a
+    /// timeout.
     func allAreTold(_ texts: [String]) throws -> Bool {
-        // A member that can't answer at the moment counts as one without the events.
+        // If the query of a member fails, treat the member as not having the events yet.
         fleet.run { (1...count).allSatisfy { (try? told($0)) == texts } }
     }
 

@@ -3,6 +3,6 @@ import FlotillaWire
 @testable import FlotillaKernel
 
 extension Speaker {
-    /// The owner of a certificate, such as `client/app`.
+    /// Creates the identity of a caller whose certificate has the given name, such as `client/app`.
     init(_ name: String) throws { self = .certified(try CertifiedName(name)) }
 }

@@ -3,7 +3,7 @@ import FlotillaWire
 import NIOCore
 
 extension TestClient {
-    /// Puts values of some length under the key `k`, in one frame.
+    /// Sends one frame with `count` commands that each put a value of `bytes` bytes under the key `k`.
     @discardableResult
     func put(_ count: Int = 1, ofBytes bytes: Int, to server: ServerUID) -> [UInt64] {
         var put = ByteBuffer()
@@ -11,7 +11,8 @@ extension TestClient {
         return submit(Array(repeating: put, count: count), to: server)
     }
 
-    /// Sends a query once for each correlation, in one frame. It ends no turn.
+    /// Sends one frame that contains `query` once for each correlation ID in `numbers`. The call does not run the
+    /// kernel's turn.
     func ask(
         _ query: some WireCodable, _ numbers: Range<UInt64>, of server: ServerUID,
         _ consistency: QueryConsistency = .local, after entry: AppliedEntry? = nil

@@ -11,12 +11,12 @@ final class TestClient {
     private var correlation: UInt64 = 0
 
     private(set) var hellos = 0
-    /// The length of the longest frame that has come.
+    /// The length of the longest frame that the client has received.
     private(set) var longestFrame = 0
     private(set) var responses: [UInt64: ClientResponse] = [:]
     private(set) var results: [UInt64: (index: LogIndex, reply: ByteBuffer)] = [:]
     private(set) var rejections: [UInt64: FlotillaError] = [:]
-    /// The events that its sessions have got.
+    /// The events that the client has received, indexed by session.
     private(set) var events: [SessionID: [SessionEvents.Event]] = [:]
 
     init(fleet: KernelFleet, node: KernelFleet.Node) {
@@ -78,7 +78,7 @@ final class TestClient {
 
     /// Sends a request.
     ///
-    /// - Returns: the correlation, for `response`.
+    /// - Returns: The request's correlation ID, which the caller passes to `response`.
     @discardableResult
     func ask(_ request: ClientRequest) -> UInt64 {
         correlation += 1
@@ -102,7 +102,7 @@ final class TestClient {
 
     /// Sends commands in one frame.
     ///
-    /// - Returns: their correlations, for `results`, `rejections` and `number`.
+    /// - Returns: The commands' correlation IDs, which are the keys for `results`, `rejections` and `number`.
     @discardableResult
     func submit(
         _ commands: [ByteBuffer], prefix: CommandPrefix = CommandPrefix(), priority: CommandPriority = .normal,
@@ -129,17 +129,17 @@ final class TestClient {
         return numbers
     }
 
-    /// Adds to a counter, once for each amount.
+    /// Sends one command to a counter for each amount, and returns the commands' correlation IDs.
     func add(_ amounts: Int64..., to server: ServerUID) -> [UInt64] { submit(amounts.map(Self.addition), to: server) }
 
-    /// The command that adds to a counter.
+    /// Returns the encoded command that adds `amount` to a counter.
     static func addition(_ amount: Int64) -> ByteBuffer {
         var command = ByteBuffer()
         command.writeLittle(amount)
         return command
     }
 
-    /// Asks a counter.
+    /// Sends a query for a counter's value, and returns the query's correlation ID.
     func query(_ server: ServerUID, _ consistency: QueryConsistency, after entry: AppliedEntry? = nil) -> UInt64 {
         correlation += 1
         let number = correlation
@@ -155,13 +155,13 @@ final class TestClient {
         return number
     }
 
-    /// Why a command or a query was refused.
+    /// Returns the error with which a command or query was rejected, if any.
     func rejection(_ correlation: UInt64) -> FlotillaError? { rejections[correlation] }
 
-    /// The answer to a request.
+    /// Returns the response to a request, or `nil` if no response has arrived.
     func response(_ correlation: UInt64) -> ClientResponse? { responses[correlation] }
 
-    /// The number in a result.
+    /// Returns the result of a command or query decoded as an integer, or `nil` if no result has arrived.
     func number(_ correlation: UInt64) -> Int64? {
         results[correlation].flatMap { $0.reply.getInteger(at: $0.reply.readerIndex, endianness: .little) }
     }

@@ -4,13 +4,13 @@ import NIOCore
 
 @testable import FlotillaKernel
 
-/// The versions of a machine that a release can run.
+/// Simulates one release of an application by defining the state machine versions that the release supports.
 protocol MachineCode: Sendable { static var versions: ClosedRange<MachineVersion> { get } }
 enum FirstCode: MachineCode { static let versions: ClosedRange<MachineVersion> = 0...0 }
 enum SecondCode: MachineCode { static let versions: ClosedRange<MachineVersion> = 0...2 }
 enum ThirdCode: MachineCode { static let versions: ClosedRange<MachineVersion> = 2...3 }
 
-/// A sum that all versions compute in the same way.
+/// A state machine that sums its commands, and behaves identically in all versions.
 struct VersionedSum<Code: MachineCode>: StateMachine {
     static var versions: ClosedRange<MachineVersion> { Code.versions }
     var sum: Int64 = 0
@@ -23,7 +23,7 @@ struct VersionedSum<Code: MachineCode>: StateMachine {
 }
 
 extension MachineRegistry {
-    /// The machine "versioned" as a release has it.
+    /// Returns a registry with the state machine `versioned`, which supports the versions that `code` defines.
     static func versioned<Code: MachineCode>(_ code: Code.Type) -> MachineRegistry {
         var registry = MachineRegistry()
         registry.register(VersionedSum<Code>.self, as: "versioned")

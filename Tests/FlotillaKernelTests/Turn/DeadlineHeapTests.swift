@@ -6,7 +6,7 @@ import Testing
 @testable import FlotillaKernel
 
 @Suite struct DeadlineHeapTests {
-    @Test func `due deadlines come out earliest first`() {
+    @Test func `expired deadlines are removed in order of their times`() {
         var heap = DeadlineHeap()
         for (slot, time) in [(1, 30), (2, 10), (3, 20)] as [(Int, UInt64)] {
             heap.insert(Instant(nanoseconds: time), slot: slot)

@@ -6,7 +6,8 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// A notice that entries are durable makes a server dirty only if something may have waited for it.
+/// Tests that a notice of durable entries schedules a member for processing only if work may be waiting for those
+/// entries.
 @Suite struct DurableNoticeTests {
     private let fleet: KernelFleet
     private let leader: KernelFleet.Node
@@ -26,7 +27,7 @@ import Testing
 
     private var hasSnapshotJob: Bool { leader.jobs.contains { if case .snapshot = $0.work { true } else { false } } }
 
-    @Test func `a snapshot waits until its entries are on the leader's own disk, and no longer`() {
+    @Test func `a snapshot starts as soon as its entries are durable on the leader's own disk`() {
         leader.hasPromptDisk = false
         let number = client.add(1, to: server.uid)[0]
         fleet.settle()
@@ -40,7 +41,7 @@ import Testing
         #expect(hasSnapshotJob)
     }
 
-    @Test func `a member whose machine has failed is deleted once the end of its cluster is on its slow disk`() throws {
+    @Test func `a halted member is deleted when its cluster's deletion entry is durable on its disk`() throws {
         let slow = try #require(fleet.nodes.first { $0 !== leader })
         let member = try #require(slow.kernel.hostedServers.first)
         slow.kernel.halt(member, .init(index: member.applied.next, message: "it has failed"))
@@ -53,7 +54,7 @@ import Testing
         #expect(member.isDeleted)
     }
 
-    @Test func `a notice of entries that are committed and durable already does not make the server dirty`() {
+    @Test func `a repeated acknowledgement of committed entries does not schedule work for the leader`() {
         leader.hasPromptDisk = false
         _ = client.add(1, to: server.uid)
         fleet.settle()

@@ -5,7 +5,8 @@ import Testing
 @Suite struct FairQueueTests {
     private var queue = FairQueue(headStart: 10)
 
-    /// Serves flows that always have more.
+    /// Serves the queue `count` times, requeueing each flow after it is served, and returns the flows in the order
+    /// served.
     private mutating func serve(_ count: Int, cost: (Int) -> Int = { _ in 10 }) -> [Int] {
         (0..<count).compactMap { _ in
             guard let flow = queue.next() else { return nil }
@@ -15,19 +16,19 @@ import Testing
         }
     }
 
-    @Test mutating func `flows get equal amounts, not equal numbers of turns`() {
+    @Test mutating func `flows receive equal total usage, rather than being served equally often`() {
         for flow in [0, 1] { queue.wake(flow) }
         #expect(serve(110) { $0 == 0 ? 100 : 10 }.count { $0 == 0 } == 10)
     }
 
-    @Test mutating func `an idle flow goes first, but has saved nothing up`() {
+    @Test mutating func `a flow that was idle is served first, but has only a limited credit`() {
         for flow in 0..<3 { queue.wake(flow) }
         _ = serve(300)
         queue.wake(7)
         #expect(serve(6) == [7, 7, 0, 1, 2, 7])
     }
 
-    @Test mutating func `debt survives idleness`() {
+    @Test mutating func `a flow that used more than its share keeps that debt while it is idle`() {
         queue.charge(100, to: 1)
         for flow in [0, 1] { queue.wake(flow) }
         #expect(serve(12).firstIndex(of: 1) == 11)

@@ -5,9 +5,9 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// What a node does for idle servers. It must be next to nothing, since there may be thousands of them.
+/// Tests that the periodic checks do almost no work for idle members, of which a node may have thousands.
 @Suite struct HousekeepingTests {
-    @Test func `idle servers are not checked, and nothing is written for them`() throws {
+    @Test func `idle members are not on the lists for periodic checks, and cause no disk writes`() throws {
         let fleet = try KernelFleet(3)
         for number in 0..<40 { try fleet.start("c\(number)", on: [1, 2, 3]) }
         fleet.run(milliseconds: 3_000)
@@ -21,7 +21,7 @@ import Testing
         #expect(fleet.nodes.map(\.log.count) == written)
     }
 
-    @Test func `no deadline is left for elections that are not needed any more`() throws {
+    @Test func `obsolete election timeouts are removed from the deadline heap`() throws {
         let fleet = try KernelFleet(3)
         for number in 0..<40 { try fleet.start("c\(number)", on: [1, 2, 3]) }
         fleet.run(milliseconds: 1_000)
@@ -30,7 +30,7 @@ import Testing
         #expect(fleet.run { (0..<40).allSatisfy { fleet.leader(of: "c\($0)") != nil } })
     }
 
-    @Test func `followers are passed over until something happens to them`() throws {
+    @Test func `the periodic sweep skips an idle follower until it becomes leader`() throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         fleet.run(milliseconds: 3_000)
@@ -48,7 +48,7 @@ import Testing
         #expect(!idleNodes().contains(next), "the state machine of a leader gets ticks")
     }
 
-    @Test func `a server is checked as long as a request waits there`() throws {
+    @Test func `a member is checked for timeouts only while a request waits for it`() throws {
         let fleet = try KernelFleet(3)
         for number in 0..<5 { try fleet.start("c\(number)", on: [1, 2, 3]) }
         fleet.run(milliseconds: 2_000)
@@ -70,7 +70,7 @@ import Testing
         #expect(kernel.trackedServers.isEmpty)
     }
 
-    @Test func `a server that is stopped while a request waits there answers it once`() throws {
+    @Test func `stopping a member fails its waiting request and ends its periodic checks`() throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
         let server = try #require(fleet.server("c", on: 2))
@@ -90,7 +90,7 @@ import Testing
 
     // MARK: Once a second
 
-    @Test(arguments: [0, 1, 3, 40, 10_000]) func `each server is visited once a second, a few at a time`(
+    @Test(arguments: [0, 1, 3, 40, 10_000]) func `each member is visited once per second, a few at a time`(
         count: Int
     ) {
         var now = Instant(nanoseconds: 7)
@@ -107,7 +107,7 @@ import Testing
         #expect(most <= count / 40 + 1)
     }
 
-    @Test func `after a long pause no server is visited twice`() {
+    @Test func `after a long pause, the sweep does not visit any member twice`() {
         var sweep = Sweep(now: .zero)
         #expect(sweep.advance(to: Instant(nanoseconds: 500_000_000), of: 10) == 0..<5)
         #expect(sweep.advance(to: Instant(nanoseconds: 9_000_000_000), of: 12) == 5..<12)

@@ -6,7 +6,8 @@ import Testing
 
 @testable import FlotillaKernel
 
-/// Nodes with so many busy servers that the kernel looks ahead at frames, and skips checks for plain servers.
+/// Tests nodes with so many busy members that the kernel prefetches their state, and uses the fast path for members
+/// that only process commands.
 @Suite struct ManyServersTests {
     private let fleet: KernelFleet
     private let names = (0..<40).map { "c\($0)" }
@@ -29,7 +30,7 @@ import Testing
         #expect(fleet.run { sent.allSatisfy { $0.client.results[$0.number] != nil } })
     }
 
-    @Test func `servers that only apply commands are plain, and all members apply all`() throws {
+    @Test func `members that only apply commands stay on the fast path, and apply all entries`() throws {
         for _ in 0..<3 {
             try addToAll()
             fleet.run(milliseconds: 700)
@@ -42,7 +43,7 @@ import Testing
         }
     }
 
-    @Test func `a request that waits at a plain server is answered when its entry is applied`() throws {
+    @Test func `a waiting request takes a member off the fast path until the awaited entry is applied`() throws {
         try addToAll()
         let leader = try #require(fleet.leader(of: "c7"))
         let server = try #require(fleet.server("c7", on: leader % 3 + 1))
@@ -55,7 +56,7 @@ import Testing
         #expect(client.response(waiting) != nil && server.isPlain)
     }
 
-    @Test func `a stopped server is not found by the guess of its slot`() throws {
+    @Test func `a lookup through the slot cache does not return a stopped member`() throws {
         try addToAll()
         let uid = try #require(fleet.server("c7", on: 2)).uid
         #expect(fleet[2].kernel.servers[uid] != nil)
@@ -65,7 +66,7 @@ import Testing
     }
 
     @Test(arguments: [FrameType.commands, .appendEntries, .appendReply, .commitNotice])
-    func `looking ahead reads nothing beyond frames that are too short or claim any length`(type: FrameType) throws {
+    func `prefetching stays in bounds for truncated frames and invalid frame lengths`(type: FrameType) throws {
         try addToAll()
         for length in [0, 11, 12, 13, 27, 28, 59, 60, 61, UInt32.max] {
             for arrived in 0...64 {
@@ -74,7 +75,7 @@ import Testing
                 frame.writeLittle(type.rawValue)
                 frame.writeRepeatingByte(0xff, count: 64)
                 frame.moveWriterIndex(to: arrived)
-                // The assertions of this build trap at a read out of bounds.
+                // An out-of-bounds read would trap here, because the tests are built with assertions.
                 fleet[1].kernel.expectServers(ofFrames: frame)
                 fleet[1].kernel.prefetcher.advance()
             }
