@@ -8,7 +8,7 @@ import Testing
 @testable import FlotillaArchive
 
 @Suite(.timeLimit(.minutes(1)), .realTime) struct AbsentNodeTests {
-    @Test func `a restore onto nodes that don't know each other says so, before anything is made`() async throws {
+    @Test func `a restore onto nodes that are not peers fails before it creates a member`() async throws {
         let shelf = try Shelf()
         try shelf.add(10)
         let nodes = [try await TestNode.start("n1"), try await TestNode.start("n2")]
@@ -28,7 +28,7 @@ import Testing
         for node in nodes { await node.stop() }
     }
 
-    @Test func `a restore onto a node that does not answer names it, before anything is made`() async throws {
+    @Test func `a restore onto an unreachable node names the node and creates no member`() async throws {
         let shelf = try Shelf()
         try shelf.add(10)
         let node = try await TestNode.start("n1")

@@ -10,7 +10,7 @@ import Testing
 @testable import FlotillaArchive
 
 @Suite(.realTime) struct ArchiveDatabaseTests {
-    @Test func `the reserve lies beside the file that a link leads to`() throws {
+    @Test func `the reserve file is created next to the target of a symbolic link`() throws {
         let shelf = try Shelf()
         let (link, target) = (shelf.path + ".link", shelf.path + ".target")
         try FileManager.default.createSymbolicLink(atPath: link, withDestinationPath: target)
@@ -20,7 +20,7 @@ import Testing
         #expect([link, target].map { DiskReserve.size(of: $0 + ".reserve") } == [0, DiskReserve.bytes])
     }
 
-    @Test func `a write-ahead log that a reader has kept from being emptied does not fill the disk`() throws {
+    @Test func `a write-ahead log that grew during a read is truncated before the disk counts as full`() throws {
         let shelf = try Shelf()
         let files = [shelf.path, shelf.path + "-wal"]
         let database = try ArchiveDatabase(path: shelf.path, for: .archiving, keepsReserve: true) {
@@ -42,7 +42,7 @@ import Testing
         #expect(refusal?.code == .full)
     }
 
-    @Test func `a snapshot is read as it was archived, and archived once`() async throws {
+    @Test func `a snapshot is stored only once and is read back unchanged`() async throws {
         let shelf = try Shelf()
         let number = try #require(try shelf.add(10))
         #expect(try shelf.add(10) == nil, "somebody else was faster")
@@ -59,7 +59,7 @@ import Testing
         #expect(throws: ArchiveError.self) { try shelf.database.snapshot(99) }
     }
 
-    @Test func `what is old goes, but never the newest of a cluster`() throws {
+    @Test func `pruning removes old snapshots and logs but keeps each cluster's newest snapshot`() throws {
         let shelf = try Shelf()
         let other = ClusterID(high: 8, low: 8)
         for index in [10, 20, 30, 40] as [LogIndex] { try shelf.add(index, archivedAt: Int64(index.rawValue)) }
@@ -81,14 +81,14 @@ import Testing
         #expect(pruned.snapshots == 0 && pruned.logs == 0)
     }
 
-    @Test func `what a busy cluster adds is thinned, but never what its log begins with`() throws {
+    @Test func `pruning thins out frequent snapshots but keeps the snapshot after a gap in the log`() throws {
         let shelf = try Shelf()
         for index in 1...9 as ClosedRange<UInt64> { try shelf.add(LogIndex(index * 10), archivedAt: Int64(index)) }
         try shelf.add(15, of: ClusterID(high: 8, low: 8))
         try shelf.add(16, of: ClusterID(high: 8, low: 8))
         try shelf.addLog(11...35)
         try shelf.addLog(36...40)
-        // Entries 41 to 50 are gone.
+        // Leave a gap in the archived log: entries 41 to 50 are missing.
         try shelf.addLog(51...95)
         let retention = Retention(count: 10, spacing: 1_000)
         #expect(try shelf.database.prune(retention, of: Shelf.cluster) == (6, 0))
@@ -97,7 +97,7 @@ import Testing
         #expect(try shelf.database.snapshots().map(\.logIndex) == [90, 16])
     }
 
-    @Test func `what is pruned is given back to the file system`() throws {
+    @Test func `pruning returns the freed pages to the file system`() throws {
         let shelf = try Shelf()
         let mode = try shelf.database.pool.read { try Int.fetchOne($0, sql: "PRAGMA auto_vacuum") }
         #expect(mode == 2, "incremental")
@@ -111,7 +111,7 @@ import Testing
         #expect(after < before)
     }
 
-    @Test func `stretches of a log never overlap`() throws {
+    @Test func `a log chunk that overlaps archived entries is not added`() throws {
         let shelf = try Shelf()
         #expect(try shelf.addLog(5...9))
         #expect(try !shelf.addLog(9...12), "somebody else has entry 9 in already")
@@ -125,7 +125,7 @@ import Testing
         #expect(try EntryRange.verify(entries, "")?.last == 12)
     }
 
-    @Test func `a log continues after what is archived of it, not behind the newest snapshot`() throws {
+    @Test func `log archiving resumes after the last archived entry, not after the newest snapshot`() throws {
         let shelf = try Shelf()
         #expect(try shelf.database.logEnd(of: Shelf.cluster) == nil, "without a snapshot it is of no use")
         try shelf.add(10)
@@ -141,13 +141,13 @@ import Testing
         #expect(try shelf.database.logEnd(of: Shelf.cluster) == 90)
     }
 
-    @Test func `what was half done when its writer was killed is taken back`() throws {
+    @Test func `opening an archive rolls back the transaction of a killed writer`() throws {
         let shelf = try Shelf()
         func path(_ name: String) -> String { shelf.directory.appending(path: name).path(percentEncoded: false) }
         let writer = try DatabaseQueue(path: path("begun.db"))
         try writer.write { try $0.execute(sql: "CREATE TABLE grdb_migrations (identifier TEXT NOT NULL PRIMARY KEY)") }
         try writer.writeWithoutTransaction { db in
-            // So that changes are in the file before they are committed.
+            // Use a tiny page cache, so that uncommitted changes spill into the database file.
             try db.execute(sql: "PRAGMA cache_size = 1; BEGIN; CREATE TABLE mine (x)")
             for _ in 0..<50 { try db.execute(sql: "INSERT INTO mine VALUES (randomblob(20000))") }
             for ending in ["", "-journal"] {
@@ -158,10 +158,11 @@ import Testing
         #expect(try ArchiveDatabase(path: path("left.db"), for: .archiving).snapshots().isEmpty)
     }
 
-    @Test func `a closed archive is whole in its one file, though somebody has read it meanwhile`() throws {
+    @Test func `after closing, the main file has all data even if a reader delayed a checkpoint`() throws {
         let shelf = try Shelf()
         func path(_ name: String) -> String { shelf.directory.appending(path: name).path(percentEncoded: false) }
-        // Another program has it open. What is added while it reads stays in the write-ahead log for the time being.
+        // Simulate another program that reads the archive. Data added during its read stays in SQLite's write-ahead
+        // log.
         let other = try DatabaseQueue(path: path("archive.db"))
         try other.inDatabase { db in
             try db.execute(sql: "BEGIN; SELECT count(*) FROM snapshot")
@@ -174,7 +175,7 @@ import Testing
         try other.close()
     }
 
-    @Test func `a file that is no archive is refused`() throws {
+    @Test func `opening a missing, foreign or newer database as an archive fails`() throws {
         let shelf = try Shelf()
         func code(_ name: String, _ purpose: ArchiveDatabase.Purpose = .reading) -> ArchiveError.Code? {
             do {
@@ -198,7 +199,7 @@ import Testing
         #expect(code("archive.db", .archiving) == .notAnArchive)
     }
 
-    @Test func `an archive whose making was cut off is made by the next that archives, and by nobody who looks`() throws
+    @Test func `a half-created archive is completed only when it is opened for archiving`() throws
     {
         let shelf = try Shelf()
         let path = shelf.directory.appending(path: "unfinished.db").path(percentEncoded: false)
@@ -218,7 +219,7 @@ import Testing
         #expect(try ArchiveDatabase(path: path, for: .reading).snapshots().isEmpty)
     }
 
-    @Test func `an archive may be made by several at once`() throws {
+    @Test func `several threads can create the same archive concurrently`() throws {
         let shelf = try Shelf()
         let failures = Mutex<[String]>([])
         for round in 0..<5 {
@@ -232,7 +233,7 @@ import Testing
         #expect(failures.withLock { $0 } == [])
     }
 
-    @Test func `only one process at a time writes, as SQLite may damage the archive otherwise`() throws {
+    @Test func `the directory lock admits only one writer at a time`() throws {
         let shelf = try Shelf()
         let other = try ArchiveDatabase(path: shelf.path, for: .archiving)
         try shelf.database.alone {
@@ -243,7 +244,7 @@ import Testing
         #expect(try other.prune(Retention(count: 1, archivedBefore: nil)) == (0, 0))
     }
 
-    @Test func `who reads an archive misses nothing that others remove meanwhile`() async throws {
+    @Test func `a reader still sees data that is pruned while the archive is open`() async throws {
         let shelf = try Shelf()
         try shelf.add(10)
         try shelf.add(20)
@@ -259,7 +260,7 @@ import Testing
         #expect(throws: DatabaseError.self, "it changes nothing") { try view.prune(Retention(count: 1)) }
     }
 
-    @Test func `who writes does not wait for those who read`() throws {
+    @Test func `an open reader does not block writers`() throws {
         let shelf = try Shelf()
         try shelf.add(10)
         func logBytes() throws -> Int { try Data(contentsOf: URL(filePath: shelf.path + "-wal")).count }
@@ -275,7 +276,7 @@ import Testing
         #expect(try logBytes() == 0, "the next that nobody is in the way of empties the log")
     }
 
-    @Test func `what was written aside is read back`() throws {
+    @Test func `chunks are read back from the spool file, which has no name`() throws {
         let shelf = try Shelf()
         let spool = try ChunkSpool(directory: shelf.directory.path(percentEncoded: false))
         for text in ["one", "two", ""] { try spool.append(Chunk(.file, .init(string: text), level: 6)) }
@@ -287,7 +288,7 @@ import Testing
         #expect(throws: (any Error).self) { try ChunkSpool(directory: "/there/is/no/such/directory") }
     }
 
-    @Test func `stretches that come at once are all added, or refused each by itself`() async throws {
+    @Test func `each of many concurrently appended log chunks is added or skipped individually`() async throws {
         let shelf = try Shelf()
         let database = shelf.database
         let entries = Shelf.entries([(5, .command, ByteBuffer())])
@@ -304,7 +305,7 @@ import Testing
         #expect(try added == 50 && shelf.logs().count == 50)
     }
 
-    @Test func `an archive keeps the version of its schema, and one without the newer tables works`() async throws {
+    @Test func `the schema version is unchanged and archives without the newer tables work`() async throws {
         let shelf = try Shelf()
         try shelf.add(10)
         try shelf.addLog(11...20)
@@ -320,7 +321,7 @@ import Testing
         #expect(try ArchiveDatabase(path: shelf.path, for: .archiving).copyStates().isEmpty)
     }
 
-    @Test func `each snapshot reaches to the end of the log or to the next gap`() throws {
+    @Test func `a restore from each snapshot can reach the end of the log or the next gap`() throws {
         let shelf = try Shelf()
         for index in [10, 20, 25, 30, 40, 60] as [LogIndex] { try shelf.add(index) }
         for range in [11...15, 16...25, 41...45, 46...50] as [ClosedRange<UInt64>] { try shelf.addLog(range) }

@@ -53,13 +53,13 @@ import Testing
         #expect(gone.status == 1 && gone.errors.contains("no snapshot 1"))
     }
 
-    @Test func `an archiver with a directory of certificates that can't be used is never ready`() async throws {
+    @Test func `an archiver with an unusable certificate directory exits without becoming ready`() async throws {
         let shelf = try Shelf()
         let ran = await run(["run", "--database", shelf.path + "2", "--certs-dir", shelf.path + "-none"])
         #expect(ran.status == 1 && ran.output.isEmpty && ran.errors.contains("ca.crt is missing"), "\(ran)")
     }
 
-    @Test func `what is damaged is said, and not exported`() async throws {
+    @Test func `verify reports a corrupted snapshot and export rejects it`() async throws {
         let shelf = try Shelf()
         try shelf.add(10)
         try await shelf.database.pool.write {
@@ -101,12 +101,12 @@ import Testing
             "--cluster", "d", "--members", "n1",
         ],
     ])
-    func `what makes no sense is bad usage`(arguments: [String]) async {
+    func `invalid arguments exit with status 2`(arguments: [String]) async {
         let ran = await run(arguments)
         #expect(ran.status == 2 && !ran.errors.isEmpty, "\(ran)")
     }
 
-    @Test func `an archive that is not there is not made by looking`() async throws {
+    @Test func `list, verify and prune do not create a missing archive`() async throws {
         let shelf = try Shelf()
         let missing = shelf.directory.appending(path: "missing.db").path(percentEncoded: false)
         for command in [["list"], ["verify"], ["prune"]] {
@@ -116,7 +116,7 @@ import Testing
         #expect(!FileManager.default.fileExists(atPath: missing))
     }
 
-    @Test func `nobody there is 4`() async throws {
+    @Test func `a restore exits with status 4 if no node is reachable`() async throws {
         let shelf = try Shelf()
         try shelf.add(10)
         let ran = await run([
@@ -126,7 +126,7 @@ import Testing
         #expect(ran.status == 4, "\(ran)")
     }
 
-    @Test func `only --snapshot leaves out later entries, and says so`() async throws {
+    @Test func `only a restore with --snapshot omits later entries, and prints a note`() async throws {
         let shelf = try Shelf()
         try shelf.add(10)
         try shelf.addLog(11...110)
@@ -140,7 +140,7 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `the list shows a deletion by its record, or by the last entry`(isRecorded: Bool) async throws {
+    func `list shows a deletion that is recorded or is in the log`(isRecorded: Bool) async throws {
         let shelf = try Shelf()
         try shelf.add(10)
         #expect(await !run(["list", "--database", shelf.path]).output.contains("deleted"))
@@ -155,7 +155,7 @@ import Testing
         #expect(try plan.notes(shelf.database) == ["kv was deleted at 1970-01-01T00:00:11.000Z"])
     }
 
-    @Test func `a cluster is removed with all its snapshots, and its namesake stays`() async throws {
+    @Test func `remove deletes one cluster's backups and keeps another cluster with the same name`() async throws {
         let shelf = try Shelf()
         let other = ClusterID(high: 8, low: 8)
         try shelf.add(10)
@@ -173,7 +173,7 @@ import Testing
         #expect(try shelf.database.coverage(of: "\(Shelf.cluster)") == nil)
     }
 
-    @Test func `a cluster that the archive lacks does not count as verified`() async throws {
+    @Test func `verify fails for a cluster that is not in the archive`() async throws {
         let shelf = try Shelf()
         try shelf.add(10)
         let verified = await run(["verify", "--database", shelf.path, "--cluster", "vk"])

@@ -10,12 +10,12 @@ import Testing
 
 @testable import FlotillaArchive
 
-/// Which snapshots of a cluster are archived, when, and from which member.
+/// Tests when the archiver takes snapshots of a cluster, and from which member.
 @Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct ClusterFollowerTests {
     private let shelf: Shelf
     private let counters = ArchiverCounters()
     private let limiters = KeyedSemaphores<NodeName>(1)
-    /// The last one leads.
+    /// The cluster's three nodes. The last node hosts the leader.
     private let nodes: [TestNode]
     private var cluster: TestCluster
 
@@ -26,7 +26,7 @@ import Testing
         cluster.id = Shelf.cluster
     }
 
-    /// The cluster with a log through an entry.
+    /// Returns a view of the cluster in which the log of every responding member ends at `index`.
     private func view(through index: LogIndex, term: Term = 3, without silent: TestNode? = nil) -> ClusterView {
         let reports = nodes.filter { $0 !== silent }.map { node in
             MemberReport(
@@ -39,7 +39,8 @@ import Testing
         return ClusterView(row, reports: reports, at: .now, previous: nil)
     }
 
-    /// The script of a member whose newest snapshot ends with an entry, whatever it is asked to do.
+    /// Returns the script of a member whose newest snapshot always ends at `index`, even after a request for a new
+    /// snapshot.
     private func member(
         at index: LogIndex, term: Term = 3, taking: ClientResponse = .done
     ) throws -> TestNode.Script {
@@ -50,7 +51,7 @@ import Testing
             taking: { taking }, reading: { [metadata] in .chunk(at: $0, of: metadata, stream) })
     }
 
-    /// Archives the cluster while a test goes on.
+    /// Runs a `ClusterFollower` for the cluster while `body` runs, and then stops the nodes.
     private nonisolated(nonsending) func following(
         _ view: ClusterView, archivesLogs: Bool = false, _ body: (FollowedCluster) async throws -> Void
     ) async throws {
@@ -75,7 +76,7 @@ import Testing
         try shelf.database.snapshots().max { $0.number < $1.number }.map { "\($0.logIndex) from \($0.source)" }
     }
 
-    @Test func `a member whose snapshot lacks what the leader has is passed over`() async throws {
+    @Test func `the archiver skips a member whose snapshot lacks the leader's last entry`() async throws {
         try shelf.add(10)
         nodes[0].follow(try member(at: 10))
         nodes[1].follow(try member(at: 15))
@@ -87,13 +88,13 @@ import Testing
         }
     }
 
-    @Test func `a member whose snapshot can't be read is passed over`() async throws {
+    @Test func `the archiver skips a member whose snapshot can't be read`() async throws {
         nodes[0].follow(cluster.archiveScript(reading: { _ in .error(FlotillaError(.internalError, "damaged")) }))
         nodes[1].follow(try member(at: 20))
         try await following(view(through: 20)) { _ in try await until { try newest() == "20 from kv@n2" } }
     }
 
-    @Test func `a member that hangs is given up at the next survey`() async throws {
+    @Test func `a request to a hanging member is cancelled when the next poll misses the member`() async throws {
         nodes[0].follow { _ in [] }
         nodes[1].follow(try member(at: 20))
         try await following(view(through: 20)) { followed in
@@ -104,7 +105,7 @@ import Testing
         }
     }
 
-    @Test func `reads that hang at one node hold up none at another`() async throws {
+    @Test func `snapshot reads that hang on one node do not block reads from another node`() async throws {
         nodes[1].follow(try member(at: 20))
         try await limiters[nodes[0].name].withPermit {
             try await following(view(through: 20, without: nodes[0])) { _ in
@@ -114,7 +115,7 @@ import Testing
     }
 
     @Test(arguments: [ClientResponse.done, .error(FlotillaError(.unsupported, "the machine has no snapshots"))])
-    func `a cluster of which no member gives a new snapshot is a failure, and is not fresh`(
+    func `if no member supplies a new snapshot, a failure is counted and the backup stays outdated`(
         taking: ClientResponse
     ) async throws {
         for node in nodes { node.follow(try member(at: 10, taking: taking)) }
@@ -128,16 +129,16 @@ import Testing
         }
     }
 
-    @Test func `snapshots of a cluster that has lost entries are archived though they end before older ones`()
+    @Test func `after a cluster loses entries, a snapshot with a lower index but a later term is archived`()
         async throws
     {
         try shelf.add(30)
-        // One member has gone on alone from entry 15, in a later term.
+        // Simulate a member that was forced to continue alone from entry 15, in a later term.
         nodes[0].follow(try member(at: 20, term: 9))
         try await following(view(through: 20, term: 9)) { _ in try await until { try newest() == "20 from kv@n1" } }
     }
 
-    @Test func `a large cluster with a few new entries gets no snapshot, and is fresh by its log`() async throws {
+    @Test func `a large cluster with few new entries is up to date without a new snapshot`() async throws {
         try shelf.add(10, archivedAt: Date.now.milliseconds, isLarge: true)
         try shelf.addLog(11...20)
         for node in nodes { node.follow(try member(at: 20)) }
@@ -150,7 +151,7 @@ import Testing
         }
     }
 
-    @Test func `the log is read before a snapshot removes it, and all members are told to keep it`() async throws {
+    @Test func `the log is archived before a snapshot compacts it, and all members retain it`() async throws {
         try shelf.add(10)
         let metadata = try Shelf.metadata(20)
         let isCut = Atomic(false)

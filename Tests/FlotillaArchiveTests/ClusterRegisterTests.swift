@@ -6,13 +6,13 @@ import Testing
 @Suite struct ClusterRegisterTests {
     private func nodes(_ names: String...) throws -> Set<NodeName> { Set(try names.map { try NodeName($0) }) }
 
-    @Test func `a cluster that its nodes miss for long was deleted, though another has its name`() throws {
+    @Test func `a cluster that its nodes stop listing is deleted even if another has the same name`() throws {
         var register = ClusterRegister()
         let (a, b) = (try ClusterView.sample(), try ClusterView.sample(id: ClusterID(high: 8, low: 8)))
         _ = register.update([a, b], from: try nodes("n1", "n2", "n3"))
         for _ in 1..<ClusterRegister.missesMax { #expect(register.update([b], from: try nodes("n1", "n3")).isEmpty) }
         #expect(register.isMissed(a.id) && !register.isMissed(b.id))
-        // It is there after all.
+        // The cluster is listed again, which resets its count of misses.
         _ = register.update([a, b], from: try nodes("n1", "n3"))
         #expect(!register.isMissed(a.id))
         var deleted: [ClusterID] = []
@@ -20,7 +20,7 @@ import Testing
         #expect(deleted == [a.id])
     }
 
-    @Test func `a cluster whose nodes are away is not lost sight of`() throws {
+    @Test func `a cluster is not considered deleted while most of its nodes are down`() throws {
         var register = ClusterRegister()
         _ = register.update([try .sample()], from: try nodes("n1", "n2", "n3"))
         for _ in 0..<(ClusterRegister.missesMax * 3) {

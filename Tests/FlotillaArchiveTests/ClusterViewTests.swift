@@ -9,7 +9,7 @@ import Testing
 @Suite struct ClusterViewTests {
     private func sources(_ view: ClusterView) -> [String] { view.sources.map(\.id.node.description) }
 
-    @Test func `followers that keep up come first, then the leader, then the rest`() throws {
+    @Test func `up-to-date followers are the preferred source, then the leader, then other members`() throws {
         let reports: [MemberReport] = [
             try .sample(1, at: 50), try .sample(2, at: 20), try .sample(3, at: 45), try .sample(4, at: 45, leader: nil),
         ]
@@ -21,7 +21,7 @@ import Testing
         #expect(view.isSilent(try MemberReport.sample(5, at: 0).place))
     }
 
-    @Test func `a leader that was deposed proves nothing`() throws {
+    @Test func `the report of a deposed leader does not confirm the end of the log`() throws {
         let deposed = try MemberReport.sample(1, at: 50)
         #expect(try ClusterView.sample([deposed]).mark == nil, "the others may have a new leader")
         let candidate = try MemberReport.sample(2, at: 60, term: 4, leader: nil)
@@ -34,7 +34,7 @@ import Testing
         #expect(view.mark?.entry.index == 70 && sources(view) == ["n3", "n2", "n1"])
     }
 
-    @Test func `members without a vote confirm no leader`() throws {
+    @Test func `non-voters do not count towards confirming a leader`() throws {
         var learner = try MemberReport.sample(2, at: 50)
         learner.hasVote = false
         #expect(try ClusterView.sample([.sample(1, at: 50), learner]).mark == nil)

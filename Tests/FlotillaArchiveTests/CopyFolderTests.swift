@@ -7,7 +7,7 @@ import Testing
 
 @testable import FlotillaArchive
 
-/// Copies of snapshots, logs and deletions, and what a folder of them gives back.
+/// Tests off-site copies of snapshots, logs and deletions, and restores from a directory of such copies.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct CopyFolderTests {
     private let shelf: Shelf
     private let away: String
@@ -31,7 +31,7 @@ import Testing
         try FileManager.default.subpathsOfDirectory(atPath: away).filter { $0.hasSuffix(".sqlite") }.sorted()
     }
 
-    /// Archives stretches one by one, and lets the interval pass after each.
+    /// Archives each range as a log chunk, and after each chunk runs the copier as if the copy interval had passed.
     private func copyLogs(_ ranges: ClosedRange<UInt64>...) async throws {
         for range in ranges {
             try shelf.addLog(range)
@@ -39,7 +39,7 @@ import Testing
         }
     }
 
-    /// The last entry that a restore from the folder gets.
+    /// Returns the index of the last entry that a restore from the copies reaches.
     private func restored(to target: RestoreTarget = .latest) async throws -> LogIndex {
         let folder = try CopyFolder(at: away)
         let source = ArchivedSource(
@@ -49,7 +49,7 @@ import Testing
         return rewriter.last.index
     }
 
-    @Test func `of a large cluster only the new log is copied, once in an interval`() async throws {
+    @Test func `only the new log entries of a large cluster are copied, once per interval`() async throws {
         try shelf.add(10, isLarge: true)
         try shelf.addLog(9...12)
         for _ in 0..<2 { try await copier.copyNewest() }
@@ -71,7 +71,7 @@ import Testing
         #expect(try files().count == 1)
     }
 
-    @Test func `after a start the log is copied again with its snapshot, and copies may overlap`() async throws {
+    @Test func `after a restart the snapshot and log are copied again, and overlaps are harmless`() async throws {
         try shelf.add(10, isLarge: true)
         try await copyLogs(11...12, 13...14, 15...16)
         try shelf.addLog(17...18)
@@ -84,7 +84,7 @@ import Testing
         #expect(try await restored() == 18)
     }
 
-    @Test func `a missing copy of the log is an error`() async throws {
+    @Test func `a restore fails if a log copy is missing`() async throws {
         try shelf.add(10, isLarge: true)
         try await copyLogs(11...12, 13...14, 15...16)
         try FileManager.default.removeItem(atPath: "\(away)/\(files()[1])")
@@ -94,7 +94,7 @@ import Testing
         #expect(try CopyFolder(at: away).namesWithoutSnapshot() == ["kv"])
     }
 
-    @Test func `a deletion is copied with all that there is of the cluster`() async throws {
+    @Test func `the copy of a deletion also contains the cluster's last snapshot and log`() async throws {
         try shelf.add(10)
         try await copyLogs(11...12)
         try shelf.database.noteDeletion(of: ["\(Shelf.cluster)"], at: 13_000_000_000)
@@ -105,7 +105,7 @@ import Testing
         #expect(try await restored() == 12)
     }
 
-    @Test func `a copy that can't be read stops the restore, and other files are only named`() async throws {
+    @Test func `an unreadable copy fails the restore, while unrelated files are only listed`() async throws {
         try shelf.add(10)
         try await copier.copyNewest()
         try Data("a note".utf8).write(to: URL(filePath: away + "/README"))

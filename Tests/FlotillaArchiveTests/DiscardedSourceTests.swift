@@ -7,9 +7,10 @@ import Testing
 
 @testable import FlotillaArchive
 
-/// Restoring a deleted server to an entry or a moment.
+/// Tests restoring from the files of a deleted member, to an index or to a point in time.
 @Suite(.realTime) struct DiscardedSourceTests {
-    /// The files of the system, on a disk that always has room for deleted servers.
+    /// The real file system, except that it always reports an empty disk, so that the files of deleted members are
+    /// kept.
     private final class RoomyDisk: FileSystem {
         private let disk: PosixFileSystem
         private let handler: FileCompletionHandler
@@ -29,10 +30,10 @@ import Testing
 
     init() throws { shelf = try Shelf() }
 
-    /// Deletes a server that has a snapshot through entry 5 and the entries 6 to 8 behind it. The time of each entry is
-    /// its index in seconds.
+    /// Creates and deletes a member that has a snapshot through entry 5, followed by the entries 6 to 8. The timestamp
+    /// of each entry is its index in seconds.
     ///
-    /// - Parameter last: the last entry that the server had.
+    /// - Parameter last: the member's recorded last index. A value above 8 simulates missing entries.
     private func deletedServer(last: LogIndex = 8) async throws -> DiscardedServer {
         let data = shelf.directory.path(percentEncoded: false)
         let files = AsyncFiles { RoomyDisk(handler: $0) }
@@ -62,7 +63,7 @@ import Testing
         try DiscardedSource(server, to: .time(seconds * 1_000_000_000))
     }
 
-    @Test func `a moment before the snapshot is refused`() async throws {
+    @Test func `a restore time before the snapshot is rejected`() async throws {
         let server = try await deletedServer()
         let early = try source(server, seconds: 4)
         let error = await #expect(throws: ArchiveError.self) { try await early.checkMoment() }
@@ -71,21 +72,21 @@ import Testing
         try await source(server, seconds: 7).checkMoment()
     }
 
-    @Test func `an entry behind the last is refused`() async throws {
+    @Test func `a restore index after the last entry is rejected`() async throws {
         let server = try await deletedServer()
         let error = #expect(throws: ArchiveError.self) { try DiscardedSource(server, to: .index(9)) }
         #expect(error?.code == .notFound)
         #expect(try DiscardedSource(server, to: .index(8)).target == .index(8))
     }
 
-    @Test func `a moment is refused if entries of it may be missing`() async throws {
+    @Test func `a restore time is rejected if entries up to that time may be missing`() async throws {
         let server = try await deletedServer(last: 20)
         #expect(server.lack != nil)
         let late = try source(server, seconds: 8)
         await #expect(throws: ArchiveError.self) { try await late.checkMoment() }
-        // Entry 8 is later, so nothing before it is missing.
+        // Entry 8 is later than second 7, so no entry up to that time can be missing.
         try await source(server, seconds: 7).checkMoment()
-        // Whoever wants the latest gets what there is.
+        // A restore to the latest state is accepted, and uses the entries that are available.
         try await DiscardedSource(server, to: .time(UInt64(Int64.max))).checkMoment()
     }
 }

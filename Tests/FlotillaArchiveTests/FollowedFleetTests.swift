@@ -6,7 +6,8 @@ import Testing
 @testable import FlotillaArchive
 @testable import FlotillaClient
 
-/// What counts as fresh, and what counts as a failure. The clock of an entry is its index in seconds.
+/// Tests when a backup is considered up to date, and when the archiver counts a failure. The timestamp of each entry is
+/// its index in seconds.
 @Suite(.realTime, .serialized) struct FollowedFleetTests {
     private let shelf: Shelf
     private let counters = ArchiverCounters()
@@ -18,9 +19,9 @@ import Testing
         fleet = FollowedFleet(wanted: wanted, database: shelf.database, counters: counters, logger: .silent)
     }
 
-    /// Takes in a survey at a second, of clusters whose logs end with an entry.
+    /// Feeds the archiver the result of a poll at the time `second`, in which the log of each cluster ends at `index`.
     ///
-    /// - Parameter answering: how many of the three nodes answer.
+    /// - Parameter answering: how many of the three nodes respond.
     @discardableResult
     private mutating func survey(
         at second: Double, _ index: LogIndex, of clusters: [ClusterID] = [Shelf.cluster], answering: UInt64 = 3,
@@ -35,12 +36,12 @@ import Testing
         return try await fleet.update(with: survey, now: time)
     }
 
-    /// The seconds at which the snapshot and the log of the only cluster were fresh.
+    /// The times, in seconds, at which each cluster's archived snapshot and archived log were last up to date.
     private var freshness: [Double] {
         counters.now.clusters.flatMap { [$0.freshness.snapshot, $0.freshness.log] }.map(\.timeIntervalSince1970)
     }
 
-    @Test mutating func `a backup is fresh as of the last survey whose entries it has`() async throws {
+    @Test mutating func `a backup is up to date as of the last poll whose entries it contains`() async throws {
         try shelf.add(10)
         try await survey(at: 100, 20)
         #expect(freshness == [10, 10], "a start of the archiver makes nothing fresh")
@@ -57,7 +58,7 @@ import Testing
         #expect(counters.now.failures == 0)
     }
 
-    @Test mutating func `a cluster without a confirmed leader grows old, and becomes a failure`() async throws {
+    @Test mutating func `without a confirmed leader, a backup ages and then counts as a failure`() async throws {
         try shelf.add(10)
         try await survey(at: 100, 10)
         try await survey(at: 150, 10, answering: 1)
@@ -71,7 +72,7 @@ import Testing
         try await fleet.expectArchived()
     }
 
-    @Test mutating func `a start hides no cluster whose nodes are down`() async throws {
+    @Test mutating func `a restarted archiver still tracks clusters whose nodes are down`() async throws {
         try shelf.add(10)
         try await survey(at: 100, 20)
         try await restart()
@@ -82,7 +83,7 @@ import Testing
         #expect(freshness == [110, 110])
     }
 
-    @Test mutating func `a cluster that the whole fleet has lacked once has no age`() async throws {
+    @Test mutating func `a cluster that no node of the fleet lists has no backup age`() async throws {
         try shelf.add(10)
         try await survey(at: 100, 10)
         try await restart()
@@ -92,7 +93,7 @@ import Testing
         #expect(freshness.isEmpty)
     }
 
-    @Test mutating func `a deletion is recorded only if a node confirms it, and until the cluster is seen again`()
+    @Test mutating func `a deletion is recorded once a node confirms it, and cleared if the cluster reappears`()
         async throws
     {
         func deletion() throws -> Int64? { try shelf.database.recordedDeletion(of: "\(Shelf.cluster)") }
@@ -107,7 +108,7 @@ import Testing
         #expect(try deletion() == nil && fleet.undeleted.count == 1)
     }
 
-    @Test mutating func `a cluster that has lost archived entries is a failure at once`() async throws {
+    @Test mutating func `a cluster that has lost archived entries immediately counts as a failure`() async throws {
         try shelf.add(10)
         try shelf.addLog(11...30)
         try await survey(at: 100, 31, term: 4)
@@ -116,7 +117,7 @@ import Testing
         #expect(counters.now.failures == 1)
     }
 
-    @Test mutating func `a named cluster that does not exist is a failure`() async throws {
+    @Test mutating func `a configured cluster that does not exist counts as a failure`() async throws {
         try await survey(at: 100, 10, of: [])
         #expect(counters.now.missingClusters == 1 && counters.now.failures == 1)
         let cluster = try #require(try await survey(at: 105, 10).first)
@@ -126,7 +127,7 @@ import Testing
         #expect(cluster.view.sources.isEmpty, "its members are not asked any more")
     }
 
-    @Test mutating func `clusters of one name are followed each by itself`() async throws {
+    @Test mutating func `clusters with the same name are tracked separately`() async throws {
         let (other, third) = (ClusterID(high: 8, low: 8), ClusterID(high: 9, low: 9))
         try shelf.add(10)
         #expect(try await survey(at: 100, 10, of: [Shelf.cluster, other]).map(\.id) == [Shelf.cluster, other])
@@ -135,7 +136,7 @@ import Testing
     }
 
     @Test(arguments: ["", "-wal"])
-    mutating func `nothing is fresh or added while a file of the archive is gone`(suffix: String) async throws {
+    mutating func `archiving fails while an archive file is missing or replaced`(suffix: String) async throws {
         try shelf.add(10)
         try await survey(at: 100, 10)
         try FileManager.default.moveItem(atPath: shelf.path + suffix, toPath: shelf.path + ".moved")

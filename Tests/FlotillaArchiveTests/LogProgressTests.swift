@@ -7,7 +7,7 @@ import Testing
 @Suite(.realTime) struct LogProgressTests {
     private let start = ContinuousClock.now
 
-    @Test func `what no member has is gone at once, what one may have that does not answer after a time`() {
+    @Test func `a gap is accepted immediately if all members report it, and otherwise after a minute`() {
         var progress = LogProgress()
         func isGone(_ members: Int, after seconds: Int) -> Bool {
             progress.isGone(at: members, of: 3, now: start + .seconds(seconds))
@@ -20,7 +20,7 @@ import Testing
         #expect(!isGone(2, after: 61), "something has come meanwhile")
     }
 
-    @Test func `the log goes on after what is left out`() {
+    @Test func `log archiving resumes after a skipped gap`() {
         var progress = LogProgress()
         #expect(progress.start(after: 5) == 5)
         progress.skip(through: 90)

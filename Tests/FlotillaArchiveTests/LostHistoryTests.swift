@@ -10,17 +10,17 @@ import Testing
 
 @testable import FlotillaArchive
 
-/// A cluster that has lost committed entries, as `server shrink` can make it, and has others in their place. Entries of
-/// both histories together are the log of no cluster.
+/// Tests with a cluster that has lost committed entries, as after `server shrink`, and has written new entries at the
+/// same indexes. Entries from the two histories must never be combined into one log.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct LostHistoryTests {
-    @Test func `entries in place of lost ones are not archived behind these, whenever they are made`() async throws {
+    @Test func `entries of a new history are not appended to the archived log of the lost history`() async throws {
         let shelf = try Shelf()
         try shelf.add(10)
         try shelf.addLog(11...30)
         let node = try await TestNode.start("n1")
         var cluster = try TestCluster(on: [node])
         cluster.id = Shelf.cluster
-        // The member's log ends before entry 30, until somebody waits for entry 31.
+        // The member's log ends before entry 30 at first, and grows to entry 32 once the archiver requests entry 31.
         let hasGoneOn = Mutex(false)
         node.follow(
             cluster.archiveScript(
@@ -50,7 +50,7 @@ import Testing
         await node.stop()
     }
 
-    @Test func `a snapshot is not restored with a log that has another entry in place of its last one`() {
+    @Test func `a restore fails if the log and the snapshot disagree on the snapshot's last entry`() {
         var rewriter = LogRewriter(after: (10, 3, 10_000_000_000), version: 1, to: .time(.max))
         let log = Shelf.entries([(10, .command, ByteBuffer()), (11, .command, ByteBuffer())], term: 4)
         var failure: ArchiveError?
@@ -58,7 +58,7 @@ import Testing
         #expect(failure != nil)
     }
 
-    @Test func `a snapshot of the new history does not go on with the lost log`() throws {
+    @Test func `a snapshot of the new history is not combined with the log of the lost history`() throws {
         let shelf = try Shelf()
         try shelf.add(15)
         try shelf.addLog(11...20, term: 2)
@@ -68,7 +68,7 @@ import Testing
         #expect(try shelf.database.reaches(of: [plan.snapshot]).map(\.index) == [15])
     }
 
-    @Test func `a log that contradicts itself is found before a node hears of the restore`() async throws {
+    @Test func `a log with decreasing terms fails the restore before a member is created`() async throws {
         let shelf = try Shelf()
         try shelf.add(10)
         try shelf.addLog(11...20, term: 4)

@@ -4,7 +4,8 @@ import Testing
 
 @testable import FlotillaArchive
 
-/// Restoring to a moment seconds after entries whose leader's clock was ahead by an hour.
+/// Tests restoring to a point in time that is within seconds of entries written by a leader whose clock was an hour
+/// ahead.
 @Suite struct MomentSoonAfterTests {
     private func shelf() throws -> Shelf {
         let shelf = try Shelf()
@@ -13,7 +14,7 @@ import Testing
         return shelf
     }
 
-    /// What is said of a moment; empty where it is clear.
+    /// Returns the error message for a restore to the time `seconds`, or an empty string if the restore is accepted.
     private func refusal(_ shelf: Shelf, _ seconds: UInt64) throws -> String {
         do {
             _ = try RestorePlan(shelf.database, snapshot: 1, of: nil, to: .time(seconds * 1_000_000_000))
@@ -21,14 +22,14 @@ import Testing
         } catch let error as ArchiveError { return error.description }
     }
 
-    @Test func `what was archived just before the moment is not left out for its own time`() throws {
+    @Test func `a restore time is rejected if later-dated entries were archived just before that time`() throws {
         let shelf = try shelf()
         try shelf.addLog(21...30, seconds: 3_695, at: Date(timeIntervalSince1970: 97))
         #expect(try refusal(shelf, 100).contains("an entry from 20 to 30. Choose the entry with --to-index"))
         #expect(try refusal(shelf, 50) == "", "nothing of it was there")
     }
 
-    @Test func `a clock that is ahead only after the moment does not matter`() throws {
+    @Test func `a leader's clock that jumps ahead only after the restore time is ignored`() throws {
         let shelf = try shelf()
         try shelf.addLog(21...22, seconds: 101, at: Date(timeIntervalSince1970: 103))
         try shelf.addLog(23...30, seconds: 3_704, at: Date(timeIntervalSince1970: 106))

@@ -5,6 +5,7 @@ import Testing
 
 /// What `--replace` checks before it deletes a cluster.
 @Suite struct NodeCapabilitiesTests {
+    /// Returns the error message for a backup with the given needs, or an empty string if the node accepts the backup.
     /// The node has 100 bytes each of free memory and disk space, and the replaced member uses another 50.
     private func refusal(
         machine: String = "kv", version: MachineVersion = 2, memory: UInt64 = 150, disk: UInt64 = 150,

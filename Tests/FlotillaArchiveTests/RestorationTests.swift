@@ -9,9 +9,10 @@ import Testing
 
 @testable import FlotillaArchive
 
-/// A restore whose nodes fail on the way.
+/// Tests restores during which a node fails or rejects a request.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct RestorationTests {
-    /// Restores a snapshot and some entries onto two nodes, which answer as real ones unless `answer` says otherwise.
+    /// Restores a snapshot and some entries onto two scripted nodes. The nodes respond like real nodes, unless `answer`
+    /// returns a different response.
     private func restore(
         _ answer: @escaping @Sendable (ClientRequest) -> ClientResponse?
     ) async throws -> Result<Restoration.Outcome, any Error> {
@@ -53,7 +54,7 @@ import Testing
 
     private let refusal = ClientResponse.error(FlotillaError(.refused, "the node says no"))
 
-    @Test func `a snapshot that the node has dropped is sent again`() async throws {
+    @Test func `a partial snapshot that the node has discarded is sent again`() async throws {
         let files = Atomic(0)
         let result = try await restore { request in
             switch request {
@@ -70,13 +71,13 @@ import Testing
         #expect(files.load(ordering: .relaxed) == 2)
     }
 
-    @Test func `a restore that fails before the first member is complete says that nothing is left`() async throws {
+    @Test func `a restore that fails before the first member is complete reports that nothing remains`() async throws {
         let result = try await restore { if case .archive(.restoreEntries) = $0 { refusal } else { nil } }
         let failure = try #require(#expect(throws: RestoreFailure.self) { try result.get() })
         #expect("\(failure)".contains("the node says no. Nothing is left of the restore"))
     }
 
-    @Test func `a restore that can't delete its first member says how to do that`() async throws {
+    @Test func `a restore that can't delete its first member prints the command to delete it`() async throws {
         let hasFailed = Atomic(false)
         let result = try await restore { request in
             if case .archive(.restoreEntries) = request { hasFailed.store(true, ordering: .relaxed) }
@@ -86,7 +87,7 @@ import Testing
         #expect(failure?.advice.contains("run `flotilla server delete back@n1`, and restore again") == true)
     }
 
-    @Test func `a restore that can't add a member says that the cluster stays, and how to go on`() async throws {
+    @Test func `a restore that can't add a member keeps the cluster and prints the next command`() async throws {
         let result = try await restore { if case .changeMembers = $0 { refusal } else { nil } }
         let failure = try #require(#expect(throws: RestoreFailure.self) { try result.get() })
         #expect(
@@ -104,7 +105,7 @@ import Testing
         #expect(attempts.load(ordering: .relaxed) == 2)
     }
 
-    @Test func `a first member that another run has finished is not deleted`() async throws {
+    @Test func `a first member that another restore has completed is not deleted`() async throws {
         let node = try await TestNode.start("n1")
         let cluster = try TestCluster("back", on: [node])
         func server(_ role: MemberRole) -> ServerSummary {
@@ -131,7 +132,7 @@ import Testing
         await node.stop()
     }
 
-    @Test func `a failed restore ends with the status of its cause`() {
+    @Test func `a failed restore exits with the status of its cause`() {
         #expect(RestoreFailure(cause: FlotillaError(.unreachable, "gone"), advice: "").controlFailure.exitCode == 4)
     }
 }

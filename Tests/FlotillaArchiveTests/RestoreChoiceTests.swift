@@ -3,7 +3,7 @@ import Testing
 
 @testable import FlotillaArchive
 
-/// What `restore --all` does with a name.
+/// Tests which action `restore --all` chooses for a cluster name.
 @Suite struct RestoreChoiceTests {
     private let old = ClusterID(high: 1, low: 2)
     private let other = ClusterID(high: 3, low: 4)
@@ -22,12 +22,12 @@ import Testing
             replaces: replaces, isNamed: isNamed)
     }
 
-    @Test func `an identity shows what its cluster was restored from, in one direction only`() {
+    @Test func `a restored cluster's ID identifies its direct source and no other cluster`() {
         #expect(restored.isRestored(from: old) && !restored.isRestored(from: other) && !old.isRestored(from: restored))
         #expect(!ClusterID(restoredFrom: restored).isRestored(from: old) && ClusterID(restoredFrom: old) != restored)
     }
 
-    @Test func `a deleted cluster comes back only for a moment at which it lived`() throws {
+    @Test func `a deleted cluster is restored only to a time at which it existed`() throws {
         let (deleted, later) = (archived(old, deletedAt: 50), archived(other, from: 60))
         #expect(try choice(deleted) == .leaveOut("it was deleted at 1970-01-01T00:00:00.000Z"))
         #expect(try choice(deleted, later) == .restore(other))
@@ -35,12 +35,12 @@ import Testing
         #expect(try choice(deleted, later, at: 55).failure?.contains("its oldest snapshot is from") == true)
     }
 
-    @Test func `a cluster that was restored before lives on in the new one`() throws {
+    @Test func `an earlier restore supersedes its source, except for times before it existed`() throws {
         #expect(try choice(archived(old), archived(restored, from: 60)) == .restore(restored))
         #expect(try choice(archived(old), archived(restored, from: 60), at: 20) == .restore(old))
     }
 
-    @Test func `a deleted restore does not hide a source that was lost`() throws {
+    @Test func `a lost cluster can be restored again after its first restore was deleted`() throws {
         var unrecorded = archived(restored, from: 60)
         unrecorded.isDeletedOnNodes = true
         for attempt in [archived(restored, from: 60, deletedAt: 70), unrecorded] {
@@ -58,7 +58,7 @@ import Testing
         #expect(try choice(unrecorded) == .restore(restored))
     }
 
-    @Test func `a request that restores nothing is a failure`() throws {
+    @Test func `a name that can't be restored as requested is reported as a failure`() throws {
         #expect(try choice(archived(old, deletedAt: 50), isNamed: true).failure?.contains("--from kv") == true)
         #expect(try choice(holder: .init(id: old), at: 20).failure != nil)
         #expect(try choice(holder: .init(id: old, hasLeader: false)).failure != nil)
@@ -79,7 +79,7 @@ import Testing
         #expect(try choice(archived(old), archived(other), holder: stranger, replaces: true).failure != nil)
     }
 
-    @Test func `--replace does not undo weeks of use without a restore point`() throws {
+    @Test func `without --to-time, --replace keeps a cluster that is over a week newer than the backup`() throws {
         for id in [other, ClusterID(restoredFrom: old, to: RestorePoint(20))] {
             var (source, current) = (archived(old), archived(id))
             source.coveredUntil = 50
@@ -105,25 +105,25 @@ import Testing
         #expect(try choice(source, holder: .init(id: ofEarlierRelease)) == .finish(old, holder: ofEarlierRelease))
     }
 
-    @Test func `a restored cluster does not stand in for its source at an earlier moment`() throws {
+    @Test func `a restored cluster is not chosen for a time before it was first archived`() throws {
         var copy = archived(restored, from: 15)
         copy.archivedAt = 60
         #expect(try choice(archived(old), copy, at: 20) == .restore(old))
         #expect(try choice(archived(old), copy, at: 60) == .restore(restored))
     }
 
-    @Test func `of two namesakes none is guessed`() throws {
+    @Test func `two undeleted clusters with the same name cause a failure that asks for --id`() throws {
         #expect(try choice(archived(old), archived(other)).failure?.hasSuffix("--id: \(old), \(other)") == true)
     }
 
-    @Test func `an empty cluster of the name is a failure, also after it was archived`() throws {
+    @Test func `an unrelated cluster with the same name blocks the restore, even if it is archived`() throws {
         let empty = RestoreChoice.Holder(id: other)
         for found in try [choice(archived(old), holder: empty), choice(archived(old), archived(other), holder: empty)] {
             #expect(found.failure?.contains("add --replace") == true)
         }
     }
 
-    @Test func `a second run goes on with what the first has made`() throws {
+    @Test func `a second run resumes the restore that the first run began`() throws {
         var holder = RestoreChoice.Holder(id: restored)
         let finish = RestoreChoice.finish(old, holder: restored)
         #expect(try choice(archived(old), holder: holder) == finish)
@@ -133,7 +133,7 @@ import Testing
         #expect(try choice(archived(old), holder: holder) == .restore(old, remains: restored))
     }
 
-    @Test func `a run for another moment does not take what the first has made`() throws {
+    @Test func `a run for a different time does not accept the result of an earlier run`() throws {
         let holder = RestoreChoice.Holder(id: ClusterID(restoredFrom: old, to: RestorePoint(20)))
         #expect(try choice(archived(old), holder: holder, at: 20) == .finish(old, holder: holder.id))
         for moment in [nil, 21] as [Int64?] {
@@ -142,12 +142,12 @@ import Testing
         #expect(try choice(archived(old), archived(holder.id, from: 60), holder: holder).failure != nil)
     }
 
-    @Test func `a restore of an outdated cluster does not count`() throws {
+    @Test func `a cluster restored from a superseded backup is not accepted as restored`() throws {
         let holder = RestoreChoice.Holder(id: ClusterID(restoredFrom: old))
         #expect(try choice(archived(old), archived(restored, from: 60), holder: holder).failure != nil)
     }
 
-    @Test func `a cluster that has survived is left alone if it works and is wanted as it is`() throws {
+    @Test func `a surviving cluster is skipped only if it has a leader and no earlier time is requested`() throws {
         #expect(try choice(archived(old), holder: .init(id: old)) == .leaveOut("it still runs"))
         #expect(try choice(archived(old), holder: .init(id: old), at: 20).failure?.hasPrefix("it still runs") == true)
         #expect(try choice(archived(old), holder: .init(id: old, hasLeader: false)).failure != nil)

@@ -20,7 +20,7 @@ import Testing
         } catch { return "\(error)" }
     }
 
-    @Test func `it begins with the newest snapshot that is not behind the target`() throws {
+    @Test func `a plan starts from the newest snapshot at or before the target`() throws {
         let shelf = try shelf()
         func base(_ target: RestoreTarget) throws -> Int64 {
             try RestorePlan(shelf.database, snapshot: nil, of: "kv", to: target).snapshot.logIndex
@@ -38,7 +38,7 @@ import Testing
         #expect(try RestorePlan(shelf.database, snapshot: 1, of: nil, to: .snapshot).logs.isEmpty)
     }
 
-    @Test func `it has the log through its target, or says what is missing`() throws {
+    @Test func `a plan includes the log through its target, or reports the missing entries`() throws {
         let shelf = try shelf()
         let plan = try RestorePlan(shelf.database, snapshot: 1, of: nil, to: .index(24))
         #expect(plan.logs.map(\.firstIndex) == [11])
@@ -53,7 +53,7 @@ import Testing
                 .contains("entries after 35 up to 38 of kv are not in the archive"))
     }
 
-    @Test func `a moment from which entries may be missing is refused`() throws {
+    @Test func `a restore time is rejected if entries up to that time may be missing`() throws {
         let shelf = try Shelf()
         try shelf.add(10)
         try shelf.addLog(11...25)
@@ -78,7 +78,7 @@ import Testing
         #expect(refusal(41_500).contains("entries after 25 up to 40"))
     }
 
-    @Test func `a moment between two entries that follow each other is not refused`() throws {
+    @Test func `a restore time between two consecutive entries is accepted`() throws {
         let shelf = try Shelf()
         try shelf.add(10)
         try shelf.add(11)
@@ -89,7 +89,7 @@ import Testing
         #expect(try RestorePlan(shelf.database, snapshot: 2, of: nil, to: .time(15_500_000_000)).logs.count == 1)
     }
 
-    @Test func `two clusters of one name are told apart`() throws {
+    @Test func `two clusters with the same name are distinguished by ID or snapshot number`() throws {
         let shelf = try shelf()
         try shelf.add(5, of: ClusterID(high: 9, low: 9))
         #expect(
@@ -126,7 +126,7 @@ import Testing
         return body
     }
 
-    @Test func `members become a noop of the version that is effective`() throws {
+    @Test func `membership changes become no-op entries with the current state machine version`() throws {
         var rewriter = rewriter(to: .time(.max))
         let old = Shelf.entries([
             (11, .command, ByteBuffer(string: "a")), (12, .configuration, ByteBuffer(string: "whoever")),
@@ -142,7 +142,7 @@ import Testing
         #expect(versions.suffix(3) == [1, 4, 4] && rewriter.last.index == 14)
     }
 
-    @Test func `it ends at its target, and before the end of the cluster`() throws {
+    @Test func `rewriting stops at the target, or before the entry that deletes the cluster`() throws {
         let old = Shelf.entries((9...16).map { (LogIndex($0), .command, ByteBuffer(string: "a")) })
         var through = rewriter(to: .index(13))
         #expect(try kinds(through.rewrite(old)).map(\.0) == [11, 12, 13] && through.isAtEnd)
@@ -154,7 +154,7 @@ import Testing
         #expect(try kinds(ending.rewrite(deleted)).map(\.0) == [11] && ending.isAtEnd)
     }
 
-    @Test func `a gap, or terms that fall, are damage`() throws {
+    @Test func `a gap or a decreasing term in the log is reported as corruption`() throws {
         var gap = rewriter(to: .time(.max))
         #expect(throws: ArchiveError.self) { try gap.rewrite(Shelf.entries([(12, .command, ByteBuffer())])) }
         var fall = rewriter(to: .time(.max))

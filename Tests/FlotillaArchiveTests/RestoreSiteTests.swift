@@ -3,9 +3,11 @@ import Testing
 
 @testable import FlotillaArchive
 
-/// Where the members of restored clusters go.
+/// Tests on which nodes the members of restored clusters are placed.
 @Suite struct RestoreSiteTests {
-    /// - Parameter zones: a letter for each of the nodes n1, n2 and so on.
+    /// Returns the nodes that are chosen for the voters of a cluster that was formerly on the nodes `old`.
+    ///
+    /// - Parameter zones: one letter per node, which is the zone of n1, n2 and so on.
     private func voters(
         of name: String = "kv", formerlyOn old: [String], zones: String, present: [String] = []
     ) throws -> [String] {
@@ -27,17 +29,17 @@ import Testing
         ).map(\.description)
     }
 
-    @Test func `members go to their old nodes, and to other zones where those are gone`() throws {
+    @Test func `members are placed on their original nodes, or in other zones if those nodes are missing`() throws {
         #expect(try voters(formerlyOn: ["n4", "n2"], zones: "aaaaa").sorted() == ["n2", "n4"])
         #expect(try voters(formerlyOn: ["n1", "gone"], zones: "aaab").sorted() == ["n1", "n4"])
         #expect(try voters(formerlyOn: ["a", "b", "c"], zones: "aa").sorted() == ["n1", "n2"])
     }
 
-    @Test func `members that exist stay, and count`() throws {
+    @Test func `existing members are kept and count towards the cluster's size`() throws {
         #expect(try voters(formerlyOn: ["n1", "n2"], zones: "aaa", present: ["n3"]) == ["n3", "n1"])
     }
 
-    @Test func `first members are spread`() throws {
+    @Test func `the first members of many clusters are spread over the nodes`() throws {
         let firsts = try (1...90).map { try voters(of: "c\($0)", formerlyOn: ["n1", "n2", "n3"], zones: "aaa")[0] }
         #expect(["n1", "n2", "n3"].allSatisfy { node in firsts.count { $0 == node } > 15 })
     }

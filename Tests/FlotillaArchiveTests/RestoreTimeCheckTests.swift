@@ -4,7 +4,8 @@ import Testing
 
 @testable import FlotillaArchive
 
-/// Restoring to a moment where the clocks of leaders were wrong. Entries 11 to 20 are right: each was made in the second of its index.
+/// Tests restoring to a point in time when leaders' clocks were wrong. Entries 11 to 20 have correct timestamps, which
+/// equal their indexes in seconds.
 @Suite struct RestoreTimeCheckTests {
     private func shelf() throws -> Shelf {
         let shelf = try Shelf()
@@ -13,7 +14,7 @@ import Testing
         return shelf
     }
 
-    /// What is said of a moment; empty where it is clear.
+    /// Returns the error message for a restore to the time `seconds`, or an empty string if the restore is accepted.
     private func refusal(_ shelf: Shelf, _ seconds: UInt64) throws -> String {
         do {
             _ = try RestorePlan(shelf.database, snapshot: 1, of: nil, to: .time(seconds * 1_000_000_000))
@@ -21,9 +22,9 @@ import Testing
         } catch let error as ArchiveError { return error.description }
     }
 
-    @Test func `entries that were archived before their own time show that it is wrong`() throws {
+    @Test func `entries that were archived before their own timestamps reveal a wrong clock`() throws {
         let shelf = try shelf()
-        // The clock was ahead by an hour.
+        // Simulate a leader whose clock is an hour ahead.
         try shelf.addLog(21...30, seconds: 3_600, at: Date(timeIntervalSince1970: 31))
         try shelf.addLog(31...40, seconds: 3_600, at: Date(timeIntervalSince1970: 3_599))
         try shelf.addLog(41...50, seconds: 3_700, at: Date(timeIntervalSince1970: 3_701))
@@ -36,7 +37,7 @@ import Testing
         #expect(try refusal(shelf, 3_800) == "")
     }
 
-    @Test func `commands that came together have the same time, and that is no fault`() throws {
+    @Test func `commands that share a timestamp within one term do not indicate a wrong clock`() throws {
         let shelf = try shelf()
         try shelf.addLog(21...40, seconds: 100, at: Date(timeIntervalSince1970: 101))
         try shelf.addLog(41...50, seconds: 200, at: Date(timeIntervalSince1970: 201))
@@ -44,7 +45,7 @@ import Testing
         for moment in [20, 50, 99, 100, 150, 250] as [UInt64] { #expect(try refusal(shelf, moment) == "", "\(moment)") }
     }
 
-    @Test func `two leaders at the same time show that it stood still, whenever that was archived`() throws {
+    @Test func `the same timestamp in two terms reveals a wrong clock, regardless of the archiving time`() throws {
         let shelf = try shelf()
         try shelf.addLog(21...30, seconds: 3_600)
         try shelf.addLog(31...40, term: 4, seconds: 3_600)
@@ -53,13 +54,13 @@ import Testing
         #expect(try refusal(shelf, 3_650) == "")
     }
 
-    @Test func `many connections may send more commands at once than one can`() throws {
+    @Test func `thousands of entries with the same timestamp do not indicate a wrong clock`() throws {
         let shelf = try shelf()
         try shelf.addLog(21...8_300, seconds: 3_600)
         #expect(try refusal(shelf, 100) == "")
     }
 
-    @Test func `where the archiver's clock was behind, the right entry is the first that is named`() throws {
+    @Test func `if the archiver's clock was slow, the reported range starts at the correct entry`() throws {
         let shelf = try Shelf()
         try shelf.add(10)
         try shelf.addLog(11...20, at: Date(timeIntervalSince1970: 0))

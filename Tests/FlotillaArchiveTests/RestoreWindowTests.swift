@@ -25,12 +25,12 @@ import Testing
         return stored.map { 2_900 - $0.id }
     }
 
-    @Test func `a busy cluster keeps a day, with hourly snapshots before the last ten`() {
+    @Test func `a busy cluster keeps a day of history: ten recent snapshots, and hourly snapshots before those`() {
         #expect(ages() == Array(stride(from: 1_460, through: 80, by: -60)) + stride(from: 45, through: 0, by: -5))
         #expect(ages(gapAt: 605).contains(605))
     }
 
-    @Test func `explicit settings limit the window`() {
+    @Test func `keep and keep-days limit the restore window`() {
         #expect(ages(keep: 10).first == 45)
         #expect(ages(days: 0.25).first == 380)
         #expect(ages(days: 0) == [0])

@@ -9,7 +9,8 @@ import Testing
 @testable import FlotillaArchive
 
 @Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct RestoredMembersTests {
-    /// The restore has voters on n1 and n2, and wants one on n3. An operator is moving that of n2.
+    /// The restored cluster has voters on n1 and n2, and needs a third voter on n3. An operator is concurrently moving
+    /// the member on n2 to the node with the index `target`.
     @Test(arguments: [(2, ["n1", "n3", "n2"]), (3, ["n1", "n2", "n3"])])
     func `the two members of a move count as one voter`(target: Int, expected: [String]) async throws {
         var nodes: [TestNode] = []

@@ -14,7 +14,7 @@ import Testing
     }
 
     @Test(arguments: [("kv", 0), ("Till", nil)] as [(String, UInt64?)])
-    func `a difference that may mean lost data fails the restore`(machine: String, unknownFields: UInt64?) {
+    func `a state mismatch that may mean data loss fails the restore`(machine: String, unknownFields: UInt64?) {
         let error = #expect(throws: ArchiveError.self) {
             try RestoredStateCheck(machine: machine, unknownFields: unknownFields).warning(about: "they differ")
         }

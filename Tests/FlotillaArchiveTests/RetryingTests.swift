@@ -8,7 +8,9 @@ import Testing
 @Suite(.realTime, .serialized) final class RetryingTests {
     private let told = Mutex<[String]>([])
 
-    /// Fails some times in a way, then succeeds. What rests beside tests that compute may rest for minutes.
+    /// Retries an operation that fails `failures` times with `code` and then succeeds, and returns the number of
+    /// attempts. The default `patience` is long, because a sleep can take minutes while CPU-heavy tests run in
+    /// parallel.
     private func attempts(
         _ code: FlotillaError.Code, failures: Int, patience: Duration = .seconds(7_200), silence: Duration = .zero
     ) async throws -> Int {
@@ -22,18 +24,18 @@ import Testing
     }
 
     @Test(arguments: [FlotillaError.Code.busy, .unreachable, .timeout, .outcomeUnknown, .noLeader])
-    func `what may pass is tried again, and said`(code: FlotillaError.Code) async throws {
+    func `a temporary error is retried and reported`(code: FlotillaError.Code) async throws {
         #expect(try await attempts(code, failures: 3) == 4)
         let lines = told.withLock { $0 }
         #expect(lines.count == 3 && lines[0].hasPrefix("waiting for the tide: ") && lines[0].contains("attempt 1"))
     }
 
-    @Test func `nothing is said of what passes soon`() async throws {
+    @Test func `a temporary error that ends quickly is not reported`() async throws {
         #expect(try await attempts(.busy, failures: 2, silence: .seconds(3_600)) == 3)
         #expect(told.withLock { $0 } == [])
     }
 
-    @Test func `what does not pass, or not in time, is thrown`() async {
+    @Test func `a permanent error is thrown, as is a temporary error after the time limit`() async {
         await #expect(throws: FlotillaError.self) { try await attempts(.halted, failures: 1) }
         await #expect(throws: FlotillaError.self) { try await attempts(.busy, failures: .max, patience: .zero) }
     }

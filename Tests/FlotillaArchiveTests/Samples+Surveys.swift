@@ -6,7 +6,7 @@ import Logging
 @testable import FlotillaArchive
 
 extension MemberReport {
-    /// The report of the member on the node with a number, in a cluster of three voters.
+    /// Returns a status report of the member on the node with the number `node`, in a cluster of three voters.
     static func sample(_ node: UInt64, at index: LogIndex, term: Term = 3, leader: Int? = 1) throws -> MemberReport {
         let place = ServerPlace(
             id: try ServerID("kv@n\(node)"), uid: ServerUID(high: 1, low: node),
@@ -34,7 +34,7 @@ extension Logger {
     static let silent = Logger(label: "test", factory: { _ in SwiftLogNoOpLogHandler() })
 }
 
-/// Waits for a condition. The time limit of the suite ends the wait.
+/// Polls until `holds` returns `true`. The only timeout is the suite's time limit.
 func until(_ holds: () throws -> Bool) async throws {
     while try !holds() { try await Task.sleep(for: .milliseconds(5)) }
 }

@@ -5,7 +5,7 @@ import NIOCore
 
 @testable import FlotillaArchive
 
-/// An archive in a directory of its own, and things to put into it.
+/// A test archive in a temporary directory, with helpers that add sample snapshots and logs.
 final class Shelf {
     let directory: URL
     let path: String
@@ -21,7 +21,7 @@ final class Shelf {
 
     deinit { try? FileManager.default.removeItem(at: directory) }
 
-    /// What a snapshot says of itself.
+    /// Returns the metadata of a sample snapshot that ends at `index`.
     static func metadata(
         _ index: LogIndex, of cluster: ClusterID = cluster, time: UInt64 = 0
     ) throws -> SnapshotMetadata {
@@ -35,7 +35,7 @@ final class Shelf {
             configurationIndex: .zero)
     }
 
-    /// The bytes of a snapshot's file, and of the entries that it needs.
+    /// Returns an encoded sample snapshot file, and the encoded log entries that the snapshot refers to.
     static func stream(
         _ metadata: SnapshotMetadata, live: [LogIndex] = [2, 5], state: String = "state"
     ) throws
@@ -49,7 +49,7 @@ final class Shelf {
         return (file, Self.entries(live.map { ($0, .command, ByteBuffer(string: "entry \($0)")) }))
     }
 
-    /// Encoded entries of term 3, whose clock is their index in seconds, or what is given.
+    /// Encodes log entries. Each entry's timestamp is `seconds` or, by default, its index in seconds.
     static func entries(
         _ entries: [(index: LogIndex, kind: EntryKind, body: ByteBuffer)], term: Term = 3, seconds: UInt64? = nil
     ) -> ByteBuffer {
@@ -79,7 +79,7 @@ final class Shelf {
         let (file, entries) = try Self.stream(
             metadata, state: isLarge ? String(repeating: "s", count: 1 << 20) : "state")
         let spool = try ChunkSpool(directory: directory.path(percentEncoded: false))
-        // Two pieces, so that their order counts.
+        // Split the file into two chunks, so that tests notice a wrong chunk order.
         var rest = file
         let first = rest.readSlice(length: 40) ?? ByteBuffer()
         for piece in [first, rest] { try spool.append(Chunk(.file, piece, level: 6)) }
@@ -97,7 +97,7 @@ final class Shelf {
         return try database.add(snapshot, spool)
     }
 
-    /// Archives a stretch of a log.
+    /// Archives the entries in `range` as one log chunk, and returns whether the chunk was added.
     @discardableResult
     func addLog(
         _ range: ClosedRange<UInt64>, of cluster: ClusterID = cluster, term: Term = 3, seconds: UInt64? = nil,
@@ -117,12 +117,12 @@ final class Shelf {
         return try database.add([log], at: now) == [true]
     }
 
-    /// Records that a cluster had no entry after a certain one at a second.
+    /// Records that the cluster had no entry after `index` at the time `second`.
     func cover(_ index: LogIndex, until second: Double, term: Term = 3) throws {
         let mark = LogMark(entry: AppliedEntry(index: index, term: term), time: Date(timeIntervalSince1970: second))
         try database.cover([(Self.cluster, mark)])
     }
 
-    /// The stretches of the logs of all clusters.
+    /// Returns the log chunks of all clusters.
     func logs() throws -> [ArchivedLog] { try database.identitiesWithLogs().flatMap { try database.logs(of: $0) } }
 }

@@ -5,22 +5,22 @@ import Testing
 
 @testable import FlotillaArchive
 
-/// How the archiver runs a command of the operator's.
+/// Tests how the archiver runs the operator's copy command.
 @Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct ShellCommandTests {
     @Test(arguments: [("exit 0", 0), ("exit $STATUS", 7), ("kill -9 $$", 137)] as [(String, Int32)])
-    func `a command ends with the status that a shell would give`(text: String, status: Int32) async throws {
+    func `a command's exit status matches that of a shell`(text: String, status: Int32) async throws {
         #expect(try await ShellCommand(text: text).run(with: ["STATUS": "7"]) == status)
     }
 
     @Test func `a command gets no input and prints to standard error`() async throws {
         let command = ShellCommand(text: "[ /dev/stdin -ef /dev/null ] && [ /dev/stdout -ef /dev/zero ]")
-        // The streams of the tests may be anything, so a shell gives it known ones.
+        // Wrap the command in a shell that sets up known streams, because the test runner's own streams are unknown.
         let shell = ["/bin/sh", "-c", #"exec "$@" </dev/urandom >/dev/null 2>/dev/zero"#, "sh"]
         let child = try ChildProcess(shell + command.arguments, environment: [:], grace: .zero)
         #expect(try await child.ended().status == 0)
     }
 
-    @Test func `a cancelled task ends its command`() async throws {
+    @Test func `cancelling the task terminates the command`() async throws {
         let task = Task { try await ShellCommand(text: "exec sleep 3600").run(with: [:]) }
         task.cancel()
         #expect(try await task.value == 128 + 15)
@@ -31,7 +31,7 @@ import Testing
         try #require(try await ShellCommand(text: #"mkfifo "$PIPE""#).run(with: pipe) == 0)
         let deaf = ShellCommand(text: #"trap '' TERM; echo >"$PIPE"; exec sleep 3600"#, grace: .milliseconds(10))
         let task = Task { try await deaf.run(with: pipe) }
-        // This ends when the other command ignores the signal.
+        // Read from the pipe to wait until the first command has started to ignore SIGTERM.
         #expect(try await ShellCommand(text: #"read line <"$PIPE"; rm "$PIPE""#).run(with: pipe) == 0)
         task.cancel()
         #expect(try await task.value == 128 + 9)

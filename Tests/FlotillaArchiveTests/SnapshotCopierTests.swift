@@ -7,11 +7,11 @@ import Testing
 
 @testable import FlotillaArchive
 
-/// Copies of snapshots that a command takes away.
+/// Tests off-site copies of snapshots, which the copy command uploads.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct SnapshotCopierTests {
     private let shelf: Shelf
     private let counters = ArchiverCounters()
-    /// Where the commands put what they get.
+    /// The directory in which the test's copy commands run and store their output.
     private let away: URL
 
     init() throws {
@@ -26,18 +26,18 @@ import Testing
             counters: counters, newSnapshots: Signal(), logger: .silent)
     }
 
-    /// The lines that commands have written.
+    /// The lines that the copy commands have appended to the file `told`.
     private var told: [String] {
         let text = (try? String(contentsOf: away.appending(path: "told"), encoding: .utf8)) ?? ""
         return text.split(separator: "\n").map(String.init)
     }
 
-    /// What is left where copies are made.
+    /// Returns the files that remain in the staging directory for copies.
     private func leftovers() throws -> [String] {
         try FileManager.default.contentsOfDirectory(atPath: shelf.path + ".copies")
     }
 
-    @Test func `the copy of a snapshot is an archive from which it can be read`() async throws {
+    @Test func `a snapshot copy is itself a readable archive`() async throws {
         try shelf.add(10)
         try shelf.add(20)
         let copier = try copier(#"cp "$FLOTILLA_COPY_FILE" copy && echo "$FLOTILLA_COPY_NAME" >>told"#)
@@ -54,7 +54,7 @@ import Testing
         #expect(try leftovers().isEmpty)
     }
 
-    @Test func `each new snapshot is copied once, without a further wait`() async throws {
+    @Test func `each new snapshot is copied immediately and only once`() async throws {
         try shelf.add(10)
         try shelf.add(5, of: ClusterID(high: 8, low: 8), named: "other")
         let copier = try copier(#"echo "$FLOTILLA_COPY_CLUSTER" >>told"#)
@@ -65,7 +65,7 @@ import Testing
         #expect(told == ["kv", "other", "kv"] && counters.now.copyWaitsSince == nil)
     }
 
-    @Test func `after a start a running cluster is copied again, and a deleted one is not`() async throws {
+    @Test func `after a restart, a running cluster is copied again but a deleted cluster is not`() async throws {
         try shelf.add(10)
         try shelf.add(5, of: ClusterID(high: 8, low: 8), named: "deleted")
         let running = FollowedCluster(try .sample([.sample(1, at: 10)]), archived: ArchivedEnd())
@@ -74,7 +74,7 @@ import Testing
         #expect(told == ["kv", "deleted", "kv"])
     }
 
-    @Test func `what another archiver has copied is not copied again`() async throws {
+    @Test func `a new snapshot that another archiver has copied is not copied again`() async throws {
         try shelf.add(10)
         let running = FollowedCluster(try .sample([.sample(1, at: 10)]), archived: ArchivedEnd())
         counters.update { $0.clusters = [running] }
@@ -85,21 +85,21 @@ import Testing
         #expect(told == ["one", "other", "one"])
     }
 
-    @Test func `a snapshot waits for its copy since it was archived, whenever the archiver has started`() async throws {
+    @Test func `the wait for a copy is measured from when the snapshot was archived`() async throws {
         try shelf.add(10, archivedAt: 5_000)
         try shelf.add(20, archivedAt: 9_000)
         await #expect(throws: CopyError.self) { try await copier("false").copyNewest() }
         #expect(counters.now.copyWaitsSince?.timeIntervalSince1970 == 5)
     }
 
-    @Test func `copies of clusters with one name have different names`() async throws {
+    @Test func `copies of clusters with the same name have different file names`() async throws {
         let clusters = [Shelf.cluster, ClusterID(high: 8, low: 8)]
         for cluster in clusters { try shelf.add(10, of: cluster) }
         try await copier(#"echo "$FLOTILLA_COPY_NAME $FLOTILLA_COPY_CLUSTER_ID" >>told"#).copyNewest()
         #expect(told == clusters.map { "kv/19700101T000010Z-10-\($0).sqlite \($0)" })
     }
 
-    @Test func `a command that fails is run again, after those of other clusters`() async throws {
+    @Test func `a failed copy is retried after the copies of other clusters`() async throws {
         try shelf.add(10)
         try shelf.add(5, of: ClusterID(high: 8, low: 8), named: "other")
         let copier = try copier(#"echo "$FLOTILLA_COPY_CLUSTER" >>told; [ "$FLOTILLA_COPY_CLUSTER" = other ]"#)
@@ -111,7 +111,7 @@ import Testing
         #expect(counters.now.copies == 1 && counters.now.copyWaitsSince != nil)
     }
 
-    @Test func `a damaged snapshot is not copied`() async throws {
+    @Test func `a corrupted snapshot is not copied`() async throws {
         try shelf.add(10)
         try await shelf.database.pool.write {
             try $0.execute(sql: "UPDATE snapshotChunk SET checksum = 1 WHERE number = 2")
@@ -121,7 +121,7 @@ import Testing
         #expect(told.isEmpty)
     }
 
-    @Test func `of two archivers with one database one makes copies`() async throws {
+    @Test func `only one of two archivers that share an archive makes copies`() async throws {
         try shelf.add(10)
         let copier = try copier("echo copied >>told")
         do {

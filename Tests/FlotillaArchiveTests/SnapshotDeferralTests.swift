@@ -5,7 +5,7 @@ import Testing
 
 @testable import FlotillaArchive
 
-/// When the log does in place of a snapshot.
+/// Tests when a new snapshot is postponed because the archived log is sufficient.
 @Suite struct SnapshotDeferralTests {
     private let shelf: Shelf
 
@@ -16,7 +16,7 @@ import Testing
         return SnapshotDeferral(keepDays: keepDays).allows(backlog, now: Date(timeIntervalSince1970: 1 + seconds))
     }
 
-    @Test func `a large snapshot is kept until the log is as large`() throws {
+    @Test func `the next snapshot is postponed until the log is as large as the last snapshot`() throws {
         try shelf.add(10, isLarge: true)
         #expect(try isDeferred())
         try shelf.addLog(8...20)
@@ -27,7 +27,7 @@ import Testing
         #expect(try isDeferred(), "only the log after the newest snapshot counts")
     }
 
-    @Test func `a state that has lost a quarter gets one new snapshot`() {
+    @Test func `a state that has shrunk by a quarter gets one new snapshot`() {
         var detector = ShrinkDetector()
         func shrinks(_ sizes: Int64...) -> [Bool] { sizes.map { detector.hasShrunk(to: $0, snapshotBytes: 100) } }
         #expect(shrinks(80, 70, 70) == [false, true, true])
@@ -41,13 +41,13 @@ import Testing
     }
 
     @Test(arguments: [[12...20], [11...14, 16...20]] as [[ClosedRange<UInt64>]])
-    func `a log with a gap does not do`(stretches: [ClosedRange<UInt64>]) throws {
+    func `a log with a gap does not postpone a snapshot`(stretches: [ClosedRange<UInt64>]) throws {
         try shelf.add(10, isLarge: true)
         for stretch in stretches { try shelf.addLog(stretch) }
         #expect(try !isDeferred())
     }
 
-    @Test func `a snapshot is renewed after a day, and sooner if old data must go`() throws {
+    @Test func `a new snapshot is due after a day, or sooner with a short keep-days`() throws {
         try shelf.add(10, isLarge: true)
         #expect(try isDeferred(after: 86_000) && !isDeferred(after: 86_400))
         #expect(try isDeferred(after: 8_000, keepDays: 1) && !isDeferred(after: 9_000, keepDays: 1))

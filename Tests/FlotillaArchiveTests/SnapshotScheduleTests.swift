@@ -4,7 +4,7 @@ import Testing
 @testable import FlotillaArchive
 
 @Suite(.realTime) struct SnapshotScheduleTests {
-    @Test func `snapshots are an interval apart, and early ones become rarer`() {
+    @Test func `regular snapshots are an interval apart, and urgent snapshots back off exponentially`() {
         var now = ContinuousClock.now
         var schedule = SnapshotSchedule(interval: .seconds(10))
         #expect(schedule.wait(isNeeded: true, now: now) == .zero)

@@ -8,7 +8,7 @@ import Testing
 @Suite struct SnapshotVerifierTests {
     private func check(_ length: Int) -> SnapshotVerifier { SnapshotVerifier(length: UInt64(length), label: "it") }
 
-    @Test func `a snapshot is whole with its file and exactly the entries that it names`() throws {
+    @Test func `a snapshot is complete only with its file and exactly the entries that it refers to`() throws {
         let (file, entries) = try Shelf.stream(try Shelf.metadata(10))
         var whole = check(file.readableBytes)
         try whole.verify(file: file)
@@ -28,7 +28,7 @@ import Testing
         #expect(throws: ArchiveError.self) { try early.finish() }
     }
 
-    @Test func `equal states are equal, however they were cut and whenever they were written`() throws {
+    @Test func `the digest of a state does not depend on chunk sizes or the snapshot's index`() throws {
         func state(_ index: LogIndex, _ text: String, parts: Int) throws -> SnapshotVerifier.State {
             let (file, entries) = try Shelf.stream(try Shelf.metadata(index), state: text)
             var whole = check(file.readableBytes)
@@ -44,7 +44,7 @@ import Testing
         #expect(try state(10, "state", parts: 7) != state(10, "State", parts: 7))
     }
 
-    @Test func `pieces of a stream are a mebibyte, those of entries whole ones`() {
+    @Test func `file data is cut into 1 MiB chunks, and entries are never split`() {
         var file = PieceCutter(.file)
         let part = ByteBuffer(repeating: 1, count: 700_000)
         let pieces = file.add(part) + file.add(part) + file.add(part)

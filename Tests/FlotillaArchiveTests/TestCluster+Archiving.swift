@@ -6,12 +6,12 @@ import FlotillaWire
 import NIOCore
 
 extension TestCluster {
-    /// The script of the cluster's only member, as far as an archiver needs it.
+    /// Returns the script of a member that responds to the archiver's requests.
     ///
     /// - Parameters:
     ///   - taking: the response to a request for a new snapshot.
     ///   - reading: the response to a request for a chunk of the newest snapshot.
-    ///   - log: the response to a request for entries from an index on. By default, none is new.
+    ///   - log: the response to a request for the entries from an index on. By default, the response has no entries.
     func archiveScript(
         taking: @escaping @Sendable () -> ClientResponse = { .done },
         reading: @escaping @Sendable (SnapshotPosition) -> ClientResponse,
@@ -33,7 +33,7 @@ extension TestCluster {
 }
 
 extension ClientResponse {
-    /// A chunk of a snapshot that fits into one frame.
+    /// Returns the response to a snapshot read, for a snapshot whose file and entries each fit into one response.
     static func chunk(
         at position: SnapshotPosition, of metadata: SnapshotMetadata, _ stream: (file: ByteBuffer, entries: ByteBuffer)
     ) -> ClientResponse {
@@ -48,7 +48,7 @@ extension ClientResponse {
                 SnapshotRead(name: name, position: position, content: content, machineConfiguration: ByteBuffer())))
     }
 
-    /// The response of a server without a snapshot.
+    /// Returns the response of a member that has no snapshot.
     static func noSnapshot(at position: SnapshotPosition) -> ClientResponse {
         let none = SnapshotName(index: .zero, term: .zero)
         return .archive(
@@ -57,17 +57,17 @@ extension ClientResponse {
 }
 
 extension [Received] {
-    /// How often a server was asked for a new snapshot.
+    /// The number of requests for a new snapshot.
     var takings: Int {
         count(where: { if case .request(.takeSnapshot) = $0 { true } else { false } })
     }
 
-    /// How often a server was asked for its newest snapshot.
+    /// The number of requests that start reading the newest snapshot.
     var readings: Int {
         count(where: { if case .request(.archive(.readSnapshot(_, nil, _))) = $0 { true } else { false } })
     }
 
-    /// How often a server was asked for entries of its log.
+    /// The number of requests for log entries.
     var logReadings: Int {
         count(where: { if case .request(.archive(.readLog)) = $0 { true } else { false } })
     }

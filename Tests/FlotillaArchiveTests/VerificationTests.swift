@@ -11,7 +11,7 @@ import Testing
         try await Verification(database: shelf.database).run().problems
     }
 
-    @Test func `a whole archive has no problems`() async throws {
+    @Test func `an intact archive has no problems, and a gap in its log is only a note`() async throws {
         let shelf = try Shelf()
         try shelf.add(10)
         try shelf.add(20)
@@ -22,7 +22,7 @@ import Testing
         #expect(findings.notes.count == 1 && findings.notes[0].contains("entries after 25 up to 30"))
     }
 
-    @Test func `what is missing behind the oldest snapshot is noted, too`() async throws {
+    @Test func `a gap directly after the oldest snapshot is noted`() async throws {
         let shelf = try Shelf()
         try shelf.add(10)
         try shelf.add(50)
@@ -57,7 +57,7 @@ import Testing
         "UPDATE logChunk SET data = x'00'", "UPDATE snapshot SET logIndex = 9223372036854775807",
         "UPDATE logChunk SET firstIndex = -9223372036854775808",
     ])
-    func `whatever is changed is found, and refused`(change: String) async throws {
+    func `verification detects every modification of the stored rows`(change: String) async throws {
         let shelf = try Shelf()
         try shelf.add(10)
         try shelf.addLog(11...15)

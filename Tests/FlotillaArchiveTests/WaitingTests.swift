@@ -6,8 +6,8 @@ import Testing
 @testable import FlotillaArchive
 
 @Suite(.realTime) struct WaitingTests {
-    /// Were they to wait on the threads of tasks, none would be left for the one that they wait for.
-    @Test func `who waits for the archive holds up nobody else`() async throws {
+    /// If the waits blocked the cooperative thread pool, no thread would be left for the task that signals them.
+    @Test func `blocking archive reads and writes do not block other tasks`() async throws {
         let shelf = try Shelf()
         let (database, isOver) = (shelf.database, DispatchSemaphore(value: 0))
         let waits = ProcessInfo.processInfo.activeProcessorCount * 2

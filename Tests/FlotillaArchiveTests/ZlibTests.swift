@@ -4,14 +4,14 @@ import Testing
 @testable import FlotillaArchive
 
 @Suite struct ZlibTests {
-    @Test(arguments: [0, 1, 1_000, 1 << 20], 1...9) func `bytes come back as they were`(count: Int, level: Int) throws {
+    @Test(arguments: [0, 1, 1_000, 1 << 20], 1...9) func `compression round-trips`(count: Int, level: Int) throws {
         let bytes = ByteBuffer(bytes: (0..<count).map { UInt8(truncatingIfNeeded: $0 &* $0 >> 3) })
         let compressed = try Zlib.compress(bytes, level: level)
         #expect(try Zlib.decompress(compressed, count: count) == bytes)
     }
 
-    /// However much would come out, no more memory is taken than was announced.
-    @Test func `bytes that hold more or less than was announced are refused`() throws {
+    /// Decompression allocates only the declared size, however far the data would expand.
+    @Test func `data that decompresses to more or less than the declared size is rejected`() throws {
         let bomb = try Zlib.compress(ByteBuffer(repeating: 0, count: 16 << 20), level: 9)
         #expect(bomb.count < 32_000)
         for count in [0, 1, 1_000, (16 << 20) - 1, (16 << 20) + 1] {
@@ -25,7 +25,7 @@ import Testing
         #expect(throws: Zlib.Failure.self) { try Zlib.decompress([], count: 0) }
     }
 
-    @Test func `a piece that claims to be too long is refused before memory is taken`() throws {
+    @Test func `a chunk with an invalid declared size is rejected before memory is allocated`() throws {
         let chunk = Chunk(stored: .file, rawBytes: .max, checksum: 0, data: [1, 2, 3])
         #expect { try chunk.bytes("piece 3") } throws: {
             ($0 as? ArchiveError)?.code == .damaged && "\($0)".contains("piece 3")
@@ -35,7 +35,7 @@ import Testing
         }
     }
 
-    @Test func `the checksum is that of the name`() {
+    @Test func `the checksum is the standard CRC-32 and can be computed incrementally`() {
         // The check value of CRC-32/ISO-HDLC.
         #expect(Zlib.checksum(ByteBuffer(string: "123456789")) == 0xcbf4_3926)
         let first = Zlib.checksum(ByteBuffer(string: "1234"))
