@@ -8,7 +8,7 @@ import Testing
 
 @Suite("Advice and warnings about steps that lose data", .timeLimit(.minutes(1)), .realTime, .serialized)
 struct AdviceTests {
-    @Test("Without a leader the harmless steps come first, and shrinking comes last with a warning")
+    @Test("The advice for a missing leader lists safe steps first, and server shrink last with a warning")
     func withoutLeader() async throws {
         try await withNode { cluster in
             { received in
@@ -29,14 +29,14 @@ struct AdviceTests {
         }
     }
 
-    @Test("Other errors do not advise to shrink, nor does one that names a leader")
+    @Test("Other errors, and a no-leader error that names a leader, do not advise server shrink")
     func otherErrors() throws {
         let leader = try ServerID("kv@n1")
         #expect(ControlFailure(FlotillaError(.noLeader, "out of reach", leader: leader)).advice == nil)
         #expect(ControlFailure(FlotillaError(.unreachable, "no node answers")).advice == nil)
     }
 
-    @Test("A command that fails on the default cluster says how to name another")
+    @Test("A command that fails on the default cluster explains how to select another cluster")
     func defaultCluster() async throws {
         try await PretendedFleet.with(1, ["store": [1]]) { fleet in
             let unknown = await fleet.run("get", "a")
@@ -52,14 +52,14 @@ struct AdviceTests {
         }
     }
 
-    @Test("A command that has done a part of its work keeps the advice")
+    @Test("The failure of a partly completed command keeps its advice")
     func partlyDone() {
         let failure = ControlFailure(FlotillaError(.noLeader, "nobody leads")).following("kv@n2 was added")
         #expect(failure.advice != nil)
     }
 
     @Test(
-        "The help of a command that loses data says so, or how to get it back",
+        "The help of a destructive command warns of data loss or explains how to recover the data",
         arguments: [
             (["server", "shrink"], "Acknowledged writes may be lost"),
             (["server", "shrink"], "Never reuse the data directories of the failed nodes"),

@@ -7,7 +7,7 @@ import Testing
 
 @testable import FlotillaControl
 
-@Suite("The benchmark", .timeLimit(.minutes(1)), .realTime, .serialized)
+@Suite("The bench command", .timeLimit(.minutes(1)), .realTime, .serialized)
 struct BenchTests {
     struct Report: Decodable {
         struct Latency: Decodable {
@@ -29,7 +29,7 @@ struct BenchTests {
         var value_size: Int
     }
 
-    @Test("It reports throughput and latencies in order", arguments: ["put", "get", "mixed"])
+    @Test("The report has a throughput and ordered percentiles", arguments: ["put", "get", "mixed"])
     func keyValue(_ mix: String) async throws {
         try await withNode { endpoint, _ in
             let ran = await flotilla(
@@ -46,7 +46,7 @@ struct BenchTests {
         }
     }
 
-    @Test("Reads are put with the consistency that is asked for", arguments: ["consistent", "leader", "local"])
+    @Test("Reads use the requested consistency level", arguments: ["consistent", "leader", "local"])
     func consistency(_ consistency: String) async throws {
         try await withNode { endpoint, node in
             let begun = NIODeadline.now().uptimeNanoseconds
@@ -60,12 +60,12 @@ struct BenchTests {
             let asked = node.received.compactMap { received in
                 if case .queries(_, let consistency, _) = received { "\(consistency)" } else { nil }
             }
-            // One in flight is a read every other time.
+            // Even with only one operation in flight, every second operation must be a read.
             #expect(!asked.isEmpty && asked.allSatisfy { $0 == consistency })
         }
     }
 
-    @Test("The load is spread over the clusters that were started together")
+    @Test("With --clusters, the load is spread over all numbered clusters")
     func clusters() async throws {
         let node = try await TestNode.start("n1")
         let clusters = try (1...5).map { number in
@@ -98,7 +98,7 @@ struct BenchTests {
         #expect(await flotilla("bench", "--clusters", "9", "--in-flight", "8").exitCode == 2)
     }
 
-    @Test("Keys that are said to exist are not put first", arguments: [false, true])
+    @Test("With --keys-exist, the keys are not written before the measurement", arguments: [false, true])
     func keysExist(_ exist: Bool) async throws {
         try await withNode { endpoint, node in
             let flags = ["--mix", "get", "--seconds", "0.2", "--warm-up", "0", "--keys", "1", "--endpoints", endpoint]
@@ -108,7 +108,7 @@ struct BenchTests {
         }
     }
 
-    @Test("Puts and reads come in turn, also where only one is open at a time")
+    @Test("The mixed workload alternates puts and reads even with one operation in flight")
     func inTurn() async throws {
         try await withNode { endpoint, node in
             let ran = await flotilla(
@@ -122,14 +122,14 @@ struct BenchTests {
                 default: nil
                 }
             }
-            // The first one puts the key that is read later.
+            // Skip the first request, which writes the key before the measurement.
             let measured = reads.dropFirst()
             #expect(measured.contains(true))
             #expect(zip(measured, measured.dropFirst()).allSatisfy { $0 != $1 })
         }
     }
 
-    @Test("Operations come at a steady rate, and the latency of each is written down")
+    @Test("With --rate, operations start on schedule, and --samples records each latency")
     func rate() async throws {
         try await withNode { endpoint, _ in
             let file = try TemporaryFile("")
@@ -140,12 +140,12 @@ struct BenchTests {
             let report: Report = try ran.json()
             #expect(report.errors == 0)
             let lines = try String(contentsOfFile: file.path, encoding: .utf8).split(separator: "\n")
-            // 100 are due; a machine that is busy may not get to the last ones, but none is ever early.
+            // 100 operations are due. A busy host may not start the last of them, but no operation may start early.
             #expect((2...102).contains(lines.count), "\(lines.count)")
             let starts = lines.compactMap { $0.split(separator: " ").first.flatMap { UInt64($0) } }.sorted()
             #expect(starts.count == lines.count)
             #expect((starts.last ?? 0) - (starts.first ?? 0) <= 500_000_000)
-            // Each of the two connections begins one every ten milliseconds.
+            // Each of the two connections starts one operation every ten milliseconds.
             for (place, start) in starts.enumerated() {
                 #expect(start - starts[0] >= UInt64(place / 2) * 9_900_000, "operation \(place) is early")
             }
@@ -153,7 +153,7 @@ struct BenchTests {
         }
     }
 
-    @Test("With a pace operations are due at equal distances, however late they are taken")
+    @Test("BenchPace schedules operations at equal intervals, even if they are started late")
     func pace() {
         var pace = BenchPace(rate: 100)
         let start = NIODeadline.uptimeNanoseconds(1_000_000_000)
@@ -167,7 +167,7 @@ struct BenchTests {
         #expect(pace.advance() == start + .milliseconds(50))
     }
 
-    @Test("What found no room is submitted first the next time, and what ends outside of the window is not counted")
+    @Test("Unaccepted operations are resubmitted first, and results outside the window are not counted")
     func ledger() {
         var ledger = BenchLedger(pace: nil, keepsSamples: false)
         let start = NIODeadline.uptimeNanoseconds(1_000_000_000)
@@ -195,7 +195,7 @@ struct BenchTests {
         #expect(ledger.isOver(end))
     }
 
-    @Test("The mix of commands needs a counter and drives it")
+    @Test("The command workload requires a counter cluster and sends it commands")
     func command() async throws {
         try await withNode { endpoint, _ in
             let ran = await flotilla("bench", "--mix", "command", "--seconds", "0.1", "--endpoints", endpoint)
@@ -211,7 +211,7 @@ struct BenchTests {
         }
     }
 
-    @Test("Rejections for want of room are counted, and the operations still end well")
+    @Test("Busy rejections are counted as throttled, and the operations still succeed")
     func throttled() async throws {
         try await withNode { cluster in
             let leads = cluster.leadsKeyValue()

@@ -6,7 +6,8 @@ import Testing
 import X509
 
 @Suite(.realTime, .serialized) struct CertsCommandTests {
-    /// A folder that is not there yet, and that goes with its last owner.
+    /// The path of a temporary directory that does not exist yet. The directory is deleted when this object is
+    /// deinitialized.
     private final class Folder: Sendable {
         let path = FileManager.default.temporaryDirectory.appendingPathComponent(
             "flotilla-certs-\(UInt64.random(in: 0...UInt64.max))"
@@ -17,7 +18,8 @@ import X509
 
         func put(_ data: Data, _ file: String) throws { try data.write(to: URL(fileURLWithPath: "\(path)/\(file)")) }
 
-        /// A certificate of the authority with the same name and key, which ends in so many days.
+        /// Returns a new CA certificate with the same name and key as the existing authority, which expires in `days`
+        /// days.
         func twinOfAuthority(days: Double, with more: Certificate.Extensions = Certificate.Extensions()) throws -> Data
         {
             let key = try Credentials.key(SecurityFile("\(path)/authority/ca.key")).key
@@ -44,7 +46,7 @@ import X509
         var problem: String?
     }
 
-    @Test func `one command makes an authority, and a folder for each name`() async throws {
+    @Test func `certs create makes an authority and a certificate directory for each name`() async throws {
         let folder = Folder()
         let ran = await flotilla("certs", "create", folder.path, "--node", "n1,n2", "--client", "my app")
         #expect(ran.exitCode == 0, "\(ran.errors)")
@@ -61,14 +63,14 @@ import X509
         #expect(folder.permissions("authority/ca.key") == 0o600)
     }
 
-    @Test func `blanks between names are part of none`() async throws {
+    @Test func `spaces around the names in a list are trimmed`() async throws {
         let folder = Folder()
         let ran = await flotilla("certs", "create", folder.path, "--node", "n1, n2", "--client", " my app ")
         #expect(ran.exitCode == 0, "\(ran.errors)")
         for path in ["node/n1", "node/n2", "client/my app"] { #expect(folder.permissions("\(path)/tls.key") == 0o600) }
     }
 
-    @Test func `where no folder can be made, the reason is told`() async throws {
+    @Test func `certs create reports why a directory can't be created`() async throws {
         let folder = Folder()
         #expect(FileManager.default.createFile(atPath: folder.path, contents: nil))
         let ran = await flotilla("certs", "create", folder.path, "--node", "n1")
@@ -76,7 +78,7 @@ import X509
         #expect(ran.errors == "flotilla: \(folder.path)/authority can't be created: Not a directory\n")
     }
 
-    @Test func `certificates that can't be used are named before anything is asked`() async throws {
+    @Test func `an unusable certificate directory is a usage error before any request is sent`() async throws {
         let folder = Folder()
         let missing = "certs-dir: \(folder.path)/ca.crt is missing"
         let told = await flotilla("--certs-dir", folder.path, "overview")
@@ -85,12 +87,12 @@ import X509
         #expect(found.exitCode == 2 && found.errors.contains(missing), "\(found.errors)")
     }
 
-    @Test func `the same command leaves what is fresh, and renews the rest`() async throws {
+    @Test func `repeating certs create keeps fresh certificates and renews the others`() async throws {
         let folder = Folder()
         let create = ["certs", "create", folder.path, "--node", "n1,n2"]
         #expect(await flotilla(create).exitCode == 0)
         let before = try folder.content("node/n2/tls.crt")
-        // As it will be when two thirds of its life are over.
+        // Replace the certificate of n1 with one that has used up more than two thirds of its lifetime.
         let key = try Credentials.key(SecurityFile("\(folder.path)/authority/ca.key")).key
         let signer = try #require(try Credentials.certificates(SecurityFile("\(folder.path)/authority/ca.crt")).first)
         let authority = CertificateAuthority(certificate: signer, key: key)
@@ -108,7 +110,7 @@ import X509
         #expect(await flotilla(create).output.split(separator: "\n").allSatisfy { $0.hasPrefix("kept") })
     }
 
-    @Test func `a renewed key stays readable for the group that reads it`() async throws {
+    @Test func `a renewed private key keeps its group read permission`() async throws {
         let folder = Folder()
         let create = ["certs", "create", folder.path, "--client", "app"]
         #expect(await flotilla(create).exitCode == 0)
@@ -118,7 +120,7 @@ import X509
         #expect(folder.permissions("client/app/tls.key") == 0o640)
     }
 
-    @Test func `hosts are those that were asked for, once`() async throws {
+    @Test func `a renewed certificate keeps its earlier hosts and has no duplicates`() async throws {
         let folder = Folder()
         let create = ["certs", "create", folder.path, "--client", "exporter"]
         #expect(await flotilla(create + ["--host", "10.0.0.7,metrics.example.org"]).exitCode == 0)
@@ -133,7 +135,7 @@ import X509
         #expect(try await hosts() == ["10.0.0.7", "::1"] + all.dropFirst())
     }
 
-    @Test func `an authority that takes another's place signs everything anew`() async throws {
+    @Test func `certificates are reissued once a new authority's key replaces the old key`() async throws {
         let (folder, other) = (Folder(), Folder())
         let create = ["certs", "create", folder.path, "--node", "n1"]
         #expect(await flotilla(create).exitCode == 0)
@@ -147,7 +149,7 @@ import X509
         #expect(await flotilla("certs", "show", folder.path).exitCode == 0)
     }
 
-    @Test func `a name that is left out while the authority is replaced is told at each step`() async throws {
+    @Test func `a certificate that is skipped during a CA rotation is reported at each step`() async throws {
         let (folder, other) = (Folder(), Folder())
         let create = ["certs", "create", folder.path, "--node", "n1"]
         #expect(await flotilla(create + ["--client", "app2"]).exitCode == 0)
@@ -174,7 +176,7 @@ import X509
         #expect(await flotilla("certs", "show", folder.path).exitCode == 0)
     }
 
-    @Test func `an authority that ends first is named, and one that was prolonged signs`() async throws {
+    @Test func `an authority that expires first is reported, and its renewed certificate is preferred`() async throws {
         let folder = Folder()
         let create = ["certs", "create", folder.path, "--node", "n1"]
         #expect(await flotilla(create).exitCode == 0)
@@ -189,7 +191,7 @@ import X509
         #expect(after.exitCode == 0 && after.output.split(separator: "\n").count == 2 && !after.output.contains("when"))
     }
 
-    @Test func `files that nobody could use are not written`() async throws {
+    @Test func `unusable new certificate files do not replace the existing files`() async throws {
         let folder = Folder()
         let create = ["certs", "create", folder.path, "--node", "n1"]
         #expect(await flotilla(create).exitCode == 0)
@@ -201,7 +203,7 @@ import X509
         #expect(try ["ca.crt", "tls.crt"].map { try folder.content("node/n1/\($0)") } == before)
     }
 
-    @Test func `what can't be used is shown, with 1`() async throws {
+    @Test func `certs show reports an unusable certificate and exits with status 1`() async throws {
         let folder = Folder()
         #expect(await flotilla("certs", "create", folder.path, "--node", "n1,n2").exitCode == 0)
         #expect(await flotilla("certs", "show", folder.path).exitCode == 0)
@@ -223,7 +225,7 @@ import X509
         ["certs", "create", "~/x", "--node", "n1"], ["certs", "show"],
         ["certs", "show", "/there/is/no/such/directory"],
     ])
-    func `bad usage is 2, and makes nothing`(arguments: [String]) async {
+    func `invalid arguments exit with status 2 and create no files`(arguments: [String]) async {
         let ran = await flotilla(arguments)
         #expect(ran.exitCode == 2)
         #expect(ran.output.isEmpty && !ran.errors.isEmpty)

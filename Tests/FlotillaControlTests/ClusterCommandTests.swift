@@ -8,7 +8,7 @@ import Testing
 
 @Suite("Clusters, members and leaders", .timeLimit(.minutes(1)), .realTime, .serialized)
 struct ClusterCommandTests {
-    @Test("The leader is printed as server@node")
+    @Test("The leader is printed as cluster@node")
     func leader() async throws {
         try await withNode { endpoint, _ in
             #expect(await flotilla("leader", "--endpoints", endpoint).output == "kv@n1\n")
@@ -18,7 +18,7 @@ struct ClusterCommandTests {
         }
     }
 
-    @Test("A cluster is started on the nodes that are named")
+    @Test("A cluster is started on the nodes that --members lists")
     func start() async throws {
         try await withNode { endpoint, node in
             let ran = await flotilla(
@@ -33,7 +33,7 @@ struct ClusterCommandTests {
         }
     }
 
-    @Test("A queue is started with settings, and nonsense is refused before anything is asked")
+    @Test("A queue is started with its settings, and invalid settings are rejected before any request")
     func settings() async throws {
         try await withNode { endpoint, node in
             func start(_ arguments: String...) async -> Ran {
@@ -57,7 +57,7 @@ struct ClusterCommandTests {
         }
     }
 
-    @Test("Many clusters are started at once, and the nodes are asked in turn")
+    @Test("With --count, the start requests are spread over the endpoints in turn")
     func startMany() async throws {
         let other = try await TestNode.start("n2")
         other.follow(try TestCluster(on: [other]).leadsKeyValue())
@@ -121,7 +121,7 @@ struct ClusterCommandTests {
         }
     }
 
-    @Test("A cluster is deleted; 3 says that nobody knows whether it was")
+    @Test("cluster delete deletes a cluster, and exits with 3 if the outcome is unknown")
     func deletion() async throws {
         try await withNode { endpoint, node in
             let ran = await flotilla("cluster", "delete", "kv", "--endpoints", endpoint)
@@ -141,7 +141,7 @@ struct ClusterCommandTests {
         }
     }
 
-    @Test("A snapshot is asked of the leader's member, or of that on a node")
+    @Test("The snapshot command asks the leader, or the member on the node given with --node")
     func snapshots() async throws {
         try await withNode { endpoint, node in
             #expect(await flotilla("snapshot", "kv", "--endpoints", endpoint).output == "ok\n")
@@ -185,7 +185,7 @@ struct ClusterCommandTests {
         }
     }
 
-    @Test("A member that is removed is stopped or deleted after that, where it is told so")
+    @Test("With --stop or --delete, a member is stopped or deleted after its removal")
     func leaving() async throws {
         try await withNode { endpoint, node in
             for end in ["--stop", "--delete"] {
@@ -209,7 +209,7 @@ struct ClusterCommandTests {
         var values: [String: UInt64]
     }
 
-    @Test("An overview shows what a node counts")
+    @Test("The overview command prints a node's metrics")
     func overview() async throws {
         try await withNode { endpoint, _ in
             let text = await flotilla("overview", "--endpoints", endpoint)
@@ -223,7 +223,7 @@ struct ClusterCommandTests {
         }
     }
 
-    @Test("A counter counts, below zero too")
+    @Test("The counter commands add positive and negative numbers and read the value")
     func counter() async throws {
         try await withNode(machine: "counter", cluster: "tally", { $0.leadsCounter() }) { endpoint, _ in
             let options = ["--cluster", "tally", "--endpoints", endpoint]

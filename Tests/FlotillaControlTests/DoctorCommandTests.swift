@@ -4,11 +4,11 @@ import Foundation
 import TestSupport
 import Testing
 
-@Suite("The doctor", .timeLimit(.minutes(1)), .realTime, .serialized)
+@Suite("The doctor command", .timeLimit(.minutes(1)), .realTime, .serialized)
 struct DoctorCommandTests {
     private static let nodeID = NodeID(high: 1, low: 2)
 
-    /// Makes the data directory of a node that was started once, and removes it in the end.
+    /// Creates the data directory of a node that was started once, runs `body`, and deletes the directory.
     private func withDirectory(
         log: String = "wal", _ body: (_ path: String, DataDirectory, AsyncFiles) async throws -> Void
     ) async throws {
@@ -32,7 +32,7 @@ struct DoctorCommandTests {
         try bytes.write(to: URL(fileURLWithPath: path))
     }
 
-    @Test("A right directory is 0, and the last line counts")
+    @Test("An intact directory exits with 0 and prints only the summary")
     func right() async throws {
         try await withDirectory { path, directory, files in
             try await directory.close(files)
@@ -62,7 +62,7 @@ struct DoctorCommandTests {
         var summary: [String: UInt64]
     }
 
-    @Test("A problem is 1, with file and offset on standard output")
+    @Test("A problem exits with 1 and prints its file and offset on standard output")
     func problem() async throws {
         try await withDirectory { path, directory, files in
             try await directory.close(files)
@@ -76,7 +76,7 @@ struct DoctorCommandTests {
         }
     }
 
-    @Test("Problems, notes and the summary are one object of JSON")
+    @Test("Problems, notes and the summary are printed as one JSON object")
     func json() async throws {
         try await withDirectory { path, directory, files in
             try await directory.close(files)
@@ -96,7 +96,7 @@ struct DoctorCommandTests {
         }
     }
 
-    @Test("A directory that is in use is 1, and says so")
+    @Test("A directory that another process is using is reported with exit code 1")
     func locked() async throws {
         try await withDirectory { path, directory, files in
             let ran = await flotilla("doctor", path)
@@ -106,7 +106,7 @@ struct DoctorCommandTests {
         }
     }
 
-    @Test("A log in a directory of its own must be named")
+    @Test("A write-ahead log in a separate directory requires --wal-dir")
     func logDirectory() async throws {
         try await withDirectory(log: "log") { path, directory, files in
             try await directory.close(files)
@@ -117,7 +117,7 @@ struct DoctorCommandTests {
     }
 
     @Test(
-        "Bad usage is 2",
+        "Invalid usage exits with 2",
         arguments: [
             ["doctor"], ["doctor", ""], ["doctor", "/there/is/no/such/directory"], ["doctor", "/proc/self/fd"],
             ["doctor", "/etc/passwd"], ["doctor", "/tmp", "--output", "xml"], ["doctor", "/tmp", "--wal-dir", ""],

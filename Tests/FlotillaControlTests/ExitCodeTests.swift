@@ -6,7 +6,7 @@ import Testing
 @Suite("Exit codes", .timeLimit(.minutes(1)), .realTime, .serialized)
 struct ExitCodeTests {
     @Test(
-        "Bad usage is 2, with the reason on standard error",
+        "Invalid usage exits with 2 and prints the reason on standard error",
         arguments: [
             [], ["cluster"], ["nonsense"], ["put", "a"], ["get", "a", "--consistency", "sometimes"],
             ["get", "a", "--timeout", "0"], ["get", "a", "--timeout", "soon"], ["get", "a", "--endpoints", "here"],
@@ -27,7 +27,7 @@ struct ExitCodeTests {
     }
 
     @Test(
-        "Help is no error and goes to standard output", arguments: [["--help"], ["bench", "--help"], ["help", "put"]])
+        "Help goes to standard output and exits with 0", arguments: [["--help"], ["bench", "--help"], ["help", "put"]])
     func help(_ arguments: [String]) async {
         let ran = await flotilla(arguments)
         #expect(ran.exitCode == 0)
@@ -35,7 +35,7 @@ struct ExitCodeTests {
         #expect(ran.errors.isEmpty)
     }
 
-    @Test("The version is that of the release")
+    @Test("--version prints the current release")
     func version() async {
         let ran = await flotilla("--version")
         #expect(ran.exitCode == 0)
@@ -43,7 +43,7 @@ struct ExitCodeTests {
     }
 
     @Test(
-        "A command that does not exist is named, with one that may be meant",
+        "An unknown subcommand is reported, with a suggestion if a similar subcommand exists",
         arguments: [
             (["--endpoints", "127.0.0.1:1", "gett", "a"], "Unknown command 'gett'. Did you mean 'get'?"),
             (["node", "decomission", "n1"], "Unknown command 'decomission'. Did you mean 'decommission'?"),
@@ -54,7 +54,7 @@ struct ExitCodeTests {
         #expect(ran.exitCode == 2 && ran.errors.contains(message), "\(ran)")
     }
 
-    @Test("An outcome that is unknown is 3")
+    @Test("An unknown outcome exits with 3")
     func unknown() async throws {
         try await withNode { cluster in
             let leads = cluster.leadsKeyValue()
@@ -67,7 +67,7 @@ struct ExitCodeTests {
         }
     }
 
-    @Test("No leader is 4")
+    @Test("A cluster without a leader causes exit code 4")
     func noLeader() async throws {
         try await withNode { cluster in
             { received in
@@ -88,7 +88,7 @@ struct ExitCodeTests {
         }
     }
 
-    @Test("No connection is 4")
+    @Test("An unreachable node causes exit code 4")
     func noConnection() async throws {
         let node = try await TestNode.start("n1")
         await node.stop()
@@ -97,7 +97,7 @@ struct ExitCodeTests {
         #expect(ran.errors.contains("unreachable"))
     }
 
-    @Test("A cluster that does not exist is 1")
+    @Test("A cluster that does not exist causes exit code 1")
     func unknownCluster() async throws {
         try await withNode { endpoint, _ in
             for command in [["get", "a"], ["leader"], ["leader", "--wait"], ["counter", "get"], ["member", "list"]] {

@@ -8,13 +8,13 @@ import Testing
 
 @Suite("Exporting", .timeLimit(.minutes(1)), .realTime, .serialized)
 struct ExportTests {
-    /// Keys and values of any bytes, as JSON Lines.
+    /// Sample records with control characters and binary data, as JSON Lines.
     private static let records = [
         #"{"key":"a","value":"1"}"#, #"{"key":"b\tc","value":"two\nlines\r"}"#, #"{"key":"d","value":"=1+1"}"#,
         #"{"key":"e","value":""}"#, #"{"key_base64":"/wA=","value_base64":"AP8K"}"#,
     ]
 
-    @Test("What is exported is imported again byte for byte", arguments: ["tsv", "csv", "jsonl"])
+    @Test("An exported file is imported again byte for byte", arguments: ["tsv", "csv", "jsonl"])
     func roundTrip(_ format: String) async throws {
         let directory = try TemporaryDirectory()
         let path = "\(directory.path)/all.\(format)"
@@ -34,7 +34,7 @@ struct ExportTests {
         #expect(directory.names == ["all.\(format)"])
     }
 
-    @Test("A file that has something in it is replaced only when that is asked for")
+    @Test("A non-empty file is replaced only with --overwrite")
     func overwrite() async throws {
         let file = try TemporaryFile("mine", ending: ".tsv")
         let empty = try TemporaryFile("", ending: ".tsv")
@@ -56,7 +56,7 @@ struct ExportTests {
         }
     }
 
-    @Test("Nothing would be left of an export that was killed")
+    @Test("An export has no visible file until it is complete, so a killed export leaves nothing")
     func killed() async throws {
         let directory = try TemporaryDirectory()
         let names = Mutex<[String]>([])
@@ -64,7 +64,8 @@ struct ExportTests {
         close(able)
         try await withNode { cluster in
             let leads = cluster.leadsKeyValue()
-            // The node may outlive the test, and the directory must not.
+            // Capture only the path, because the node may outlive the test and would keep the directory from being
+            // deleted.
             return { [path = directory.path] received in
                 if case .queries = received { names.withLock { $0 += TemporaryDirectory.names(in: path) } }
                 return leads(received)
@@ -77,7 +78,7 @@ struct ExportTests {
         #expect(directory.names == ["all.tsv"])
     }
 
-    @Test("A name that promises another kind of file is refused")
+    @Test("A file extension of an unsupported format is rejected")
     func otherKinds() async throws {
         for name in ["/tmp/all.xlsx", "/tmp/all.tsv.GZ", "/tmp/all.json"] {
             let ran = await flotilla("export", name)
@@ -86,7 +87,7 @@ struct ExportTests {
         }
     }
 
-    @Test("A full disk is told with the file's name")
+    @Test("A full disk is reported with the file's name")
     func fullDisk() async throws {
         try await withNode { endpoint, _ in
             _ = await flotilla("put", "a", "1", "--endpoints", endpoint)
@@ -96,7 +97,7 @@ struct ExportTests {
         }
     }
 
-    @Test("A pipe whose reader wants no more ends the export without an error")
+    @Test("The export ends without an error if the reader closes the pipe")
     func readerHasGone() async throws {
         let directory = try TemporaryDirectory()
         let path = "\(directory.path)/pipe"
@@ -122,7 +123,7 @@ struct ExportTests {
         }
     }
 
-    @Test("An export that fails leaves nothing, and the file that was there")
+    @Test("A failed export creates no file and leaves an existing file unchanged")
     func failure() async throws {
         let directory = try TemporaryDirectory()
         let old = "\(directory.path)/old.csv"

@@ -3,7 +3,7 @@ import Testing
 
 @testable import FlotillaControl
 
-/// What commands plan from the state of a fleet.
+/// Tests the leadership transfers, member moves and shrink decisions that commands derive from the state of a fleet.
 @Suite struct FleetPlanTests {
     private func server(
         _ cluster: String, on node: String, _ state: String, _ values: [String: UInt64] = [:]
@@ -17,9 +17,10 @@ import Testing
             machine: "kv", state: state, leader: nil, note: "", values: values.map { NamedValue($0.key, $0.value) })
     }
 
-    /// Clusters on n1, n2 and n3, each led by the given node.
+    /// Returns a fleet with one cluster for each element of `leaders`, which names the leader's node. Every cluster has
+    /// members on n1, n2 and n3.
     ///
-    /// - Parameter flags: a value of the overview that is set, for some nodes.
+    /// - Parameter flags: for some nodes, the name of a metric that is set to 1, such as "drained".
     private func state(leaders: [String], flags: [String: String]) throws -> FleetState {
         let names = ["n1", "n2", "n3"]
         let nodes = try names.enumerated().map { number, name in
@@ -43,7 +44,7 @@ import Testing
 
     private func targets(_ plan: LeaderPlan) -> [String] { plan.moves.map(\.to.description).sorted() }
 
-    @Test func `leaders go to a last resort only if no other node can, and never to a drained node`() throws {
+    @Test func `leadership moves to a last-resort node only if necessary, and never to a drained node`() throws {
         let n1 = try NodeName("n1")
         func plan(_ flags: [String: String]) throws -> LeaderPlan {
             LeaderPlan(away: n1, in: try state(leaders: ["n1", "n1"], flags: flags))
@@ -56,7 +57,7 @@ import Testing
         #expect(stuck.moves.isEmpty && stuck.stuck.count == 2)
     }
 
-    @Test func `leaders are not planned onto a node that reaches no quorum`() throws {
+    @Test func `leadership is not moved to a node that can't reach a quorum`() throws {
         var fleet = try state(leaders: ["n1", "n1"], flags: [:])
         fleet.nodes[1].peers = [0, 2].map {
             .init(name: fleet.nodes[$0].node.name, address: fleet.nodes[$0].node.address, isUp: false, values: [])
@@ -64,7 +65,7 @@ import Testing
         #expect(targets(LeaderPlan(away: try NodeName("n1"), in: fleet)) == ["n3", "n3"])
     }
 
-    @Test func `members are not planned onto a candidate disk, or beyond a node's memory`() throws {
+    @Test func `members are not moved to an unexpected data directory or beyond a node's memory`() throws {
         func moves(_ change: (inout NodeOverview) -> Void) throws -> Int {
             let old = try state(leaders: Array(repeating: "n1", count: 8), flags: [:])
             var new = old.nodes[0]
@@ -86,7 +87,7 @@ import Testing
     }
 
     @Test(arguments: ["drained", "leads_as_last_resort"])
-    func `leaders are spread over the willing nodes only`(flag: String) throws {
+    func `leaders are not spread onto drained or last-resort nodes`(flag: String) throws {
         let plan = LeaderPlan(evenlyIn: try state(leaders: ["n1", "n1", "n1", "n3"], flags: ["n3": flag]))
         #expect(targets(plan) == ["n2", "n2"])
         #expect(plan.moves.contains { $0.from.description == "n3" })
@@ -105,7 +106,7 @@ import Testing
             committed: 0)
     }
 
-    @Test func `the survivor with the later term is the better one, though its log is shorter`() throws {
+    @Test func `the surviving member with the later term is preferred even if its log is shorter`() throws {
         let (deposed, later) = (try survivor("n1", term: 1, index: 13_318), try survivor("n2", term: 2, index: 9_226))
         #expect(
             Survivors(chosen: deposed, among: [deposed, later]).objection?
@@ -113,7 +114,7 @@ import Testing
         #expect(Survivors(chosen: later, among: [deposed, later]).objection == nil)
     }
 
-    @Test func `a server that has missed its removal makes no majority`() throws {
+    @Test func `a member that has missed its own removal does not count towards a majority`() throws {
         let removed = try survivor("n1", term: 1, index: 5, members: [1, 2, 3])
         let member = try survivor("n4", term: 2, index: 9, members: [2, 3, 4])
         #expect(Survivors(chosen: member, among: [removed, member]).objection == nil)
@@ -122,7 +123,7 @@ import Testing
                 .hasPrefix("c@n4 has a more recent Raft log") == true)
     }
 
-    @Test func `a cluster that can go on is not shrunk`() throws {
+    @Test func `a cluster that has a leader or a reachable majority is not shrunk`() throws {
         let all = try ["n1", "n2", "n3"].map {
             try survivor($0, $0 == "n3" ? "stopped" : "follower", term: 1, index: 5)
         }

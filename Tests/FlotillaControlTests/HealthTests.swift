@@ -23,7 +23,7 @@ import Testing
         }
     }
 
-    @Test func `a leader needs a majority of the voters`() {
+    @Test func `a leader is healthy only if a majority of the voters confirms it`() {
         #expect(ClusterHealth.leaderProblem(among: [servers[0], servers[1]]) == nil)
         #expect(ClusterHealth.leaderProblem(among: [servers[0], servers[3]]) != nil)
         #expect(ClusterHealth.leaderProblem(among: Array(servers[1...])) != nil)
@@ -47,7 +47,7 @@ import Testing
         #expect(ClusterHealth.writeProblem(among: [servers[0], servers[2]], fullNodes: full)?.code == .noWriteQuorum)
     }
 
-    @Test mutating func `a halted leader does not count`() {
+    @Test mutating func `a halted member is not considered a leader`() {
         servers[0].state = .halted
         #expect(ClusterHealth.leaderProblem(among: servers) == "4 running members responded (1 halted)")
     }

@@ -13,7 +13,7 @@ struct ImportTests {
         var records_per_second: Double
     }
 
-    @Test("Every line is stored and counted; the same key twice keeps the later value")
+    @Test("Every line is stored and counted, and a repeated key keeps the later value")
     func stores() async throws {
         try await withNode { endpoint, _ in
             let file = try TemporaryFile((0..<5_000).map { "k\($0 % 4_000)\tv\($0)" }.joined(separator: "\n"))
@@ -27,7 +27,7 @@ struct ImportTests {
         }
     }
 
-    @Test("Puts with an unknown outcome are put again and counted")
+    @Test("Puts with an unknown outcome are retried and counted")
     func repeats() async throws {
         let drops = Mutex(1)
         try await withNode { cluster in
@@ -51,7 +51,7 @@ struct ImportTests {
         }
     }
 
-    @Test("Nothing is stored of a file that has a bad line; the line is named")
+    @Test("A file with an invalid line stores nothing, and the error names the line")
     func checksFirst() async throws {
         try await withNode { endpoint, node in
             for (text, ending, reason) in [
@@ -69,7 +69,7 @@ struct ImportTests {
         }
     }
 
-    @Test("A dry run needs no node, and says how the file is read")
+    @Test("A dry run needs no node, and reports how the file is interpreted")
     func dryRun() async throws {
         let file = try TemporaryFile("a;1\nb;2\n", ending: ".CSV")
         let ran = await flotilla("import", file.path, "--dry-run")
@@ -80,7 +80,7 @@ struct ImportTests {
         #expect(json.output == "{\"records\":2}\n")
     }
 
-    @Test("Standard input may be longer than what is kept in memory")
+    @Test("Standard input may be larger than the in-memory buffer")
     func longInput() async throws {
         let value = String(repeating: "x", count: 1_000)
         let input = (0..<20_000).map { "k\($0)\t\(value)\n" }.joined()
@@ -91,7 +91,7 @@ struct ImportTests {
         #expect(bad.errors == "flotilla: standard input: line 20001: has no value. Nothing was stored\n")
     }
 
-    @Test("A value that a node refuses is named by its line")
+    @Test("A value that a node rejects is reported with its line number")
     func refusedByNode() async throws {
         try await withNode { cluster in
             let leads = cluster.leadsKeyValue()
@@ -106,7 +106,7 @@ struct ImportTests {
         }
     }
 
-    @Test("On a terminal an import says how far it is, elsewhere it does not")
+    @Test("An import shows a progress line only on a terminal")
     func progress() async throws {
         try await withNode { endpoint, _ in
             let file = try TemporaryFile("a\t1\nb\t2\n")

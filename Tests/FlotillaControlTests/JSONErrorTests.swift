@@ -23,7 +23,7 @@ import Testing
     @Test(arguments: [
         [], ["cluster"], ["non\"sense\n"], ["put", "a"], ["get", "a", "--timeout", "0"], ["get", "--x"],
     ])
-    func `usage errors are JSON`(arguments: [String]) async throws {
+    func `usage errors are printed as JSON`(arguments: [String]) async throws {
         for line in [arguments + ["--output", "json"], ["--output=json"] + arguments] {
             let ran = await flotilla(line)
             #expect(try failure(of: ran).code == "usage")
@@ -32,7 +32,7 @@ import Testing
     }
 
     @Test(arguments: [["lock", "--", "true", "--output", "json"], ["get", "--output", "json", "--output", "text"]])
-    func `only the effective option selects JSON`(arguments: [String]) async {
+    func `an overridden --output json, or one after --, does not select JSON errors`(arguments: [String]) async {
         #expect(await flotilla(arguments).errors.hasPrefix("Error: "))
     }
 
@@ -49,7 +49,7 @@ import Testing
         }
     }
 
-    @Test func `the code of a partly completed command does not say that nothing was done`() {
+    @Test func `a partly completed command reports outcome_unknown instead of no_leader`() {
         #expect(ControlFailure(FlotillaError(.noLeader, "")).following("added").code.name == "outcome_unknown")
         #expect(ControlFailure(FlotillaError(.forbidden, "")).following("added").code.name == "forbidden")
     }

@@ -5,7 +5,7 @@ import Testing
 
 @Suite("put, get, delete and list", .timeLimit(.minutes(1)), .realTime)
 struct KeyValueCommandTests {
-    @Test("What was put is printed as it is, with a newline")
+    @Test("get prints the stored value unchanged, followed by a newline")
     func putAndGet() async throws {
         try await withNode { endpoint, _ in
             let put = await flotilla("put", "colour", "deep blue", "--endpoints", endpoint)
@@ -40,7 +40,7 @@ struct KeyValueCommandTests {
         }
     }
 
-    @Test("A list escapes what a terminal would not show, there or when asked to, and nothing else")
+    @Test("list escapes control characters only on a terminal or with --escape")
     func escapes() async throws {
         try await withNode { endpoint, _ in
             _ = await flotilla("put", "a\tb", "1\n\u{1B}[2J\\é", "--endpoints", endpoint)
@@ -52,7 +52,7 @@ struct KeyValueCommandTests {
         }
     }
 
-    @Test("The endpoints come from the environment, and global options may stand first")
+    @Test("Endpoints can come from the environment, and global options may precede the subcommand")
     func environment() async throws {
         try await withNode { endpoint, _ in
             let environment = ["FLOTILLA_ENDPOINTS": endpoint]
@@ -63,7 +63,7 @@ struct KeyValueCommandTests {
         }
     }
 
-    @Test("A key that is not there is exit code 1, and nothing on standard output")
+    @Test("A missing key exits with 1 and prints nothing on standard output")
     func notFound() async throws {
         try await withNode { endpoint, _ in
             for command in ["get", "delete"] {
@@ -75,7 +75,7 @@ struct KeyValueCommandTests {
         }
     }
 
-    @Test("A conditional put that does not hold is exit code 1 and says what stands there")
+    @Test("A conditional put that fails exits with 1 and reports the key's current index")
     func conditional() async throws {
         try await withNode { endpoint, _ in
             let first = await flotilla("put", "a", "1", "--if-index", "0", "--endpoints", endpoint)
@@ -96,7 +96,7 @@ struct KeyValueCommandTests {
         var value: String
     }
 
-    @Test("A list reads page after page, as text and as JSON")
+    @Test("list fetches all pages, and prints them as text or JSON")
     func list() async throws {
         try await withNode { endpoint, node in
             let lines = (0..<2_345).map { "key\(10_000 + $0)\tvalue \($0)" }
@@ -115,7 +115,7 @@ struct KeyValueCommandTests {
         }
     }
 
-    @Test("An empty list is an empty list")
+    @Test("list prints no text, or an empty JSON array, if there are no keys")
     func emptyList() async throws {
         try await withNode { endpoint, _ in
             #expect(await flotilla("list", "--endpoints", endpoint).output == "")
@@ -124,7 +124,7 @@ struct KeyValueCommandTests {
         }
     }
 
-    @Test("A cluster with another machine is refused by name")
+    @Test("A cluster with a different state machine is rejected, and the error names that state machine")
     func wrongMachine() async throws {
         try await withNode(machine: "counter", { $0.leadsCounter() }) { endpoint, node in
             let ran = await flotilla("put", "a", "b", "--endpoints", endpoint)
@@ -134,7 +134,7 @@ struct KeyValueCommandTests {
         }
     }
 
-    @Test("No value or key gives a terminal a command, or forges a line of an error")
+    @Test("Control characters in keys and values are escaped on a terminal and in error messages")
     func controlCharacters() async throws {
         try await withNode { endpoint, _ in
             _ = await flotilla("put", "a", "1\n\u{1B}[2J\u{9B}", "--endpoints", endpoint)

@@ -12,7 +12,7 @@ import Testing
         #expect(deadline.terminate == end - .seconds(2) && deadline.kill == end - .seconds(1))
     }
 
-    @Test func `the deadline stays while the lease is not renewed`() async throws {
+    @Test func `the deadline does not move while the lease is not renewed`() async throws {
         let end = ContinuousClock.now + .seconds(9)
         var watch = LeaseWatch { end }
         let (first, second) = (try await watch.nextDeadline(), try await watch.nextDeadline())

@@ -7,9 +7,9 @@ import Testing
 
 @testable import FlotillaControl
 
-/// When a command stops waiting for the new member of a move, here the one on n3.
+/// Tests when a command gives up waiting for the new member of a move. The new member is on n3.
 @Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct NewMemberWatchTests {
-    /// What the watch says when the servers on some nodes have these states.
+    /// Returns the reason why the move is stuck, or `nil`, if the members on the numbered nodes have the given states.
     private func trouble(_ states: [Int: String], isFull: Bool = false) async throws -> String? {
         var found: String?
         try await PretendedFleet.with(3, ["kv": [1, 2, 3]]) { fleet in
@@ -24,20 +24,20 @@ import Testing
         return found
     }
 
-    @Test func `a member that catches up is waited for`() async throws {
+    @Test func `a move is not stuck while the new member is catching up`() async throws {
         #expect(try await trouble([3: "promotable"]) == nil)
     }
 
-    @Test func `a full disk takes no copy`() async throws {
+    @Test func `a move is stuck if the new member's disk is full`() async throws {
         #expect(try await trouble([3: "promotable"], isFull: true) == "the disk of node n3 is full")
     }
 
-    @Test func `a halted leader sends it nothing`() async throws {
+    @Test func `a move is stuck if the leader is halted`() async throws {
         #expect(try await trouble([1: "halted", 3: "promotable"])?.hasPrefix("the leader kv@n1 is halted") == true)
     }
 
     @Test(arguments: ["halted": "kv@n3 is halted", "stopped": "kv@n3 is stopped", "lost": "node n3 has not started"])
-    func `a member that does not run gets nowhere`(state: String, reason: String) async throws {
+    func `a move is stuck if the new member is not running`(state: String, reason: String) async throws {
         #expect(try await trouble([3: state])?.hasPrefix(reason) == true)
     }
 }

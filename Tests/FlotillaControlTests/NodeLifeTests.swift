@@ -3,7 +3,8 @@ import FlotillaWire
 import TestSupport
 import Testing
 
-/// "Commands for the life of a node."
+/// Tests the commands for node maintenance, such as `can-stop`, `drain`, `decommission` and `rebalance`, against a
+/// scripted fleet.
 @Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct NodeLifeTests {
     @Test func `a node may stop while its clusters have a majority without it`() async throws {
         try await PretendedFleet.with(3, ["kv": [1, 2, 3]]) { fleet in
@@ -22,11 +23,12 @@ import Testing
         }
     }
 
-    @Test func `waiting ends as soon as the node may stop`() async throws {
+    @Test func `can-stop --wait returns as soon as the node may stop`() async throws {
         try await PretendedFleet.with(3, ["kv": [1, 2, 3]]) { fleet in
             fleet.change("kv") { $0.missing = [$0.members[2]] }
             async let ran = fleet.run("node", "can-stop", "n2", "--wait")
-            // It has looked twice, and so seen that a member is missing.
+            // Wait for the third overview request, by which time the command has completed one check and seen the
+            // missing member.
             await fleet.nodes[1].wait { received in
                 received.count { if case .request(.overview(_, _)) = $0 { true } else { false } } >= 3
             }
@@ -52,7 +54,7 @@ import Testing
         }
     }
 
-    @Test func `a cluster that always needs the node is named, or left out`() async throws {
+    @Test func `can-stop reports clusters with one or two voters, unless --ignore-small is given`() async throws {
         try await PretendedFleet.with(2, ["alone": [1], "pair": [1, 2]]) { fleet in
             let ran = await fleet.run("node", "can-stop", "n1", "--wait")
             #expect(ran.exitCode == 1 && ran.output == "alone: it has no other voter\npair: it has only 2 voters\n")
@@ -60,7 +62,7 @@ import Testing
         }
     }
 
-    @Test func `leaders go away from a node and come back`() async throws {
+    @Test func `drain moves leaders off a node, and undrain moves them back`() async throws {
         try await PretendedFleet.with(3, ["a": [1, 2, 3], "b": [1, 2, 3], "c": [2, 1, 3], "d": [3, 1, 2]]) { fleet in
             let drained = await fleet.run("node", "drain", "n1")
             #expect(drained.exitCode == 0 && drained.output == "moved 2 leaders away from n1\n", "\(drained)")
@@ -75,10 +77,10 @@ import Testing
         }
     }
 
-    @Test func `a drain asks once for what it may not do`() async throws {
+    @Test func `drain does not retry a transfer that the access file forbids`() async throws {
         try await PretendedFleet.with(2, ["a": [1, 2], "b": [1, 2]]) { fleet in
             fleet.change("a") { $0.isGuarded = true }
-            // Longer than this test may take.
+            // The timeout exceeds the test's time limit, so the test fails if the command waits for it.
             let ran = await fleet.run("node", "drain", "n1", "--timeout", "600")
             #expect(ran.exitCode == 1 && ran.output == "moved 1 leader away from n1\n", "\(ran)")
             #expect(
@@ -87,7 +89,7 @@ import Testing
         }
     }
 
-    @Test func `a node that is still starting gets its leaders once it serves`() async throws {
+    @Test func `undrain waits for a starting node to finish its elections`() async throws {
         try await PretendedFleet.with(2, ["a": [1, 2], "b": [1, 2]]) { fleet in
             for name in ["a", "b"] { fleet.change(name) { $0.states[$0.members[1]] = "candidate" } }
             async let ran = fleet.run("node", "undrain", "n2", "--timeout", "30")
@@ -101,16 +103,16 @@ import Testing
         }
     }
 
-    @Test func `members that will never lead keep nobody waiting`() async throws {
+    @Test func `undrain does not wait for non-voters`() async throws {
         try await PretendedFleet.with(2, ["a": [1, 2], "b": [1, 2], "c": [1, 2]]) { fleet in
             fleet.change("c") { $0.states[$0.members[1]] = "nonVoter" }
-            // Longer than this test may take.
+            // The timeout exceeds the test's time limit, so the test fails if the command waits for it.
             let ran = await fleet.run("node", "undrain", "n2", "--timeout", "600")
             #expect(ran.exitCode == 0 && ran.output.hasPrefix("moved "), "\(ran)")
         }
     }
 
-    @Test func `the members of an empty node are replaced as soon as the others know that it is back`() async throws {
+    @Test func `rebuild retries until the other nodes know that the empty node is back`() async throws {
         try await PretendedFleet.with(3, ["kv": [1, 2, 3]]) { fleet in
             async let ran = fleet.run("node", "rebuild", "n3", "--timeout", "30")
             await fleet.nodes[0].wait { received in
@@ -125,7 +127,7 @@ import Testing
         }
     }
 
-    @Test func `the members of a node are moved to another one`() async throws {
+    @Test func `decommission moves a node's members to another node`() async throws {
         try await PretendedFleet.with(4, ["a": [3, 1, 2], "b": [1, 2, 3], "c": [1, 2]]) { fleet in
             let before = fleet.members
             let dry = await fleet.run("node", "decommission", "n3", "--to", "n4", "--dry-run")
@@ -143,8 +145,9 @@ import Testing
         }
     }
 
-    /// These nodes record no moves, so nobody knows why a cluster has four members.
-    @Test func `no cluster loses a member because it seems to have one too many`() async throws {
+    /// These nodes don't record moves in the log, so the command cannot tell whether a fourth member is left from an
+    /// interrupted move.
+    @Test func `decommission does not remove a member just because its cluster seems too large`() async throws {
         try await PretendedFleet.with(4, ["grown": [1, 2, 3], "three": [1, 2, 3]]) { fleet in
             fleet.change("grown") { $0.members.append(fleet.nodes[3].name) }
             let ran = await fleet.run("node", "decommission", "n3", "--to", "n4")
@@ -167,7 +170,7 @@ import Testing
         }
     }
 
-    @Test func `a node that is down is never said to have no members`() async throws {
+    @Test func `decommission does not declare an unreachable node empty`() async throws {
         try await PretendedFleet.with(4, ["kv": [1, 2, 3]]) { fleet in
             await fleet.stop(3)
             let ran = await fleet.run("node", "decommission", "n3")
@@ -175,7 +178,7 @@ import Testing
         }
     }
 
-    @Test func `a shrink names the members that it could not compare`() async throws {
+    @Test func `server shrink lists the unreachable members that it could not compare`() async throws {
         try await PretendedFleet.with(3, ["kv": [2, 1, 3]]) { fleet in
             for number in [2, 3] { await fleet.stop(number) }
             let ran = await fleet.run("server", "shrink", "kv@n1")
@@ -184,7 +187,7 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `a shrink fails if another survivor is shrunk at the same time`(hasRival: Bool) async throws {
+    func `server shrink fails if another surviving member is shrunk concurrently`(hasRival: Bool) async throws {
         try await PretendedFleet.with(5, ["kv": [3, 1, 2, 4, 5]]) { fleet in
             for number in 3...5 { await fleet.stop(number) }
             if hasRival { fleet.change("kv") { $0.rivals = [$0.members[2]] } }
@@ -194,7 +197,7 @@ import Testing
         }
     }
 
-    @Test func `a cluster whose member is being replaced is not small`() async throws {
+    @Test func `--ignore-small does not skip a cluster whose third voter is catching up`() async throws {
         try await PretendedFleet.with(3, ["kv": [1, 2, 3]]) { fleet in
             fleet.change("kv") { $0.states[$0.members[2]] = "promotable" }
             let ran = await fleet.run("node", "can-stop", "n2", "--ignore-small")
@@ -202,7 +205,7 @@ import Testing
         }
     }
 
-    @Test func `a cluster keeps its members while the zone of one is not known`() async throws {
+    @Test func `rebalance skips a cluster if the zone of one of its nodes is unknown`() async throws {
         try await PretendedFleet.with(4, zones: ["a", "b", "c", "c"], ["x": [1, 2, 3], "y": [1, 2, 3]]) { fleet in
             await fleet.stop(3)
             let ran = await fleet.run("rebalance")
@@ -211,7 +214,7 @@ import Testing
         }
     }
 
-    @Test func `a new node gets its share of members and leaders`() async throws {
+    @Test func `rebalance gives a new node its share of members and leaders`() async throws {
         let clusters: KeyValuePairs = ["a": [1, 2, 3], "b": [1, 2, 3], "c": [1, 2, 3], "d": [1, 2, 3]]
         try await PretendedFleet.with(4, clusters) { fleet in
             let dry = await fleet.run("rebalance", "--leaders-only", "--dry-run")
@@ -239,7 +242,7 @@ import Testing
         }
     }
 
-    @Test func `the status says what is missing on a node`() async throws {
+    @Test func `node status reports missing and lagging members`() async throws {
         try await PretendedFleet.with(3, zones: ["a", "b"], ["kv": [1, 2, 3], "lost": [1, 2, 3]]) { fleet in
             fleet.change("lost") { $0.missing = [$0.members[1]] }
             fleet.change("kv") { $0.behind[$0.members[1]] = 4_000 }
@@ -270,7 +273,7 @@ import Testing
         }
     }
 
-    @Test func `a member that lacks few entries, and does not get them, is behind`() async throws {
+    @Test func `node status reports a small lag if it persists`() async throws {
         try await PretendedFleet.with(3, ["kv": [1, 2, 3]]) { fleet in
             fleet.change("kv") { $0.behind[$0.members[1]] = 40 }
             let status = await fleet.run("node", "status", "n2")

@@ -4,12 +4,13 @@ import Synchronization
 import TestSupport
 import Testing
 
-/// Exit code 4 says that nothing was done. A command that has done a part of its work ends with another one.
-@Suite("Commands that end in the middle", .timeLimit(.minutes(1)), .realTime)
+/// Exit code 4 means that nothing was done, so a command that fails after doing part of its work must exit with a
+/// different code.
+@Suite("Commands that fail after doing part of their work", .timeLimit(.minutes(1)), .realTime)
 struct PartlyDoneTests {
     private static let noLeader = ClientResponse.error(FlotillaError(.noLeader, "the script says so"))
 
-    @Test("A member that was added and may vote by now")
+    @Test("member add exits with 3 if the leader is lost after the member was added")
     func addedMember() async throws {
         try await withNode { cluster in
             let leads = cluster.leadsKeyValue()
@@ -24,7 +25,7 @@ struct PartlyDoneTests {
         }
     }
 
-    @Test("An import whose cluster loses its leader")
+    @Test("import exits with 3 if the leader is lost after some records were stored")
     func importedLines() async throws {
         let hasLeader = Mutex(true)
         try await withNode { cluster in
@@ -42,7 +43,7 @@ struct PartlyDoneTests {
                 return isFirst ? leads(received) : [cluster.rejections(received.commands, .notLeader, from: node)]
             }
         } _: { endpoint, _ in
-            // More lines than may be on their way at a time.
+            // Use more lines than can be in flight at a time, so that some puts are sent after the leader is lost.
             let file = try TemporaryFile((0..<10_000).map { "k\($0)\tv\n" }.joined())
             let ran = await flotilla("import", file.path, "--timeout", "2", "--endpoints", endpoint)
             #expect(ran.exitCode == 3)
@@ -50,7 +51,7 @@ struct PartlyDoneTests {
         }
     }
 
-    @Test("Several clusters of which one can't be started")
+    @Test("cluster start --count exits with 3 if only some of the clusters were started")
     func startedClusters() async throws {
         try await withNode { cluster in
             let leads = cluster.leadsKeyValue()

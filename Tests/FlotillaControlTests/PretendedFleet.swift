@@ -2,30 +2,31 @@ import FlotillaTestNode
 import FlotillaWire
 import Synchronization
 
-/// Test nodes that pretend to host clusters. Members come, go and lead as they are told, at once.
+/// A fleet of scripted test nodes that simulate clusters without running Raft. Membership changes and leadership
+/// transfers take effect immediately.
 final class PretendedFleet: Sendable {
     struct Cluster: Sendable {
         var name: ClusterName
-        /// The nodes of the members, in the order in which they were added. The first leads at the start.
+        /// The nodes of the members, in the order in which they were added. The first node hosts the initial leader.
         var members: [NodeName]
         var leader: NodeName
         /// The nodes that the cluster was started on.
         var initial: [NodeName]
-        /// How many entries members lack of the leader's 10,000.
+        /// How many of the leader's 10,000 entries the member on each node lacks.
         var behind: [NodeName: UInt64] = [:]
         /// Nodes that have lost their member.
         var missing: Set<NodeName> = []
-        /// The states of members that neither lead nor follow.
+        /// Overrides for the reported state of members, which is otherwise "leader" or "follower".
         var states: [NodeName: String] = [:]
         /// The notes of members whose snapshots are failing.
         var snapshotFaults: [NodeName: String] = [:]
         /// Nodes whose disks are full.
         var full: Set<NodeName> = []
-        /// Nodes whose members take themselves for the only voter.
+        /// The nodes whose members report that they are the only voter, as after `server shrink`.
         var alone: Set<NodeName> = []
-        /// The nodes on which other operators shrink the cluster at the moment when somebody does.
+        /// The nodes whose members are shrunk too when any member is shrunk, to simulate concurrent operators.
         var rivals: Set<NodeName> = []
-        /// Whether the access file forbids to move its leader.
+        /// Whether leadership transfers fail with `forbidden`, as if the access file denied them.
         var isGuarded = false
     }
 
@@ -39,11 +40,11 @@ final class PretendedFleet: Sendable {
         state = Mutex((clusters, []))
     }
 
-    /// Runs something against nodes n1, n2 and so on.
+    /// Starts `count` nodes named n1, n2 and so on, runs `body`, and stops the nodes.
     ///
     /// - Parameters:
-    ///   - zones: of the nodes in their order; none by default.
-    ///   - clusters: their names, and the numbers of their nodes.
+    ///   - zones: the zone of each node, in order; none by default.
+    ///   - clusters: each cluster's name, and the numbers of its nodes.
     static func with(
         _ count: Int, zones: [String] = [], _ clusters: KeyValuePairs<String, [Int]>,
         _ body: (PretendedFleet) async throws -> Void
@@ -84,7 +85,7 @@ final class PretendedFleet: Sendable {
         }
     }
 
-    /// The members of each cluster, the leader's name with a star, as in "n1* n2 n3".
+    /// The nodes of each cluster's members, with a star after the leader's node, as in "n1* n2 n3".
     var members: [String: String] {
         Dictionary(
             uniqueKeysWithValues: state.withLock { $0.clusters }.map { cluster in
@@ -98,7 +99,7 @@ final class PretendedFleet: Sendable {
         nodes.flatMap(\.received).compactMap { if case .request(let request) = $0 { request } else { nil } }
     }
 
-    // MARK: What the nodes answer
+    // MARK: The nodes' responses
 
     private func react(to received: Received, at node: NodeName) -> [Reaction] {
         guard case .request(let request) = received else { return [] }
@@ -150,7 +151,7 @@ final class PretendedFleet: Sendable {
         }
     }
 
-    /// What a leader answers.
+    /// Handles a request to a cluster's leader: a leadership transfer, a membership change or a member list.
     private func answer(to request: ClientRequest, _ cluster: inout Cluster) -> ClientResponse {
         switch request {
         case .transferLeadership where cluster.isGuarded:

@@ -6,7 +6,7 @@ import NIOCore
 import TestSupport
 import Testing
 
-/// What is done with a queue by hand.
+/// Tests the `flotilla queue` subcommands.
 @Suite("Queues", .timeLimit(.minutes(1)), .realTime, .serialized)
 struct QueueCommandTests {
     /// A queue with messages 1 to 4, of which 1 to 3 are dead letters.
@@ -33,7 +33,7 @@ struct QueueCommandTests {
             #expect(await run("dead").output == "2\tb\n3\tc\n")
             #expect(await run("drop", "2").exitCode == 0)
             #expect(await run("status").output.hasPrefix("ready\t2\nheld\t0\ndead\t1\n"))
-            // What is no dead letter is left alone, and the rest is done.
+            // An ID that is not a dead letter causes exit code 1, but the other IDs are still processed.
             for command in ["revive", "drop"] {
                 let ran = await run(command, "4")
                 #expect(ran.exitCode == 1 && ran.errors.contains("some of these IDs are not dead letters"))
@@ -45,7 +45,7 @@ struct QueueCommandTests {
         }
     }
 
-    @Test("Messages that wait are looked at without being taken, and removed all together")
+    @Test("peek shows waiting messages without consuming them, and purge deletes them all")
     func waitingMessages() async throws {
         var queue = Queue()
         var effects = Effects()
@@ -83,7 +83,7 @@ struct QueueCommandTests {
         }
     }
 
-    @Test("A message can wait before anybody gets it")
+    @Test("A message enqueued with --delay is counted as delayed and is not visible to peek")
     func delay() async throws {
         try await withNode(machine: "queue", cluster: "jobs", { $0.leads(queue()) }) { endpoint, _ in
             func run(_ arguments: String...) async -> Ran {
@@ -96,7 +96,7 @@ struct QueueCommandTests {
         }
     }
 
-    @Test("A message that is no text is printed byte by byte, and in Base64 as JSON")
+    @Test("A binary message is printed unchanged as text, and in Base64 as JSON")
     func binaryMessage() async throws {
         var queue = Queue()
         var effects = Effects()

@@ -6,9 +6,9 @@ import NIOCore
 import TestSupport
 import Testing
 
-/// "`queue dead` lists the dead letters."
+/// Tests that `queue dead` lists all dead letters, or reports that the list is truncated.
 @Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct QueueDeadListTests {
-    /// A queue with nothing but dead letters of some length.
+    /// Returns a queue that contains only dead letters: `count` messages of `bytes` bytes each.
     private func queue(_ count: Int, bytes: Int) -> Queue {
         var queue = Queue()
         var effects = Effects()

@@ -4,10 +4,10 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Programs write into the standard input of an import for as long as they run.
-@Suite("Importing what comes", .timeLimit(.minutes(1)), .realTime)
+/// Tests imports from a pipe, into which a program may keep writing indefinitely.
+@Suite("Importing from a pipe", .timeLimit(.minutes(1)), .realTime)
 struct StreamedImportTests {
-    @Test("What comes through a pipe is stored while the pipe is open")
+    @Test("Lines from a pipe are stored while the pipe is still open")
     func endless() async throws {
         try await withNode { endpoint, node in
             let pipe = Pipe()
@@ -25,14 +25,14 @@ struct StreamedImportTests {
         }
     }
 
-    @Test("A pipe with a name is read as standard input is")
+    @Test("A named pipe is read like standard input")
     func namedPipe() async throws {
         let directory = try TemporaryDirectory()
         let path = "\(directory.path)/pipe"
         #expect(mkfifo(path, 0o600) == 0)
         try await withNode { endpoint, _ in
             async let ended = flotilla("import", path, "--endpoints", endpoint)
-            // For reading too, so that it waits for nobody.
+            // Open the pipe for reading too, so that `open` does not block until the import has opened it.
             let pipe = FileHandle(fileDescriptor: open(path, O_RDWR | O_CLOEXEC), closeOnDealloc: true)
             try pipe.write(contentsOf: Data("a\t1\n".utf8))
             while await flotilla("get", "a", "--endpoints", endpoint).exitCode != 0 { await Task.yield() }
@@ -41,7 +41,7 @@ struct StreamedImportTests {
         }
     }
 
-    @Test("A bad line ends the import after what came before it")
+    @Test("An invalid line stops the import, and the earlier lines remain stored")
     func badLine() async throws {
         try await withNode { endpoint, _ in
             let pipe = Pipe()
@@ -54,7 +54,7 @@ struct StreamedImportTests {
         }
     }
 
-    @Test("An import that was refused ends though nothing more comes")
+    @Test("An import whose put is rejected exits even though the pipe stays open")
     func refused() async throws {
         try await withNode { cluster in
             let leads = cluster.leadsKeyValue()
@@ -71,7 +71,7 @@ struct StreamedImportTests {
         }
     }
 
-    @Test("With a format all of standard input is checked before any of it is stored")
+    @Test("With --format, all of standard input is validated before anything is stored")
     func checked() async throws {
         try await withNode { endpoint, node in
             let input = Array("key\tvalue\na\t1\nbroken\n".utf8)

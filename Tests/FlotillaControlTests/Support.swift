@@ -8,10 +8,10 @@ import FlotillaWire
 import Foundation
 import Synchronization
 
-/// What a command wrote and how it ended.
+/// The exit code and the output of a command.
 struct Ran {
     var exitCode: Int32
-    /// The output as it was written.
+    /// The raw bytes of standard output.
     var bytes: [UInt8]
     var errors: String
 
@@ -24,22 +24,23 @@ struct Ran {
     }
 }
 
-/// Runs the command line with these arguments.
+/// Runs the `flotilla` command line in this process with empty standard input, and captures its output.
 func flotilla(_ arguments: String..., environment: [String: String] = [:]) async -> Ran {
     await flotilla(arguments, environment: environment)
 }
 
-/// Runs the command line with these arguments.
+/// Runs the `flotilla` command line in this process, and captures its output.
 ///
 /// - Parameters:
-///   - input: what comes from standard input.
-///   - isTerminal: whether a person seems to look at the output.
+///   - input: the contents of standard input.
+///   - isTerminal: whether the command treats its output as a terminal.
 func flotilla(
     _ arguments: [String], environment: [String: String] = [:], input: [UInt8] = [], isTerminal: Bool = false
 ) async -> Ran {
     let pipe = Pipe()
     let writing = pipe.fileHandleForWriting
-    // More than a pipe holds waits for whoever reads it; a command that does not read leaves it there.
+    // Write on another thread, because a write that exceeds the pipe's buffer blocks until the command reads it. Errors
+    // are ignored, because the command may not read its input.
     DispatchQueue.global().async {
         try? writing.write(contentsOf: Data(input))
         try? writing.close()
@@ -47,9 +48,9 @@ func flotilla(
     return await flotilla(arguments, environment: environment, from: pipe, isTerminal: isTerminal)
 }
 
-/// Runs the command line with these arguments.
+/// Runs the `flotilla` command line in this process, and captures its output.
 ///
-/// - Parameter pipe: its standard input, into which the test writes.
+/// - Parameter pipe: the command's standard input, into which the test writes.
 func flotilla(
     _ arguments: [String], environment: [String: String] = [:], from pipe: Pipe, isTerminal: Bool = false
 ) async -> Ran {
@@ -64,7 +65,7 @@ func flotilla(
     return Ran(exitCode: exitCode, bytes: output.all, errors: errors.text)
 }
 
-/// Collects bytes.
+/// A thread-safe buffer that captures a command's output.
 final class Gathered: Sendable {
     private let bytes = Mutex<[UInt8]>([])
     var all: [UInt8] { bytes.withLock { $0 } }
@@ -75,7 +76,7 @@ final class Gathered: Sendable {
     }
 }
 
-/// Runs something against one node that leads a cluster.
+/// Starts one scripted node that acts as the leader of a cluster, runs `body`, and stops the node.
 func withNode(
     machine: String = "kv", cluster name: String = "kv",
     _ script: (TestCluster) throws -> TestNode.Script = { $0.leadsKeyValue() },

@@ -1,10 +1,12 @@
 import Foundation
 
-/// A file that goes with its last owner.
+/// A temporary file that is deleted when this object is deinitialized.
 final class TemporaryFile: Sendable {
     let path: String
 
-    /// - Parameter ending: of its name, with the dot.
+    /// Creates the file with the given contents.
+    ///
+    /// - Parameter ending: the file name's extension, including the dot.
     init(_ bytes: some Sequence<UInt8>, ending: String = "") throws {
         let name = "flotilla-test-\(UInt64.random(in: 0...UInt64.max))\(ending)"
         let url = FileManager.default.temporaryDirectory.appendingPathComponent(name)
@@ -17,7 +19,7 @@ final class TemporaryFile: Sendable {
     deinit { try? FileManager.default.removeItem(atPath: path) }
 }
 
-/// An empty directory that goes with all that is in it.
+/// An initially empty temporary directory, which is deleted with its contents when this object is deinitialized.
 final class TemporaryDirectory: Sendable {
     let path: String
 
@@ -28,7 +30,7 @@ final class TemporaryDirectory: Sendable {
         path = url.path
     }
 
-    /// The names of what is in it.
+    /// The sorted names of the directory's entries.
     var names: [String] { Self.names(in: path) }
 
     static func names(in path: String) -> [String] {

@@ -5,9 +5,9 @@ import FlotillaTestNode
 import TestSupport
 import Testing
 
-/// Options and variables that a command does not use.
+/// Tests the handling of options and environment variables that a command does not use.
 @Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct UnusedInputTests {
-    @Test func `what is not used is named on standard error, and the command works`() async throws {
+    @Test func `unused options and variables get a note, and the command still runs`() async throws {
         try await withNode { endpoint, _ in
             let put = await flotilla(
                 "put", "a", "1", "--timeout", "7", "--timeout", "30",
@@ -25,7 +25,7 @@ import Testing
         }
     }
 
-    @Test func `an option that collects its values may be repeated`() async {
+    @Test func `an option that takes a list may be repeated without a note`() async {
         struct Collecting: ControlCommand {
             @Option var someNames: [String]
             func execute(_ context: ControlContext) {}
@@ -43,7 +43,7 @@ import Testing
         ("cluster start q --machine queue --set bytes-max=1000 --set bytes-max=2000", "one setting two values"),
         ("cluster start q --machine queue --set deliveries-max=4294967296", "at most 4294967295"),
     ])
-    func `what would be done to something else than was named is refused`(line: String, reason: String) async throws {
+    func `conflicting options are rejected before any request is sent`(line: String, reason: String) async throws {
         try await withNode { endpoint, node in
             let ran = await flotilla(line.split(separator: " ").map(String.init) + ["--endpoints", endpoint])
             #expect(ran.exitCode == 2 && ran.errors.contains(reason), "\(ran.errors)")

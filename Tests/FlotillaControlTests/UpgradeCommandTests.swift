@@ -5,7 +5,8 @@ import Testing
 
 @Suite("Upgrades", .timeLimit(.minutes(1)), .realTime)
 struct UpgradeCommandTests {
-    /// What a node answers that can run version 2 of the machine kv, of which its cluster runs 0.
+    /// Returns the script of a node that supports version 2 of the `kv` state machine, while its cluster still runs
+    /// version 0.
     private static func script(_ cluster: TestCluster) -> TestNode.Script {
         let leads = cluster.leadsKeyValue()
         return { received in
@@ -40,7 +41,7 @@ struct UpgradeCommandTests {
         }
     }
 
-    @Test("The status tells what can be run, what is approved, and which clusters run less")
+    @Test("upgrade status shows the supported and approved versions, and the clusters on older versions")
     func status() async throws {
         try await withNode(Self.script) { endpoint, _ in
             let text = await flotilla("upgrade", "status", "--endpoints", endpoint)
@@ -57,7 +58,7 @@ struct UpgradeCommandTests {
         }
     }
 
-    @Test("An upgrade is finished by approving what all nodes can run")
+    @Test("upgrade finish approves the highest version that all nodes support")
     func finish() async throws {
         try await withNode(Self.script) { endpoint, node in
             let ran = await flotilla("upgrade", "finish", "--endpoints", endpoint)
@@ -66,7 +67,7 @@ struct UpgradeCommandTests {
         }
     }
 
-    @Test("It is not while a node has an earlier release, unless that is left out")
+    @Test("upgrade finish fails while a node runs an earlier release, unless --force is given")
     func refusal() async throws {
         let old = try await TestNode.start("n2")
         let leads = try TestCluster(on: [old]).leadsKeyValue()

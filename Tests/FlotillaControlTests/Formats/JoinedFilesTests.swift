@@ -3,7 +3,7 @@ import Testing
 @testable import FlotillaControl
 @testable import FlotillaText
 
-/// Files that `cat` has joined.
+/// Tests importing files that were concatenated, as with `cat`.
 @Suite struct JoinedFilesTests {
     @Test(arguments: [
         ("x.tsv", "a\t1\r\n", "b\t2\r\n"), ("x.csv", "a,1\n", "\"b\",\"2\"\n"),
@@ -11,7 +11,7 @@ import Testing
         ("x.csv", "key,value,escaped\na,1,\n", "key,value,escaped\nb,2,\n"),
         ("x.jsonl", "{\"key\":\"a\",\"value\":\"1\"}\n", "{\"key\":\"b\",\"value\":\"2\"}\n"),
     ])
-    func `later byte order marks and rows of names are left out`(name: String, first: String, second: String) throws {
+    func `repeated byte order marks and header rows are skipped`(name: String, first: String, second: String) throws {
         let text = "\u{FEFF}\(first)\u{FEFF}\(second)"
         for bytes in [Array(text.utf8), text.utf16Bytes(isBigEndian: false, hasMark: false)] {
             for piece in [1, 1_000] {
@@ -28,16 +28,16 @@ import Testing
         ("March,\nkey,value\na,1\nApril,\nkey,value\nb,2\n", 5, "may have a title above it"),
         ("sep=,\nkey,value\na,1\nsep=,\nkey,value\nb,2\n", 5, "may have a title above it"),
     ])
-    func `tables that may be laid out differently are refused`(text: String, line: Int, reason: String) throws {
+    func `concatenated tables with uncertain layouts are rejected`(text: String, line: Int, reason: String) throws {
         let finding = try #require(throws: FileFinding.self) { try lines(text, .csv) }
         #expect(finding.line == line && finding.text.contains(reason), "\(finding)")
     }
 
-    @Test func `records of an export that look like names are records`() throws {
+    @Test func `exported records that look like a header row are imported as records`() throws {
         #expect(try lines("key,value,escaped\nkey,value,\nvalue,key,\n", .csv) == ["2:key=value", "3:value=key"])
     }
 
-    @Test func `what is stored of a joint is said`() throws {
+    @Test func `a header row or byte order mark that is stored as data gets a note`() throws {
         #expect(try read(Array("a\t1\nkey\tvalue\n".utf8)).notes.map(\.line) == [2])
         #expect(try read(Array("a\t1\nb\t2\u{FEFF}c\t3\n".utf8)).notes.map(\.line) == [2])
         let quoted = try read(Array("key,value\na,\"1\n\u{FEFF}2\"\n".utf8), .csv)

@@ -3,17 +3,17 @@ import Testing
 @testable import FlotillaControl
 @testable import FlotillaText
 
-/// TSV that nobody calls so: what programs write, and what `list` prints.
+/// Tests the literal reading of TSV when no format is specified, as for the output of programs and of `flotilla list`.
 @Suite struct LineReaderTests {
     @Test(arguments: [1, 2, 3, 7, 1_000])
-    func `lines end with LF, CR LF or the file, and the value is all behind the first TAB`(piece: Int) throws {
+    func `lines end with LF, CR LF or EOF, and the value is everything after the first TAB`(piece: Int) throws {
         let text = "a\t1\r\nb\t2\n\n\r\nc\tx\ty\nd\t\n  \n\t\t\ne\t\"5\"\rx\nkey\tvalue"
         #expect(
             try lines(text, piece: piece) == ["1:a=1", "2:b=2", "5:c=x\ty", "6:d=", "9:e=\"5\"\rx", "10:key=value"])
     }
 
     @Test(arguments: [1, 1_000])
-    func `a line without a TAB or without a key is named by its number`(piece: Int) {
+    func `a line without a TAB or without a key is reported with its line number`(piece: Int) {
         #expect(throws: FileFinding(line: 3, "no TAB between key and value")) {
             try lines("a\t1\n\nno tab here\nb\t2\n", piece: piece)
         }
@@ -21,7 +21,7 @@ import Testing
     }
 
     @Test(arguments: [1, 1_000])
-    func `carriage returns are part of a value, and refused where they may end lines`(piece: Int) throws {
+    func `a carriage return is part of a value, unless it may be a line ending`(piece: Int) throws {
         #expect(try lines("a\t1\rb\t2\n", piece: piece) == ["1:a=1\rb\t2"])
         #expect(try lines("a\t1\r2\r", piece: piece) == ["1:a=1\r2"])
         let finding = try #require(throws: FileFinding.self) { try lines("a\t1\rb\t2\r", piece: piece) }
@@ -33,14 +33,14 @@ import Testing
         "My report\t\na\t1\n", "key\tvalue\na\t1\n", "value\tremarks\tkey\n1\t\ta\n", "a\t1\t\nb\t2\t\n",
         "7\ta\t1\n8\tb\t2\n",
     ])
-    func `what looks like a spreadsheet's is stored as it is, which is said`(text: String) throws {
+    func `lines that look like spreadsheet output are stored literally, with a note`(text: String) throws {
         let file = try read(Array(text.utf8))
         #expect(file.records.count == 2)
         #expect(file.notes.map(\.line) == [1])
         #expect(try read(Array("a\t\nb\t\n".utf8)).notes.isEmpty, "values may be empty")
     }
 
-    @Test func `lines with a TAB are TSV also in a file that is called otherwise, which is said`() throws {
+    @Test func `a file with a TAB in every line is read as TSV despite its extension, with a note`() throws {
         for name in ["x.csv", "x.json", "x.jsonl"] {
             let file = try read(Array("a\t\"1\"\n\nb\t2,3".utf8), named: name)
             #expect(file.records.map(\.pair) == ["a=\"1\"", "b=2,3"])
@@ -51,24 +51,24 @@ import Testing
         #expect(try lines("{\"key\":\"a\",\t\"value\":\"1\"}\n", named: "x.jsonl") == ["1:a=1"])
     }
 
-    @Test func `keys and values that look like UTF-16 are stored as they are`() throws {
+    @Test func `binary keys and values that resemble UTF-16 are stored unchanged`() throws {
         let bytes: [UInt8] = [0x61, 0, 0x62, 0, 0x09, 0, 1, 0x0A, 0x63, 0, 0x64, 0, 0x09, 0, 2, 0x0A]
         #expect(try read(bytes).records.map(\.key) == [[0x61, 0, 0x62, 0], [0x63, 0, 0x64, 0]])
     }
 
-    @Test func `numbers as keys and values are not taken for UTF-16 where one of them has a TAB in it`() throws {
+    @Test func `binary numbers are not mistaken for UTF-16 if a value contains a TAB byte`() throws {
         let bytes: [UInt8] = (1...9).flatMap { number in [0, 1, 0, 0x40 + number, 0x09, 1, 0, number, 0, 0x0A] }
         let records = try read(bytes).records
         #expect(records.map(\.key) == (1...9).map { [0, 1, 0, 0x40 + $0] })
         #expect(records.last?.value == [1, 0, 9, 0])
     }
 
-    @Test func `TSV that was exported with an object as its first line is read from UTF-16 too`() throws {
+    @Test func `exported TSV whose first line is a JSON object can be read from UTF-16`() throws {
         let bytes = "{\"key\":\"a\",\"value\":\"\\n\"}\r\nb\t2\r\n".utf16Bytes(isBigEndian: false, hasMark: true)
         #expect(try read(bytes).records.map(\.pair) == ["a=\n", "b=2"])
     }
 
-    @Test func `a byte order mark belongs to no key, and UTF-16 is read as such`() throws {
+    @Test func `a byte order mark is not part of the first key, and UTF-16 is decoded`() throws {
         #expect(try lines("\u{FEFF}a\t1\n") == ["1:a=1"])
         for isBigEndian in [false, true] {
             for hasMark in [false, true] {
@@ -78,7 +78,7 @@ import Testing
         }
     }
 
-    @Test func `bytes that are no text are stored as they are, which is said`() throws {
+    @Test func `bytes that are not text are stored unchanged, with a note`() throws {
         let bytes: [UInt8] = [0xFF, 0xFE, 9, 0xE9, 0, 10, 0x41, 9, 0x80]
         let file = try read(bytes)
         #expect(file.records.map(\.key) == [[0xFF, 0xFE], [0x41]])
@@ -86,13 +86,13 @@ import Testing
         #expect(file.notes.map(\.line) == [1])
     }
 
-    @Test func `who seems to mean a spreadsheet's quotes is told that they are stored`() throws {
+    @Test func `spreadsheet-style quotes are stored literally, with a note`() throws {
         #expect(try read(Array("a\t1\nb\t\"x \"\"y\"\"\"\n".utf8)).notes.map(\.line) == [2])
         let file = try read(Array("a\t1\t2\r\nb\t\"first, second\"\r\nc\t\"x\"\r\n".utf8))
         #expect(file.notes.map(\.line) == [1, 2], "each kind of note is made once")
     }
 
-    @Test func `what no cluster takes is refused by its line`() throws {
+    @Test func `a key or value above the size limit is rejected with its line number`() throws {
         let key = String(repeating: "k", count: 4_097)
         #expect(throws: FileFinding(line: 2, "the key has 4097 bytes, the limit is 4096")) {
             try lines("a\t1\n\(key)\t2\n")

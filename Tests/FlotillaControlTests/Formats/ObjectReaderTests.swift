@@ -3,7 +3,7 @@ import Testing
 @testable import FlotillaControl
 @testable import FlotillaText
 
-/// JSON Lines, and what people take for it.
+/// Tests reading JSON Lines and similar formats, such as a JSON array of objects.
 @Suite struct ObjectReaderTests {
     @Test(arguments: [
         "{\"key\":\"a\",\"value\":\"1\"}\n{\"key\":\"b}\",\"value\":\"\\\"é\\u00e9\\n\"}\n",
@@ -12,7 +12,7 @@ import Testing
         "[\n  {\n    \"key\": \"a\",\n    \"value\": \"1\"\n  },\n  {\"key\":\"b}\",\"value\":\"\\\"é\\u00e9\\n\"}\n]\n",
         "{\"key_base64\":\"YQ==\",\"value_base64\":\"MQ==\"}\n{\"key\":\"b}\",\"value\":\"\\\"é\\u00e9\\n\"}\n",
     ])
-    func `all of them give the same`(text: String) throws {
+    func `all variants of JSON input yield the same records`(text: String) throws {
         for piece in [1, 3, 1_000] {
             #expect(
                 try read(Array(text.utf8), .jsonl, piece: piece).records.map(\.pair) == ["a=1", "b}=\"éé\n"])
@@ -36,13 +36,13 @@ import Testing
         (#"{"key":"a","value":"1","value_base64":"Mg=="}"#, 1, "has both 'value' and 'value_base64'"),
         ("{\"key\":\"\",\"value\":\"1\"}\n", 1, "the key is empty"),
     ])
-    func `the line is named that can't be used`(text: String, line: Int, reason: String) throws {
+    func `invalid JSON is reported with its line number and reason`(text: String, line: Int, reason: String) throws {
         let finding = try #require(throws: FileFinding.self) { try read(Array(text.utf8), .jsonl) }
         #expect(finding.line == line)
         #expect(finding.text.contains(reason), "\(finding)")
     }
 
-    @Test func `further fields are named, once each and not without end`() throws {
+    @Test func `each ignored field gets one note, and the number of notes is limited`() throws {
         let object = #"{"key":"a:\"","ttl":{"key":1},"value":"1"}"# + "\n"
         for format in [nil, FileFormat.tsv, .jsonl] {
             let file = try read(Array((object + object).utf8), format)

@@ -4,23 +4,23 @@ import Testing
 @testable import FlotillaControl
 @testable import FlotillaText
 
-/// What is exported comes back.
+/// Tests that exported data is imported again unchanged.
 @Suite struct RoundTripTests {
-    /// What means something in a file of one format or another.
+    /// Text fragments, most of which have a special meaning in one of the file formats or in spreadsheets.
     private static let texts: [String] = [
         "a", "b", "key", "value", "yes", " ", "  ", "\t", "\n", "\r", "\r\n", ",", ";", "\"", "\"\"", "\\", "\\n",
         "\\x41", "=", "+", "-", "-5", ".5", "07", "1", "e", "true", "Mar", ":", "@", "＝", "#", "sep=", "{", "}", "[",
         "é", "👩", "\u{FEFF}", "\u{85}",
         "\u{2028}", "\u{0}", "\u{1B}[2J", "\u{7F}", "/", "'", "|",
     ]
-    /// What is no text, and the first bytes of compressed files.
+    /// Invalid UTF-8 sequences, and the magic numbers of compressed files.
     private static let bytes: [[UInt8]] = [
         [0xFF], [0xFE], [0xC3], [0x80], [0xED, 0xA0, 0x80], [0x1F, 0x8B, 0x08], [0x50, 0x4B, 3, 4],
     ]
-    /// Pieces of which keys and values are made.
+    /// The fragments from which random keys and values are built.
     private static let pieces: [[UInt8]] = texts.map { Array($0.utf8) } + bytes
 
-    /// Pairs that are the same in every run.
+    /// Returns `count` pseudo-random pairs, which are determined by `seed`.
     private func pairs(_ seed: UInt64, count: Int) -> [(key: [UInt8], value: [UInt8])] {
         var numbers = SeededNumbers(state: seed)
         func text(_ least: Int) -> [UInt8] {
@@ -38,7 +38,7 @@ import Testing
     }
 
     @Test(arguments: FileFormat.allCases)
-    func `any bytes come back, also from a file that was saved again`(format: FileFormat) throws {
+    func `any bytes round-trip, even if the file's line endings or encoding change`(format: FileFormat) throws {
         for seed in 0..<400 as Range<UInt64> {
             let pairs = pairs(seed, count: Int(seed % 5) + 1)
             let bytes = written(pairs, format)
@@ -47,7 +47,7 @@ import Testing
                 bytes, Array(text.replacing("\n", with: "\r\n").utf8), Array(text.replacing("\n", with: "\r").utf8),
                 text.utf16Bytes(isBigEndian: false, hasMark: text.unicodeScalars.first != "\u{FEFF}"),
             ]
-            // TSV is taken literally unless it is called so.
+            // Test TSV both ways: it is read literally by default, and with spreadsheet rules under `--format tsv`.
             let ways: [FileFormat?] = format == .tsv ? [nil, .tsv] : [format]
             for given in ways {
                 for (position, file) in saved.enumerated() where position < 2 || given != nil {
@@ -59,7 +59,7 @@ import Testing
         }
     }
 
-    @Test func `a line of TSV is what list prints, where that can be read back`() {
+    @Test func `TSV export writes a plain line where that can be read back, and JSON otherwise`() {
         let pairs = [("a", "1"), ("b:c", "-5 C:\\x é"), ("d", "two\nlines"), ("e", "")]
         let text = written(pairs.map { (Array($0.0.utf8), Array($0.1.utf8)) }, .tsv)
         #expect(
@@ -67,7 +67,7 @@ import Testing
                 == "a\t1\nb:c\t-5 C:\\x é\n{\"key\":\"d\",\"value\":\"two\\nlines\"}\n{\"key\":\"e\",\"value\":\"\"}\n")
     }
 
-    @Test func `a table shows what it can and says where it is escaped`() {
+    @Test func `CSV export escapes cells only where necessary and marks the escaped rows`() {
         let pairs = [("a", "1"), ("b", "x, \"y\""), ("=1+1", "-5"), ("c", "two\nlines"), ("d", "+49 170")]
         let text = written(pairs.map { (Array($0.0.utf8), Array($0.1.utf8)) }, .csv)
         #expect(
@@ -82,7 +82,7 @@ import Testing
                 """)
     }
 
-    @Test func `no cell is taken for a date, or for a number that would be saved in another form`() {
+    @Test func `CSV export escapes cells that a spreadsheet would reformat as a date or number`() {
         let cells = [
             ("15", "15"), ("-5", "-5"), ("0", "0"), ("-0", "\\-0"), ("007", "\\007"), ("1.5", "\\1.5"),
             ("-1.5", "\\-1.5"), ("5 Mai", "\\5 Mai"), ("5 €", "\\5 €"), ("wahr", "\\x77ahr"),
@@ -97,9 +97,9 @@ import Testing
         }
     }
 
-    /// A spreadsheet cuts the file at whatever separates lists in its language.
+    /// All separators are tested, because a spreadsheet splits the file at the list separator of its locale.
     @Test(arguments: [UInt8.comma, .semicolon, .tab])
-    func `no cell of a table begins a formula`(separator: UInt8) {
+    func `no exported CSV cell starts a spreadsheet formula`(separator: UInt8) {
         for seed in 0..<400 as Range<UInt64> {
             let file = written(pairs(seed, count: 5), .csv)
             for cell in cells(file, separator) where Double(cell) == nil {
@@ -109,7 +109,7 @@ import Testing
         }
     }
 
-    /// The cells as a spreadsheet takes them: a quote opens one at its beginning only.
+    /// Splits a file into cells as a spreadsheet does, where a quote is special only at the start of a cell.
     private func cells(_ file: [UInt8], _ separator: UInt8) -> [String] {
         var cells: [[UInt8]] = [[]]
         var (isInQuotes, isAtStart, isBehindQuote) = (false, true, false)
@@ -128,7 +128,7 @@ import Testing
         return cells.map { String(decoding: $0, as: UTF8.self) }
     }
 
-    @Test func `no bytes end the process`() {
+    @Test func `random input never crashes the readers`() {
         var numbers = SeededNumbers(state: 1)
         let formats: [FileFormat?] = [nil, .tsv, .csv, .jsonl]
         for _ in 0..<3_000 {
@@ -142,7 +142,7 @@ import Testing
     }
 
     @Test(arguments: FileFormat.allCases)
-    func `an export has no control character that a terminal obeys`(format: FileFormat) {
+    func `an export contains no control character that a terminal would interpret`(format: FileFormat) {
         var text: [UInt8] = []
         RecordWriter(format).append(key: Array("a".utf8), value: Array("\u{9B}2J".utf8), to: &text)
         #expect(VisibleText.lines(text) == text)

@@ -3,7 +3,8 @@ import Testing
 @testable import FlotillaControl
 @testable import FlotillaText
 
-/// What a file gives when it is read as `import` does it: once to its end, then once more for its records.
+/// Reads `bytes` as `import` does: a first pass detects the format, and a second pass parses the records. `piece` is
+/// the chunk size.
 func read(
     _ bytes: [UInt8], _ format: FileFormat? = nil, named name: String = "-", piece: Int = 1 << 20
 ) throws(FileFinding) -> (records: [FileRecord], notes: [FileFinding]) {
@@ -20,7 +21,7 @@ func read(
     return (records, reader.notes)
 }
 
-/// The pairs of a text, each as `line:key=value`.
+/// Parses `text`, and returns each record as `line:key=value`.
 func lines(
     _ text: String, _ format: FileFormat? = nil, named name: String = "-", piece: Int = 1 << 20
 ) throws(FileFinding) -> [String] {
@@ -31,7 +32,7 @@ extension FileRecord {
     var pair: String { String(decoding: key, as: UTF8.self) + "=" + String(decoding: value, as: UTF8.self) }
 }
 
-/// Numbers that are the same in every run.
+/// A deterministic random number generator (SplitMix64).
 struct SeededNumbers: RandomNumberGenerator {
     var state: UInt64
 
@@ -45,7 +46,7 @@ struct SeededNumbers: RandomNumberGenerator {
 }
 
 extension String {
-    /// As some editors of Windows save it.
+    /// Encodes the string as UTF-16, as some Windows editors do, with an optional byte order mark.
     func utf16Bytes(isBigEndian: Bool, hasMark: Bool) -> [UInt8] {
         let units: [UInt16] = hasMark ? [0xFEFF] + utf16 : Array(utf16)
         return units.flatMap { unit -> [UInt8] in

@@ -3,9 +3,9 @@ import Testing
 @testable import FlotillaControl
 @testable import FlotillaText
 
-/// TSV that comes through a pipe.
+/// Tests reading TSV incrementally from a pipe.
 @Suite struct StreamReaderTests {
-    /// The pairs that each piece of a text makes whole.
+    /// Feeds the chunks to `reader`, and returns the records that each chunk completes. An empty chunk ends the input.
     private func read(_ pieces: [[UInt8]], _ reader: inout StreamReader) throws(FileFinding) -> [[String]] {
         var pairs: [[String]] = []
         for piece in pieces {
@@ -16,7 +16,7 @@ import Testing
         return pairs
     }
 
-    @Test func `a record is there as soon as its line is whole`() throws {
+    @Test func `a record is returned as soon as its line is complete`() throws {
         var reader = StreamReader()
         let pieces = ["\u{FEFF}a", "\t1", "\n", "b\t2\nc\t3\r\nd", "\t\"4\"", ""]
         #expect(
@@ -25,13 +25,13 @@ import Testing
         #expect(reader.notes.map(\.line) == [4], "its quotes are stored")
     }
 
-    @Test func `nothing, or a line without an end, is read at the end`() throws {
+    @Test func `empty input and a final line without a newline are handled at the end of the input`() throws {
         var (empty, short) = (StreamReader(), StreamReader())
         #expect(try read([[]], &empty) == [[]])
         #expect(try read([Array("a\t1".utf8), []], &short) == [[], ["1:a=1"]])
     }
 
-    @Test func `what comes before a line that can't be used is kept`() throws {
+    @Test func `the records before an invalid line are still returned`() throws {
         var reader = StreamReader()
         var records: [FileRecord] = []
         #expect(throws: FileFinding(line: 3, "no TAB between key and value")) {
@@ -40,7 +40,7 @@ import Testing
         #expect(records.map(\.pair) == ["a=1", "b=2"])
     }
 
-    @Test func `the first lines tell the encoding`() throws {
+    @Test func `the encoding is detected from the first lines`() throws {
         for isBigEndian in [false, true] {
             var reader = StreamReader()
             let first = "a\tZoë\r\n".utf16Bytes(isBigEndian: isBigEndian, hasMark: true)
@@ -49,7 +49,7 @@ import Testing
         }
     }
 
-    @Test func `a character whose other half is still to come is no stray byte`() throws {
+    @Test func `a UTF-8 character that is split across chunks is not reported as invalid`() throws {
         var reader = StreamReader()
         #expect(try read([Array("a\té\nb\t".utf8) + [0xC3], [0xA9, 0x0A]], &reader) == [["1:a=é"], ["2:b=é"]])
         #expect(reader.notes.isEmpty)

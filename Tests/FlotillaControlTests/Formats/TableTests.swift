@@ -3,7 +3,7 @@ import Testing
 @testable import FlotillaControl
 @testable import FlotillaText
 
-/// Tables as spreadsheets and people save them.
+/// Tests reading CSV and TSV tables, as spreadsheets save them or as people write them.
 @Suite struct TableTests {
     static let pairs = ["a=1", "b=x, \"y\"", "c=Zoë"]
 
@@ -23,13 +23,13 @@ import Testing
         "# Exported: 2026-03-01, 10:15\nThings,\nkey,value\na,1\nb,\"x, \"\"y\"\"\"\nc,Zoë\n",
         "value,remarks,key\n1,,a\n\"x, \"\"y\"\"\",no,b\nZoë,,c\n",
     ])
-    func `all of them give the same`(text: String) throws {
+    func `all variants of a table yield the same records`(text: String) throws {
         for piece in [1, 2, 5, 1_000] {
             #expect(try read(Array(text.utf8), .csv, piece: piece).records.map(\.pair) == Self.pairs)
         }
     }
 
-    @Test func `a first record that is too long to tell the separator by is refused`() throws {
+    @Test func `a first record that is too long for detecting the separator is rejected`() throws {
         let long = String(repeating: "x", count: 70_000)
         for row in ["a;\(long),5\n", "a,\(long)\n"] {
             let finding = try #require(throws: FileFinding.self) { try lines(row, .csv) }
@@ -38,7 +38,7 @@ import Testing
         #expect(try lines("key;value\na;\(long),5\n", .csv) == ["2:a=\(long),5"])
     }
 
-    @Test func `a table of any encoding gives the same`() throws {
+    @Test func `a table yields the same records in UTF-16 and code page 1252`() throws {
         let text = "key;value\r\na;1\r\nb;\"x, \"\"y\"\"\"\r\nc;Zoë\r\n"
         for isBigEndian in [false, true] {
             for hasMark in [false, true] {
@@ -52,17 +52,17 @@ import Testing
         #expect(file.notes == [FileFinding(line: 4, "is not UTF-8: the file is read as code page 1252")])
     }
 
-    @Test func `code page 1252 has letters where Latin-1 has none`() throws {
+    @Test func `code page 1252 is decoded correctly where it differs from Latin-1`() throws {
         let bytes = Array("key,value\na,".utf8) + [0x80, 0x93, 0x9F, 0xA0, 0xFF, 0x0A]
         #expect(try read(bytes, .csv).records.map(\.pair) == ["a=€“Ÿ\u{A0}ÿ"])
     }
 
-    @Test func `TSV that is called so is a table too`() throws {
+    @Test func `with --format tsv, titles, header rows and quotes are interpreted`() throws {
         let text = "My things\t\n\t\nkey\tvalue\na\t\"x\t\"\"y\"\"\"\n{\"key\":\"b\",\"value\":\"\\n\"}\t\n"
         #expect(try lines(text, .tsv) == ["4:a=x\t\"y\"", "5:b=\n"])
     }
 
-    @Test func `what is stored otherwise than people may think is said`() throws {
+    @Test func `a missing header, a skipped title and ignored columns each get a note`() throws {
         #expect(try read(Array("a,1\n".utf8), .csv).notes.map(\.line) == [1])
         #expect(try read(Array("key,value,escaped\na,1,\n".utf8), .csv).notes.isEmpty)
         let notes = try read(Array("Key,Value,Remarks\na,1,x\n".utf8), .csv).notes
@@ -95,7 +95,7 @@ import Testing
         ("key,value,escaped\na,1,yes\nb,2,maybe\n", 3, "'maybe' under 'escaped'"),
         ("key,value,escaped\na,\\q,yes\n", 2, "has an invalid escape sequence"),
     ])
-    func `where it is not certain the line is named`(text: String, line: Int, reason: String) throws {
+    func `an ambiguous or invalid table is rejected with its line`(text: String, line: Int, reason: String) throws {
         for piece in [1, 1_000] {
             let finding = try #require(throws: FileFinding.self) { try read(Array(text.utf8), .csv, piece: piece) }
             #expect(finding.line == line)
@@ -103,7 +103,7 @@ import Testing
         }
     }
 
-    @Test func `a file that is no text is refused with what it is`() throws {
+    @Test func `a file that is not valid text is rejected with a description of its contents`() throws {
         var mixed: [UInt8] = Array("a,é\nb,".utf8)
         mixed.append(0xE9)
         let files: [([UInt8], String)] = [
