@@ -6,9 +6,10 @@ import FlotillaWire
 import NIOCore
 import Testing
 
-/// The machine in a cluster of three, in virtual time, and by itself where one version or one state is looked at.
+/// Tests the `Accounts` state machine in a simulated three-member cluster. Tests of a specific version or of the
+/// encoding use the state machine directly.
 @Suite struct AccountsTests {
-    @Test func `money is moved when it is there, and otherwise nothing is`() throws {
+    @Test func `a transfer succeeds only if the source account has enough money`() throws {
         let bank = try TestCluster(of: Accounts.self)
         #expect(try bank.process(.open(1, deposit: 100)) == .done)
         #expect(try bank.process(.open(2, deposit: 0)) == .done)
@@ -20,7 +21,7 @@ import Testing
         #expect(try bank.query(.total) == .total(Accounts.Total(accounts: 2, sum: 100, transfers: 2)))
     }
 
-    @Test func `there is no money without an account`() throws {
+    @Test func `a transfer from or to a missing account is rejected`() throws {
         let bank = try TestCluster(of: Accounts.self)
         try bank.process(.open(1, deposit: 100))
         #expect(try bank.process(.transfer(from: 1, to: 2, amount: 1)) == .refused(.noSuchAccount))
@@ -29,14 +30,14 @@ import Testing
         #expect(try bank.query(.balance(1)) == .balance(100))
     }
 
-    @Test func `an account is opened once, and what is in it stays when somebody opens it again`() throws {
+    @Test func `opening an existing account leaves its balance unchanged`() throws {
         let bank = try TestCluster(of: Accounts.self)
         #expect(try bank.process(.open(1, deposit: 100)) == .done)
         #expect(try bank.process(.open(1, deposit: 500)) == .exists)
         #expect(try bank.query(.total) == .total(Accounts.Total(accounts: 1, sum: 100, transfers: 0)))
     }
 
-    @Test func `no more money comes in than can be counted`() throws {
+    @Test func `a deposit that would overflow the total is rejected`() throws {
         let bank = try TestCluster(of: Accounts.self)
         #expect(try bank.process(.open(1, deposit: .max - 1)) == .done)
         #expect(try bank.process(.open(2, deposit: 2)) == .refused(.tooMuchMoney))
@@ -45,7 +46,7 @@ import Testing
         #expect(try bank.query(.balance(2)) == .balance(.max))
     }
 
-    @Test func `what was moved stays moved, whoever leads and whatever ends`() throws {
+    @Test func `transfers survive a leader change and a restart of all members`() throws {
         let bank = try TestCluster(of: Accounts.self)
         try bank.process(.open(1, deposit: 100))
         try bank.process(.open(2, deposit: 100))
@@ -61,9 +62,9 @@ import Testing
         #expect(try bank.query(.total) == .total(Accounts.Total(accounts: 2, sum: 200, transfers: 2)))
     }
 
-    // MARK: By itself
+    // MARK: The state machine without a cluster
 
-    @Test func `a transfer from an account to itself is done in version 0, and refused since`() {
+    @Test func `a transfer to the same account succeeds in version 0 and is rejected in version 1`() {
         var accounts = Accounts()
         #expect(accounts.perform(.open(1, deposit: 100)) == .done)
         #expect(accounts.perform(.transfer(from: 1, to: 1, amount: 5), version: 0) == .done)
@@ -71,7 +72,7 @@ import Testing
         #expect(accounts.balance(of: 1) == 100)
     }
 
-    @Test func `there are as many accounts as a snapshot may hold`() throws {
+    @Test func `the number of accounts is limited, and a snapshot can hold the maximum`() throws {
         var accounts = Accounts()
         for account in 0..<UInt32(Accounts.accountsMax) { _ = accounts.perform(.open(account, deposit: 1)) }
         #expect(accounts.perform(.open(.max, deposit: 1)) == .refused(.tooManyAccounts))
@@ -96,7 +97,7 @@ import Testing
 }
 
 extension Accounts {
-    /// Applies a command as if it stood in a log.
+    /// Applies a command directly, as if it were a committed log entry.
     fileprivate mutating func perform(_ command: Command, version: MachineVersion = 1) -> Reply {
         var effects = Effects()
         let context = ApplyContext(
@@ -117,6 +118,6 @@ extension Accounts {
 }
 
 extension QueryContext {
-    /// The accounts do not look at where the log is.
+    /// An arbitrary query context, because `Accounts` ignores the log position.
     fileprivate static let start = QueryContext(index: 1, term: 1, machineVersion: 1)
 }

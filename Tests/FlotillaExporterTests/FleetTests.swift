@@ -7,7 +7,7 @@ import Testing
 
 @testable import FlotillaExporter
 
-/// Fleets that are made up.
+/// Builds sample members, nodes and fleets for the tests.
 private enum Sample {
     static func server(
         _ cluster: String, on node: String, state: String, leader: String? = nil, last: UInt64 = 10,
@@ -63,7 +63,7 @@ private enum Sample {
 }
 
 @Suite struct ForgottenNodeTests {
-    @Test func `a node that is down goes once all others have forgotten it`() throws {
+    @Test func `a node that is down is dropped once no other node lists it as a peer`() throws {
         let peer = NodeOverview.Peer(
             name: try NodeName("n3"), address: NodeAddress(host: "10.0.0.3", port: 7401), isUp: false, values: [])
         let down = Fleet.Node(name: "n3", address: peer.address, failure: "refused")
@@ -75,7 +75,7 @@ private enum Sample {
         #expect(!Fleet.isForgotten("n3", by: [down]))
     }
 
-    @Test func `the page of an IPv6 address has brackets`() throws {
+    @Test func `the status page URL puts an IPv6 address in brackets`() throws {
         let six = try NodeAddress("[::1]:0")
         #expect(ExporterCommand.page(at: six, port: 9464, isEncrypted: false) == "http://[::1]:9464/")
         let four = try NodeAddress("127.0.0.1:0")
@@ -89,7 +89,7 @@ private enum Sample {
         return Set(text.split(separator: "\n").map(String.init))
     }
 
-    @Test func `a tree that fills up is named`() throws {
+    @Test func `a tree that uses over half of its limit gets a series with its cluster's name`() throws {
         var tree = try Sample.server("a", on: "n1", state: "leader")
         tree.values += [
             NamedValue("tree_live_bytes", 70), NamedValue("tree_history_bytes", 5), NamedValue("tree_max_bytes", 100),
@@ -101,14 +101,14 @@ private enum Sample {
             ])
     }
 
-    @Test func `a cluster that takes the event loop is named`() throws {
+    @Test func `a cluster with high event loop usage gets a series with its name`() throws {
         var busy = try Sample.server("a", on: "n1", state: "leader")
         busy.values.append(NamedValue("event_loop_permille", 750))
         let shown = lines(Fleet(nodes: [try Sample.node("n1", [busy])]))
         #expect(shown.contains("flotilla_event_loop_ratio{node=\"n1\",cluster=\"a\"} 0.75"))
     }
 
-    @Test func `a slow machine is named, and a node without one shows 0`() throws {
+    @Test func `a slow state machine gets a series with its name, and other nodes report 0`() throws {
         var slow = try Sample.server("a", on: "n1", state: "leader")
         slow.values.append(NamedValue("slow_machine_nanoseconds", 1_500_000))
         let shown = lines(Fleet(nodes: [try Sample.node("n1", [slow]), try Sample.node("n2", [])]))
@@ -119,7 +119,7 @@ private enum Sample {
             ])
     }
 
-    @Test func `nodes, sums and lags are shown, single servers are not`() throws {
+    @Test func `by default, metrics cover nodes, sums and lags but not individual members`() throws {
         let shown = lines(try Sample.fleet())
         for line in [
             "flotilla_up{node=\"n1\"} 1", "flotilla_up{node=\"n3\"} 0", "flotilla_node_incarnation{node=\"n2\"} 4",
@@ -136,7 +136,7 @@ private enum Sample {
     }
 
     @Test(arguments: ["stopped", "removed", "lost"])
-    func `a server that takes part in nothing does not lag`(state: String) throws {
+    func `a stopped, removed or lost member adds no replication lag`(state: String) throws {
         let fleet = Fleet(nodes: [
             try Sample.node("n1", [Sample.server("a", on: "n1", state: "leader", leader: "n1", last: 50)]),
             try Sample.node("n2", [Sample.server("a", on: "n2", state: state)]),
@@ -144,7 +144,7 @@ private enum Sample {
         #expect(lines(fleet).contains(#"flotilla_replication_lag_entries{node="n2"} 0"#))
     }
 
-    @Test func `single servers are shown where they are asked for, as many as may be`() throws {
+    @Test func `individual members are exported for the selected clusters, up to the limit`() throws {
         let fleet = try Sample.fleet()
         let one = lines(fleet, details: "a")
         #expect(one.contains("flotilla_server_is_leader{node=\"n1\",cluster=\"a\",server=\"a@n1\"} 1"))
@@ -156,7 +156,7 @@ private enum Sample {
         #expect(few.contains("flotilla_exporter_details_dropped 1"))
     }
 
-    @Test func `no sample comes twice, though a node came back as another`() throws {
+    @Test func `a peer that is listed several times under one name yields no duplicate samples`() throws {
         let address = NodeAddress(host: "10.0.0.2", port: 1)
         let name = try NodeName("n2")
         let fleet = Fleet(nodes: [
@@ -179,7 +179,7 @@ private enum Sample {
             ])
     }
 
-    @Test func `a damaged server and the new one in its place are shown as one`() throws {
+    @Test func `a lost member and its replacement on the same node yield one sample`() throws {
         let damaged = NodeOverview.Server(
             id: try ServerID("a@n1"), uid: ServerUID(high: 2, low: 2), cluster: try ClusterName("a"), machine: "kv",
             state: "lost", leader: nil, note: "damaged", values: [])
@@ -191,7 +191,7 @@ private enum Sample {
         #expect(samples == ["flotilla_server_is_leader{node=\"n1\",cluster=\"a\",server=\"a@n1\"} 1"])
     }
 
-    @Test func `a value of a machine does not count as that of the node with the same name`() throws {
+    @Test func `a state machine's metric does not override a built-in metric of the same name`() throws {
         var server = try Sample.server("a", on: "n1", state: "leader", leader: "n1", commands: 7)
         server.values += [NamedValue("commands_total", 100), NamedValue("jobs-done", 1), NamedValue("jobs_done", 2)]
         let fleet = Fleet(nodes: [try Sample.node("n1", [server])])
@@ -201,7 +201,7 @@ private enum Sample {
         #expect(shown.contains("\nflotilla_commands_total{node=\"n1\"} 7\n"))
     }
 
-    @Test func `ten thousand clusters are no more series than one`() throws {
+    @Test func `ten thousand clusters yield as many series as one cluster`() throws {
         let one = lines(Fleet(nodes: [try Sample.node("n1", [try Sample.server("a", on: "n1", state: "leader")])]))
         let servers = try (0..<10_000).map { try Sample.server("c\($0)", on: "n1", state: "leader", leader: "n1") }
         let many = lines(Fleet(nodes: [try Sample.node("n1", servers)]))
@@ -214,7 +214,8 @@ private enum Sample {
 @Suite struct NamesakeTests {
     private let ids = [ClusterID(high: 0, low: 1), ClusterID(high: 0, low: 2)]
 
-    /// Two clusters `a`. The first has a leader on n1, the second one server that knows none.
+    /// Returns a fleet with two clusters named `a`. The first has its leader on n1. The second has a single member,
+    /// which knows of no leader.
     private func fleet(secondOn node: String, state: String, listsServers: Bool = true) throws -> Fleet {
         let first = try Sample.server("a", on: "n1", state: "leader", leader: "n1", last: 900, durable: 900)
         var second = try Sample.server("a", on: node, state: state)
@@ -234,7 +235,7 @@ private enum Sample {
     }
 
     @Test(arguments: [("n2", "follower", true), ("n2", "follower", false), ("n1", "stopped", true)])
-    func `clusters of one name are told apart`(node: String, state: String, listsServers: Bool) throws {
+    func `clusters with the same name get ID labels`(node: String, state: String, listsServers: Bool) throws {
         let fleet = try fleet(secondOn: node, state: state, listsServers: listsServers)
         let shown = lines(fleet)
         for line in [
@@ -246,7 +247,7 @@ private enum Sample {
         #expect(FleetView(fleet).clusters.map(\.id) == ids.map(\.description))
     }
 
-    @Test func `the remains of an earlier cluster lack no leader, and change no label of its successor`() throws {
+    @Test func `a lost member of a replaced cluster is not leaderless and adds no ID to the new cluster`() throws {
         let shown = lines(try fleet(secondOn: "n1", state: "lost"))
         #expect(shown.contains("flotilla_clusters 1") && shown.contains("flotilla_clusters_without_leader 0"))
         #expect(shown.contains(#"flotilla_server_is_leader{node="n1",cluster="a",server="a@n1"} 1"#))
@@ -254,7 +255,7 @@ private enum Sample {
 }
 
 @Suite struct CounterLedgerTests {
-    @Test func `sums do not fall when servers go, or begin anew`() throws {
+    @Test func `counter sums do not decrease when members are deleted or restarted`() throws {
         var ledger = CounterLedger()
         func sum(_ servers: [NodeOverview.Server], incarnation: UInt64 = 4) throws -> UInt64 {
             var overview = try #require(try Sample.node("n1", servers).overview)
@@ -271,7 +272,7 @@ private enum Sample {
         #expect(try sum([other], incarnation: 5) == 5, "with its node everything begins anew")
     }
 
-    @Test func `a value of a machine with the name of a count adds nothing to the sums`() throws {
+    @Test func `a state machine's metric with a built-in counter's name does not inflate the sums`() throws {
         var server = try Sample.server("a", on: "n1", state: "leader", commands: 7)
         server.values.append(NamedValue("commands_total", 100))
         let overview = try #require(try Sample.node("n1", [server]).overview)
@@ -283,7 +284,7 @@ private enum Sample {
 }
 
 @Suite(.realTime) struct FleetViewTests {
-    @Test func `clusters in trouble come first`() throws {
+    @Test func `the view reports troubled clusters and nodes, and can be searched and limited`() throws {
         let view = FleetView(try Sample.fleet()).page()
         #expect(view.clusters.map(\.name) == ["a", "b"], "both lack a member")
         #expect(view.clusters[1].leader == nil && view.leaderless == 1 && view.clusterCount == 2)
@@ -295,7 +296,7 @@ private enum Sample {
         #expect(short.clusters.count == 1 && short.matching == 2)
     }
 
-    /// Clusters of one member, which leads and has these values.
+    /// Returns a fleet of single-member clusters, given each cluster's name and the metrics of its leader.
     private func fleet(_ clusters: KeyValuePairs<String, [String: UInt64]>) throws -> Fleet {
         let servers = try clusters.map { name, values in
             var server = try Sample.server(name, on: "n1", state: "leader", leader: "n1")
@@ -305,7 +306,7 @@ private enum Sample {
         return Fleet(nodes: [try Sample.node("n1", servers)])
     }
 
-    @Test func `clusters are sorted by size, limit and load, and full ones are trouble`() throws {
+    @Test func `clusters can be sorted by size, limit and load, and full clusters count as troubled`() throws {
         let view = FleetView(
             try fleet([
                 "busy": ["live_bytes": 10, "event_loop_permille": 400], "large": ["live_bytes": 9_000],
@@ -335,7 +336,7 @@ private enum Sample {
         #expect(ClusterValues(named: "no/name", in: try Sample.fleet()).servers.isEmpty)
     }
 
-    @Test(.timeLimit(.minutes(1))) func `a slow fleet is not waited for, and is asked again meanwhile`() async throws {
+    @Test(.timeLimit(.minutes(1))) func `a slow fleet gets a cached view and a background refresh`() async throws {
         let (count, (answers, answer)) = (Counter(), AsyncStream<Void>.makeStream())
         let views = FleetViews(patience: .zero) {
             let number = count.value.add(1, ordering: .relaxed).newValue
@@ -352,14 +353,14 @@ private enum Sample {
         let value = Atomic(0)
     }
 
-    @Test func `a member that no node shows is counted, and named where its node is known`() throws {
+    @Test func `a member that no node reports counts as missing, and its node is named if known`() throws {
         var fleet = try Sample.fleet()
         fleet.identities = ClusterIdentities(clusters: [try Sample.listed("a", 1, on: ["n1", "n2", "n3"])])
         let clusters = FleetView(fleet).clusters
         #expect(clusters.map(\.missingCount) == [1, 1] && clusters.map(\.missingNodes) == [["n3"], []])
     }
 
-    @Test func `a peer that came back empty is named while members are missing`() throws {
+    @Test func `a peer that returned with an empty data directory is reported while it lacks members`() throws {
         func problems(missing: UInt64) throws -> [String] {
             let peer = NodeOverview.Peer(
                 name: try NodeName("n3"), address: NodeAddress(host: "10.0.0.3", port: 7401), isUp: true,
@@ -370,7 +371,7 @@ private enum Sample {
         #expect(try problems(missing: 0).isEmpty)
     }
 
-    @Test func `members that differ are trouble, whoever leads`() throws {
+    @Test func `diverged members mark a cluster as troubled even if it has a leader`() throws {
         func fleet(differing: UInt64) throws -> Fleet {
             let servers = try ["a", "b"].map { name in
                 var server = try Sample.server(name, on: "n1", state: "leader", leader: "n1")

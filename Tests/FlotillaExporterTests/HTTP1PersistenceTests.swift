@@ -6,7 +6,7 @@ import Testing
 @testable import FlotillaServing
 
 struct HTTP1PersistenceTests {
-    /// Stands for the socket, and records how it is closed.
+    /// A stand-in for the socket, which records the mode of each close.
     private final class Socket: ChannelOutboundHandler {
         typealias OutboundIn = IOData
 
@@ -85,14 +85,14 @@ struct HTTP1PersistenceTests {
     }
 
     @Test(arguments: ["GET / HTTP/2.0\r\n\r\n", "?", "POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n?"])
-    func `a malformed request is the last request`(text: String) throws {
+    func `a malformed request gets the last response on its connection`(text: String) throws {
         let server = try Server()
         #expect(throws: HTTPParserError.self) { try server.receive(Self.get + text) }
         #expect(try [server.respond(), server.respond()] == [Self.ordinary, Self.last])
         #expect(server.socket.closings == [.output])
     }
 
-    @Test func `whitespace in headers is bounded`() throws {
+    @Test func `excessive whitespace in a header causes a header overflow error`() throws {
         let server = try Server()
         #expect(throws: HTTPParserError.headerOverflow) {
             try server.receive("GET / HTTP/1.1\r\nName:" + String(repeating: " ", count: 300_000))

@@ -5,9 +5,9 @@ import Testing
 
 @testable import FlotillaServing
 
-/// Lines of the log that nobody takes.
+/// Tests logging while the log's output is blocked.
 @Suite(.realTime) struct LineWriterTests {
-    @Test func `whoever logs never waits, and the dropped lines are counted`() {
+    @Test func `logging never blocks, and dropped lines are counted`() {
         let written = Mutex("")
         let (isBlocked, mayGoOn) = (DispatchSemaphore(value: 0), DispatchSemaphore(value: 0))
         let writer = LineWriter { text in
@@ -19,7 +19,7 @@ import Testing
         }
         writer.write("first")
         isBlocked.wait()
-        // Each of these would wait for ever if it waited.
+        // The output is blocked now, so the test would hang here if `write` waited for it.
         for number in 0..<LineWriter.linesMax + 3 { writer.write("line \(number)") }
         mayGoOn.signal()
         writer.finish(within: .seconds(60))

@@ -5,10 +5,10 @@ import Testing
 @testable import FlotillaExporter
 @testable import FlotillaServing
 
-/// What services log.
+/// Tests the log output of the services.
 @Suite struct LogTests {
     @Test(arguments: LogFormat.allCases)
-    func `text of users forges no line, and gives a terminal no command`(format: LogFormat) {
+    func `control characters in log messages and metadata are escaped`(format: LogFormat) {
         let event = LogEvent(
             level: .error, message: "a\r\nb\u{1B}[2J\u{9B}", metadata: ["key": "c\nd"], source: nil, file: #fileID,
             function: #function, line: #line)
@@ -17,7 +17,7 @@ import Testing
         #expect(!line.unicodeScalars.contains { $0.properties.generalCategory == .control })
     }
 
-    @Test func `a failure is logged when its cause changes, and when it is over`() {
+    @Test func `a failure is logged only when its cause changes and when it ends`() {
         let log = InMemoryLogHandler()
         var failures = FailureLog(Logger(label: "test") { _ in log })
         for cause in [nil, "refused", "refused", "forbidden", "forbidden", nil, nil, "forbidden"] {

@@ -3,13 +3,13 @@ import Testing
 
 @testable import FlotillaExporter
 
-/// docs/reference/metrics.md against the code.
+/// Checks that `docs/reference/metrics.md` agrees with the code.
 @Suite struct MetricsPageTests {
     private static let page = URL(fileURLWithPath: #filePath)
         .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
         .appending(path: "docs/reference/metrics.md")
 
-    @Test func `the page has each value that nodes and servers count`() throws {
+    @Test func `the metrics reference documents every metric that has a help text`() throws {
         let text = try String(contentsOf: Self.page, encoding: .utf8)
         let documented = Set(text.matches(of: /`(flotilla_[a-z_]+)`/).map { String($0.output.1) })
         for name in MetricHelp.names {

@@ -3,7 +3,7 @@ import Testing
 @testable import FlotillaServing
 
 @Suite struct MetricsTextTests {
-    @Test func `samples of a metric stand together, under one help`() {
+    @Test func `the samples of a metric are grouped under one HELP line`() {
         var text = MetricsText(.prometheus)
         text.add("a_total", .counter, "Counts a.", [("node", "n1")], 1)
         text.add("b", .gauge, "Is b.", [], 0.25)
@@ -21,7 +21,7 @@ import Testing
                 """)
     }
 
-    @Test func `OpenMetrics names counters without their ending, and has an end`() {
+    @Test func `OpenMetrics omits _total from a counter's family name and ends with EOF`() {
         var text = MetricsText(.openMetrics)
         text.add("a_total", .counter, "Counts a.", [], 1)
         #expect(text.text == "# HELP a Counts a.\n# TYPE a counter\na_total 1\n# EOF\n")
@@ -31,7 +31,7 @@ import Testing
             MetricsText.Format(accept: "text/plain") == .prometheus && MetricsText.Format(accept: nil) == .prometheus)
     }
 
-    @Test func `buckets of a histogram add up`() {
+    @Test func `histogram buckets are cumulative`() {
         var text = MetricsText(.prometheus)
         text.add(
             "t_seconds", histogram: "Takes.", [("node", "n")], bounds: [0.001, 0.5], counts: [2, 3, 4], sum: 12.5)
@@ -45,21 +45,21 @@ import Testing
                 """)
     }
 
-    @Test func `whatever a name holds, a line stays a line`() {
+    @Test func `newlines, quotes and backslashes in help texts and labels are escaped`() {
         var text = MetricsText(.prometheus)
         text.add("a", .gauge, "One\nline \\ of help.", [("cluster", "q\"u\\o\nte")], .infinity)
         #expect(
             text.text == "# HELP a One\\nline \\\\ of help.\n# TYPE a gauge\na{cluster=\"q\\\"u\\\\o\\nte\"} +Inf\n")
     }
 
-    @Test func `signs are escaped also where they form one character with what is beside them`() {
+    @Test func `special characters are escaped even if they are part of a longer grapheme cluster`() {
         var text = MetricsText(.openMetrics)
         text.add("a", .gauge, "\"\r\n", [("cluster", "\"\u{301}\\\u{301}")], 1)
         let expected = "# HELP a \\\"\r\\n\n# TYPE a gauge\na{cluster=\"\\\"\u{301}\\\\\u{301}\"} 1\n# EOF\n"
         #expect(Array(text.text.utf8) == Array(expected.utf8))
     }
 
-    @Test func `in OpenMetrics a counter does not take the name of a gauge`() {
+    @Test func `an OpenMetrics counter keeps _total if a gauge has the shorter name`() {
         var text = MetricsText(.openMetrics)
         text.add("a_total", .counter, "", [], 1)
         text.add("a", .gauge, "", [], 1)

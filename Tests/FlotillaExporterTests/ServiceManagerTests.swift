@@ -8,9 +8,9 @@ import Testing
 
 @testable import FlotillaServing
 
-/// What systemd hears from a program.
+/// Tests the notifications that a service sends to systemd.
 @Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct ServiceManagerTests {
-    /// A datagram socket in the place of systemd's.
+    /// A datagram socket that stands in for systemd's notification socket.
     private final class Listener: Sendable {
         let name: String
         private let descriptor = socket(AF_UNIX, ServiceManager.datagrams, 0)
@@ -26,7 +26,7 @@ import Testing
             if name.hasPrefix("/") { unlink(name) }
         }
 
-        /// The messages that have come since the last call.
+        /// Returns the messages that have arrived since the last call.
         func messages() -> [String] {
             var messages: [String] = []
             var bytes = [UInt8](repeating: 0, count: 4_096)
@@ -55,7 +55,7 @@ import Testing
         private static let beginnings = [NSTemporaryDirectory()]
     #endif
 
-    @Test(arguments: beginnings) func `messages reach a path and an abstract name`(beginning: String) throws {
+    @Test(arguments: beginnings) func `notifications reach path and abstract sockets`(beginning: String) throws {
         let listener = try Listener(beginning: beginning)
         let manager = manager(at: listener.name)
         manager.tellStatus("Recovering")
@@ -77,13 +77,13 @@ import Testing
         #expect(log.entries.map(\.message) == ["ready etcd http://a http://b"])
     }
 
-    @Test func `a line feed in a status begins no other message`() throws {
+    @Test func `a line feed in a status cannot inject another notification`() throws {
         let listener = try Listener()
         manager(at: listener.name).tellStatus("data\r\nREADY=1")
         #expect(listener.messages() == ["STATUS=data  READY=1"])
     }
 
-    @Test func `systemd hears of the stop before the other services do`() async throws {
+    @Test func `systemd is notified of a shutdown before the other services stop`() async throws {
         let listener = try Listener()
         let (starts, started) = AsyncStream.makeStream(of: Void.self)
         let work = Work {
@@ -99,7 +99,7 @@ import Testing
         try await running
     }
 
-    @Test func `a service that fails ends the group with its error, and was never ready`() async throws {
+    @Test func `a failing service ends the group with its error and sends no notification`() async throws {
         let listener = try Listener()
         let work = Work { throw ServiceSettingError("listen", "in use") }
         let group = ServiceProgram.group(of: [work], under: manager(at: listener.name), logger: logger)
@@ -107,7 +107,7 @@ import Testing
         #expect(listener.messages().isEmpty)
     }
 
-    @Test func `a socket that can't be used is a warning, and none is no matter`() throws {
+    @Test func `an unusable NOTIFY_SOCKET logs a warning, and an unset or empty one is ignored`() throws {
         let gone = try Listener().name
         let long = NSTemporaryDirectory() + String(repeating: "x", count: 200)
         for name in [nil, "", gone, long, "notify"] { manager(at: name).tellReady() }

@@ -13,13 +13,13 @@ import Testing
         } catch { return ServiceProgram.end(ExporterCommand.self, error) }
     }
 
-    @Test func `bad usage ends with 2, after which systemd does not start the program again`() throws {
+    @Test func `invalid usage exits with status 2, which systemd does not restart`() throws {
         let refusal = try #require(end(["--nonsense"]))
         #expect(refusal.status == 2 && refusal.text.contains("Unknown option '--nonsense'"))
         #expect(ServiceProgram.end(ExporterCommand.self, ExitCode(1)) == ("", 1))
     }
 
-    @Test func `help is no error`() throws {
+    @Test func `--help exits with status 0`() throws {
         let help = try #require(end(["--help"]))
         #expect(help.status == 0 && help.text.contains("USAGE"))
     }

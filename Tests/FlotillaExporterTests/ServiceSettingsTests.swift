@@ -3,14 +3,14 @@ import FlotillaWire
 import Logging
 import Testing
 
-/// Settings of flags and the environment, as people type them.
+/// Tests parsing of service settings from options and environment variables, including stray whitespace and mixed case.
 @Suite struct ServiceSettingsTests {
     private let settings = ServiceSettings(environment: [
         "FLOTILLA_ENDPOINTS": "10.0.0.1:1, 10.0.0.2:2\r", "FLOTILLA_LOG_LEVEL": "", "FLOTILLA_KEEP": "7\r",
         "FLOTILLA_SNAPSHOTS_ONLY": "True",
     ])
 
-    @Test func `capitals and spaces around a value change nothing, and an empty one is none`() throws {
+    @Test func `case and surrounding whitespace are ignored, and an empty variable is unset`() throws {
         #expect(try settings.endpoints(nil).map(\.description) == ["10.0.0.1:1", "10.0.0.2:2"])
         #expect(try settings.number("keep", nil, in: 1...9) == 7)
         #expect(try settings.flag("snapshots-only", false))
@@ -19,7 +19,7 @@ import Testing
         #expect(throws: ServiceSettingError.self) { try settings.choice("log-level", "loud", of: Logger.Level.self) }
     }
 
-    @Test func `a line end behind a text is no part of it, and what would be misread is refused`() throws {
+    @Test func `a trailing CR is trimmed from text, and malformed paths and lists are rejected`() throws {
         let settings = ServiceSettings(environment: ["FLOTILLA_DETAILS": "*\r", "FLOTILLA_DATABASE": "a.sqlite\r"])
         #expect(settings.text("details", nil) == "*")
         #expect(throws: ServiceSettingError.self) { try settings.path("database", nil) }

@@ -6,13 +6,13 @@ import NIOSSL
 import TestSupport
 import Testing
 
-/// The pages of archiver and exporter as others see them.
+/// Tests the HTTPS server of the archiver and the exporter from a client's point of view.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct WebServiceTests {
     private func isFine(_ answer: String) -> Bool {
         answer.hasPrefix("HTTP/1.1 200 ") && answer.hasSuffix("\r\n\r\nthe secret\n")
     }
 
-    @Test func `pages are encrypted with TLS 1.3, and ask for no certificate`() async throws {
+    @Test func `pages require TLS 1.3 but no client certificate`() async throws {
         let stage = try WebStage()
         var reader = try stage.renew()
         try await stage.serve(asksForPassword: false) { port in
@@ -23,7 +23,7 @@ import Testing
         }
     }
 
-    @Test func `a port that is taken is named`() async throws {
+    @Test func `a port that is already in use is reported with its address`() async throws {
         let stage = try WebStage()
         _ = try stage.renew()
         try await stage.serve(asksForPassword: false) { port in
@@ -35,7 +35,7 @@ import Testing
         }
     }
 
-    @Test func `whoever has no password sees nothing but that the process lives`() async throws {
+    @Test func `without the correct password, only the health check is accessible`() async throws {
         let stage = try WebStage()
         let reader = try stage.renew()
         try stage.setPassword("open: sesame\n")
@@ -55,7 +55,7 @@ import Testing
         }
     }
 
-    @Test func `changed files are used without a restart`() async throws {
+    @Test func `a changed password or certificate takes effect without a restart`() async throws {
         let stage = try WebStage()
         let old = try stage.renew()
         try stage.setPassword("old")
@@ -70,7 +70,7 @@ import Testing
         }
     }
 
-    @Test func `settings that make no sense are refused by name`() async throws {
+    @Test func `invalid security settings are rejected with the setting's name`() async throws {
         let stage = try WebStage()
         func complaint(_ directory: String?, _ password: String?) async -> String {
             do {

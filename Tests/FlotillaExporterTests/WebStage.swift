@@ -10,7 +10,7 @@ import NIOSSL
 import ServiceLifecycle
 import X509
 
-/// A folder with what protects pages, for one test.
+/// A temporary directory with the certificate and password files for one web server test.
 final class WebStage: Sendable {
     let path: String
     var password: String { "\(path)/password" }
@@ -22,9 +22,9 @@ final class WebStage: Sendable {
 
     deinit { try? FileManager.default.removeItem(atPath: path) }
 
-    /// Makes the folder a `certs-dir` with a new authority.
+    /// Writes a new certificate, signed by a new authority, into the directory.
     ///
-    /// - Returns: whoever trusts this authority alone.
+    /// - Returns: a client that trusts only the new authority.
     func renew() throws -> PageReader {
         let authority = try CertificateAuthority(days: 1)
         let issued = try authority.issue(CertifiedName("client/exporter"), hosts: [.dnsName("localhost")], days: 1)
@@ -34,7 +34,7 @@ final class WebStage: Sendable {
 
     func setPassword(_ text: String) throws { try SecurityFile.put(text, at: password, isSecret: true) }
 
-    /// Serves a page with a secret while something runs, which gets the port.
+    /// Runs an HTTPS server with a protected page at `/page` while `body` runs. `body` receives the server's port.
     func serve(asksForPassword: Bool, _ body: (Int) async throws -> Void) async throws {
         var logger = Logger(label: "web")
         logger.logLevel = .critical
@@ -63,12 +63,13 @@ final class WebStage: Sendable {
     }
 }
 
-/// Asks for pages as browsers do: trusts an authority, wants to see the host's name, and has no certificate itself.
+/// An HTTPS client that behaves like a browser: it trusts one authority, verifies the host name, and presents no client
+/// certificate.
 struct PageReader {
     let authority: String
     var newestTLS: TLSVersion?
 
-    /// What a page answers, with its headers.
+    /// Sends a GET request, and returns the raw response including its headers.
     func get(_ path: String, at port: Int, login: String? = nil) async throws -> String {
         var configuration = TLSConfiguration.makeClientConfiguration()
         configuration.trustRoots = .certificates(try NIOSSLCertificate.fromPEMBytes(Array(authority.utf8)))

@@ -4,7 +4,7 @@ import Testing
 
 @testable import FlotillaNodeService
 
-/// docs/reference/settings.md against the code.
+/// Checks that `docs/reference/settings.md` agrees with the code.
 @Suite struct SettingsPageTests {
     private static let page = URL(fileURLWithPath: #filePath)
         .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
@@ -28,11 +28,11 @@ import Testing
         return try NodeSettings(layers)
     }
 
-    @Test func `the page has each setting once, and no other`() throws {
+    @Test func `the settings reference lists exactly the node's settings, each once`() throws {
         #expect(try rows().map { $0.name }.sorted() == SettingKey.allCases.map(\.rawValue).sorted())
     }
 
-    @Test func `the help has the numbers that the page gives as defaults`() throws {
+    @Test func `the defaults in the help text match the settings reference`() throws {
         let options = NodeCommand.helpMessage(columns: 1_000).components(separatedBy: "\n  --")
         var count = 0
         for (name, value) in try rows() {
@@ -45,11 +45,11 @@ import Testing
         #expect(count > 15)
     }
 
-    @Test func `a default that is given changes nothing`() throws {
+    @Test func `setting a documented default explicitly changes nothing`() throws {
         let usual = try settings()
         var count = 0
         for (name, value) in try rows() {
-            // Other defaults are told in words.
+            // Skip defaults that the reference describes in prose instead of giving a value.
             guard let value = value.wholeMatch(of: /`?([0-9a-z]+)`?/)?.output.1, value != "none" else { continue }
             let key = try #require(SettingKey(rawValue: name))
             let given = try settings([key: String(value)])

@@ -8,7 +8,7 @@ import Testing
 
 @testable import FlotillaNodeService
 
-/// Settings as people save and type them.
+/// Tests parsing of a node's settings, including the variations that editors and hand-written files introduce.
 @Suite struct SettingsTests {
     static let text = """
         # Ostsee
@@ -22,7 +22,7 @@ import Testing
 
         """
 
-    /// The same settings as several programs save them, and as several people write them.
+    /// The same settings file in several encodings, line endings and YAML styles.
     static let files: [Data?] = {
         let marked: String = "\u{FEFF}" + text
         let list: String = "[n2=127.0.0.1:7402, n3=127.0.0.1:7403]"
@@ -39,7 +39,7 @@ import Testing
         return files
     }()
 
-    @Test func `one setting scales the timeouts between nodes`() throws {
+    @Test func `election-timeout-ms scales the other timeouts between nodes`() throws {
         let kernel = try settings(Self.files[0], flags: [.electionTimeout: "1500"]).node.kernel
         #expect(kernel.suspicionFloor == .milliseconds(1_500) && kernel.suspicionCeiling == .seconds(9))
         #expect(throws: SettingError.self) { try settings(Self.files[0], flags: [.electionTimeout: "2"]) }
@@ -59,7 +59,7 @@ import Testing
     }
 
     @Test(arguments: SettingsTests.files)
-    func `a settings file of any encoding gives the same`(file: Data?) throws {
+    func `a settings file yields the same settings in every encoding`(file: Data?) throws {
         let file: Data = try #require(file)
         let settings = try settings(file)
         #expect(settings.node.name.description == "n1")
@@ -85,14 +85,14 @@ import Testing
         ("zone: a\nzone: b", "is neither YAML nor JSON"), ("zone: a\n---\ntls: require", "is neither YAML nor JSON"),
         ("wal-sync-method: sync\nwal-write-strategy: fast", "'fast' is not one of"),
     ])
-    func `what makes no sense is named`(text: String, reason: String) throws {
+    func `an invalid settings file is rejected with the reason`(text: String, reason: String) throws {
         let flags: [SettingKey: String] = [.name: "n1", .listen: "127.0.0.1:0", .dataDirectory: "/data"]
         let error = try #require(throws: SettingError.self) { try settings(Data(text.utf8), flags: flags) }
         #expect("\(error)".contains(reason), "\(error)")
     }
 
     @Test(arguments: ["", "~", "null", "NULL # none"])
-    func `a key without a value is not set, however YAML writes that`(nothing: String) throws {
+    func `a key with an empty or null value is unset`(nothing: String) throws {
         func zone(_ value: String) throws -> String {
             try settings(Data("\(Self.text)zone: \(value)\n".utf8)).node.kernel.zone
         }
@@ -100,7 +100,7 @@ import Testing
         #expect(try zone("'null'") == "null")
     }
 
-    @Test func `an empty environment variable is none, and those of a file from Windows are read`() throws {
+    @Test func `an empty variable is ignored, and whitespace or a CR around a value is trimmed`() throws {
         let settings = try settings(
             Data(Self.text.utf8),
             environment: [
@@ -116,21 +116,21 @@ import Testing
     }
 
     @Test(arguments: ["~/flotilla", "$HOME/flotilla", "\"/data\"", "/data\r"])
-    func `a data directory that would be another one than is meant is refused`(path: String) throws {
+    func `a data directory with an unexpanded variable, quotes or a CR is rejected`(path: String) throws {
         let error = try #require(throws: SettingError.self) {
             try settings(Data(Self.text.utf8), environment: ["FLOTILLA_DATA_DIR": path])
         }
         #expect(error.key == "data-dir")
     }
 
-    @Test func `spaces around an equals sign belong to no name`() throws {
+    @Test func `spaces around an equals sign are not part of the name or value`() throws {
         let text = "peers: n2 = a:1\ncluster-settings: ['jobs : log-tail-entries = 7']"
         let node = try settings(Data(text.utf8), flags: [.name: "n1", .listen: "a:2", .dataDirectory: "/data"]).node
         #expect(node.peers.map { "\($0.name)=\($0.address)" } == ["n2=a:1"])
         #expect(node.kernel.clusters["jobs"]?.logTail == 7)
     }
 
-    @Test func `settings without an effect are named`() throws {
+    @Test func `settings that have no effect get a note`() throws {
         let flags: [SettingKey: String] = [
             .walSyncMethod: "sync", .walWriteStrategy: "o_sync", .walComputeChecksums: "false",
             .clusterSettings: "*-jobs:log-tail-entries=7,jobs-*:log-tail-entries=7",

@@ -4,7 +4,7 @@ import Testing
 
 @testable import Hall
 
-@Test func `a seat is free after a minute, whoever leads`() throws {
+@Test func `a held seat is released after a minute, even after a leader change`() throws {
     let hall = try TestCluster(of: Seats.self)
     #expect(try hall.process(.hold("A1", by: "Anna")))
     hall.stop(try hall.leader)
@@ -13,8 +13,8 @@ import Testing
 }
 
 @Suite struct HallTests {
-    /// The timer of the command went with the leader that was to carry it out.
-    @Test func `a new leader sets the timers that run, and no others`() throws {
+    /// The timer that the `hold` command set is lost when its leader stops, so the new leader must set it again.
+    @Test func `a new leader restarts the timers of held seats but not of sold seats`() throws {
         let hall = try TestCluster(of: Seats.self)
         try hall.process(.hold("A1", by: "Anna"))
         try hall.process(.hold("A2", by: "Ben"))
@@ -29,7 +29,8 @@ import Testing
         #expect(try hall.query("A2") == "Ben")
     }
 
-    /// The simulated members take snapshots all the time, and start from them.
+    /// The simulated members take snapshots frequently and restart from them, so this test also covers the snapshot
+    /// encoding.
     @Test func `members that were stopped come back with the same state`() throws {
         let hall = try TestCluster(of: Seats.self)
         for number in 0..<60 {

@@ -1,11 +1,14 @@
 import Foundation
 
-/// A file to which several processes append lines. So their events have one order without a clock.
+/// A file to which several processes append their events. The order of the lines gives the events a total order without
+/// relying on clocks.
 struct EventFile: Sendable {
     private let file: FileHandle
     private let writer: String
 
-    /// - Parameter writer: the first word of each line.
+    /// Opens an existing file for appending.
+    ///
+    /// - Parameter writer: this process's name, which becomes the first word of each line.
     init(path: String, writer: String) throws {
         let descriptor = open(path, O_WRONLY | O_APPEND)
         guard descriptor >= 0 else { throw CocoaError(.fileWriteUnknown, userInfo: [NSFilePathErrorKey: path]) }
@@ -13,7 +16,7 @@ struct EventFile: Sendable {
         self.writer = writer
     }
 
-    /// Appends a line at once, and prints it with the time.
+    /// Appends an event to the file without buffering, and also prints it with a timestamp.
     func add(_ event: String) {
         file.write(Data("\(writer) \(event)\n".utf8))
         let time = Date().formatted(Date.ISO8601FormatStyle(includingFractionalSeconds: true))

@@ -1,9 +1,10 @@
 import Flotilla
 import ServiceLifecycle
 
-/// Competes for three locks. It keeps `elected` and `kept` until it loses them, and gives `brief` back soon.
+/// Competes for three locks. Holds `elected` and `kept` until it loses them, and releases `brief` after a short time.
 ///
-/// Its events are `begins` and `ends` around the work, and then `returned` or `lost`. Each names lock and token.
+/// Records the events `begins` and `ends` around the work, and then `returned` or `lost`. Each event includes the
+/// lock's name and fencing token.
 struct Holder: Service {
     let locks: ClusterClient<Locks>
     let events: EventFile
@@ -12,7 +13,7 @@ struct Holder: Service {
         events.add("ready")
         try await locks.lead("elected") { token in
             await work(under: "elected", token, for: nil)
-            // `lead` tells of a loss only by cancellation.
+            // `work` returns only when it is cancelled, which is the only way in which `lead` reports a lost lock.
             events.add("lost elected \(token)")
             try Task.checkCancellation()
         }
@@ -23,7 +24,7 @@ struct Holder: Service {
         try await withThrowingDiscardingTaskGroup { group in
             group.addTask { try await acquireRepeatedly("kept", waiting: nil, for: nil) }
             group.addTask { try await acquireRepeatedly("brief", waiting: nil, for: .milliseconds(60)) }
-            // About every second call of this task gives up, sometimes in the moment of its grant.
+            // About half of this task's calls time out, sometimes at the moment when the lock is granted.
             group.addTask { try await acquireRepeatedly("brief", waiting: .milliseconds(200), for: .milliseconds(20)) }
         }
     }
@@ -47,11 +48,13 @@ struct Holder: Service {
         }
     }
 
-    /// Works for a time, or until the task is cancelled. It doesn't throw, so only the SDK can report a loss.
+    /// Simulates work under a lock for `time`, or until the task is cancelled. Does not throw, so that any report of a
+    /// lost lock must come from the SDK.
     private func work(under lock: String, _ token: LogIndex, for time: Duration?) async {
         events.add("begins \(lock) \(token)")
         do { try await Task.sleep(for: time ?? .seconds(1_000_000)) } catch {
-            // Real work needs a moment to stop, and the lock must last that long. Nobody cancels this task.
+            // Take 100 ms to stop, as real work would, to check that the lock is held until then. The unstructured task
+            // does not inherit the cancellation.
             await Task { try? await Task.sleep(for: .milliseconds(100)) }.value
         }
         events.add("ends \(lock) \(token)")

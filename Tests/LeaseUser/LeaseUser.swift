@@ -4,9 +4,9 @@ import Logging
 import ServiceLifecycle
 import UnixSignals
 
-/// A program that holds locks or works on a queue until it gets SIGTERM.
+/// A test program that holds locks or processes a queue until it receives SIGTERM.
 ///
-/// Its arguments are its role, its name, the endpoints, the lease in seconds, and the file of events.
+/// Its arguments are its role, its name, the endpoints, the session lease in seconds, and the path of the event file.
 @main
 struct LeaseUser {
     static func main() async throws {
@@ -15,13 +15,13 @@ struct LeaseUser {
         let events = try EventFile(path: arguments[5], writer: arguments[2])
         var configuration = ClientConfiguration()
         configuration.sessionLease = .seconds(lease)
-        // Calls outlast the faults, so that few outcomes are unknown.
+        // Use a timeout that is longer than the injected faults, so that few calls end with an unknown outcome.
         configuration.timeout = .seconds(60)
         let client = try await FlotillaClient.connect(to: arguments[3], configuration: configuration)
         switch arguments[1] {
         case "holder":
             let holder = Holder(locks: try client.locks("locks"), events: events)
-            // These calls are outside the group. So only the shutdown of the client ends them.
+            // Run these calls outside the service group, so that only the client's shutdown ends them.
             async let calls: Void = holder.acquireLocks()
             try await serve(holder, with: client)
             try await calls

@@ -1,10 +1,10 @@
 import Flotilla
 import ServiceLifecycle
 
-/// Does the jobs of the queue `jobs`.
+/// Processes the jobs of the queue `jobs`.
 ///
-/// Its events are `does`, and then `settled`, `refused` or `unsettled`. Each names the job, and says how many
-/// sessions the client has opened so far.
+/// Records the event `does` for each job, and then `settled`, `refused` or `unsettled`. Each event includes the job and
+/// the number of sessions that the client has opened so far.
 struct Worker: Service {
     let client: FlotillaClient
     let leavesAfterEachJob: Bool
@@ -20,7 +20,7 @@ struct Worker: Service {
                 }
             } catch let error as FlotillaError {
                 events.add("failed jobs: \(error)")
-                // A back-off.
+                // Back off before consuming again.
                 try await Task.sleep(for: .milliseconds(100))
             }
         }

@@ -5,9 +5,9 @@ import NIOCore
 import Seats
 import Testing
 
-/// The machine in a cluster of three, in virtual time.
+/// Tests the `Seats` state machine in a simulated three-member cluster with virtual time.
 @Suite struct SeatsTests {
-    @Test func `a seat is held by one, and sold once`() throws {
+    @Test func `a seat is held by only one session and is sold only to its holder`() throws {
         let hall = try TestCluster(of: Seats.self)
         let (anna, ben) = (try hall.openSession(), try hall.openSession())
         #expect(try hall.process(.hold("A1"), in: anna) == .done)
@@ -17,7 +17,7 @@ import Testing
         #expect(try hall.query(Seats.Query(seat: "A1")) == .sold)
     }
 
-    @Test func `a long name is refused, and not taken for its beginning`() throws {
+    @Test func `a seat name above the limit is rejected instead of being truncated`() throws {
         let hall = try TestCluster(of: Seats.self)
         let (anna, longest) = (try hall.openSession(), String(repeating: "A", count: Limits.nameBytes))
         #expect(try hall.process(.hold(longest + "1"), in: anna) == .refused)
@@ -25,7 +25,7 @@ import Testing
         #expect(try hall.query(Seats.Query(seat: longest + "1")) == .free)
     }
 
-    @Test func `a seat that nobody buys is free after a minute, whoever leads by then`() throws {
+    @Test func `an unsold seat is released after a minute, even after a leader change`() throws {
         let hall = try TestCluster(of: Seats.self)
         let anna = try hall.openSession()
         try hall.process(.hold("A1"), in: anna)
@@ -38,7 +38,7 @@ import Testing
         #expect(try hall.takeMessages(to: anna) == [Seats.Expired(seat: "A1")])
     }
 
-    @Test func `a seat is free when whoever holds it is gone`() throws {
+    @Test func `a held seat is released when its holder's session ends`() throws {
         let hall = try TestCluster(of: Seats.self)
         let anna = try hall.openSession()
         try hall.process(.hold("A1"), in: anna)
@@ -49,8 +49,9 @@ import Testing
         #expect(try hall.query(Seats.Query(seat: "A2")) == .sold)
     }
 
-    /// The timer has fired while both commands were on their way.
-    @Test func `a timer that fired for the one before takes the seat from nobody`() throws {
+    /// The first holder's timer fires while the release and the second hold are still in flight, so its event is
+    /// applied after both commands.
+    @Test func `a stale timer of the previous holder does not release the new holder's seat`() throws {
         var hall = Seats(configuration: MachineConfiguration(cluster: try ClusterName("hall"), settings: .init()))
         var effects = Effects()
         let (anna, ben) = (SessionID(1), SessionID(2))
@@ -71,8 +72,8 @@ import Testing
         #expect(holder() == .free)
     }
 
-    /// The name of each seat, and the session that holds it, 0 for one that is sold.
-    @Test func `a snapshot of version 0 is read, and written as it was`() throws {
+    /// The version 0 format is a list of seat names, each with the ID of the holding session, or 0 for a sold seat.
+    @Test func `a version 0 snapshot is decoded and re-encoded unchanged`() throws {
         var bytes = ByteBuffer()
         bytes.writeList([("A1", SessionID(5)), ("A2", SessionID(0))]) { buffer, seat in
             buffer.writeWholeText(seat.0)

@@ -3,13 +3,14 @@ import FlotillaEmbedded
 import FlotillaKernel
 import Foundation
 
-/// A program with a node in its process, which keeps a counter for each tenant in a cluster of its own.
+/// A test application with an embedded node, which keeps each tenant's counter in a separate cluster.
 ///
-/// Its arguments are its address, the address to listen on, its data directory, and the addresses of all hosts. It
-/// prints `added TENANT SUM` for each addition that is acknowledged. `TENANT_ZONE` names its zone.
+/// Its arguments are its advertised address, the address to listen on, its data directory, and the addresses of all
+/// hosts. It prints `added TENANT SUM` for each acknowledged addition. The variable `TENANT_ZONE` sets its zone.
 @main
 struct TenantHost {
-    /// A new tenant appears after so many seconds. All hosts read the same clock, so they create its cluster together.
+    /// The number of seconds between new tenants. All hosts read the same clock, so they race to create each tenant's
+    /// cluster.
     private static let tenantInterval = 8
 
     static func main() async throws {
@@ -21,7 +22,7 @@ struct TenantHost {
             node.kernel.replaceAfter = .seconds(30)
             node.walFileBytes = 1 << 20
             node.kernel.commandBytes = 65_536
-            // The disk of a busy machine must not end the node.
+            // Allow long disk stalls, so that a slow disk on a busy test host does not make the node exit.
             node.kernel.diskHangLimit = .seconds(300)
         }
         try await withThrowingTaskGroup(of: Void.self) { group in
@@ -37,7 +38,8 @@ struct TenantHost {
         say("serving tenants")
         while true {
             let newest = Int(Date().timeIntervalSince1970) / tenantInterval
-            // Older tenants come back too, so a host also meets clusters that others created while it was away.
+            // Sometimes choose an older tenant, so that this host also uses clusters that other hosts created while it
+            // was down.
             let tenant = "tenant-\(Bool.random() ? newest : Bool.random() ? 0 : newest - .random(in: 1...3))"
             do {
                 let counter = try await store.client.create(tenant, machine: "counter", of: Counter.self)
@@ -50,7 +52,7 @@ struct TenantHost {
         }
     }
 
-    /// Writes a line at once, since the process may be killed at any moment.
+    /// Writes a line to standard output without buffering, because the process may be killed at any moment.
     private static func say(_ line: String) {
         FileHandle.standardOutput.write(Data("\(line)\n".utf8))
     }

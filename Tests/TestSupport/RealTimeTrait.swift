@@ -6,7 +6,8 @@ import Testing
 /// `swift test` starts all tests at the same time, so these tests would miss their deadlines while they wait for a
 /// thread. With this trait, a test first waits for its turn. The wait does not count against the test's time limit.
 package struct RealTimeTrait: SuiteTrait, TestTrait, TestScoping {
-    /// How many fleets of processes run at the same time. With more fleets, nodes miss their deadlines.
+    /// The maximum number of tests with a fleet of processes that run concurrently. With more fleets, nodes miss their
+    /// deadlines.
     fileprivate static let capacity: Int = ProcessInfo.processInfo.activeProcessorCount * (isOptimisedBuild ? 5 : 1)
     private static let semaphore = WeightedSemaphore(capacity: capacity)
 
@@ -24,7 +25,8 @@ package struct RealTimeTrait: SuiteTrait, TestTrait, TestScoping {
     package var isRecursive: Bool { true }
 
     package func scopeProvider(for test: Test, testCase: Test.Case?) -> Self? {
-        // The scope of a single test case would lie inside the time limit.
+        // Provide the scope for the whole test function instead of each test case, because waiting in a test case's
+        // scope would count against the time limit.
         test.isSuite || testCase != nil ? nil : self
     }
 
@@ -41,9 +43,11 @@ package struct RealTimeTrait: SuiteTrait, TestTrait, TestScoping {
 }
 
 extension Trait where Self == RealTimeTrait {
-    /// For a top-level suite with deadlines in the test process. No other real-time test runs beside its tests.
+    /// The trait for a top-level suite with deadlines in the test process. Each of its tests runs without any other
+    /// real-time test in parallel.
     package static var realTime: Self { Self(share: Self.capacity) }
 
-    /// For a top-level suite whose tests start a small fleet of processes. Several such tests run at the same time.
+    /// The trait for a top-level suite whose tests start a small fleet of processes. Several such tests run at the same
+    /// time.
     package static var realProcesses: Self { Self(share: 1) }
 }

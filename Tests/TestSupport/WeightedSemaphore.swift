@@ -1,6 +1,6 @@
 /// A semaphore with shares of different sizes. It limits how many tests run at the same time.
 package actor WeightedSemaphore {
-    /// Invariant: every waiting share is larger than `free`.
+    /// The capacity that is currently not acquired. Invariant: every waiting share is larger than `free`.
     private var free: Int
     private var waiting: [(share: Int, continuation: CheckedContinuation<Void, Never>)] = []
 

@@ -8,7 +8,8 @@ import Logging
 import ServiceLifecycle
 import UnixSignals
 
-/// A counter that ends its process at a certain number, unless somebody has mended it.
+/// A counter that crashes its process when it applies the amount 13, unless `FLOTILLA_MENDED` is set to simulate a
+/// fixed release.
 struct Trapper: StateMachine {
     static let isMended = ProcessInfo.processInfo.environment["FLOTILLA_MENDED"] != nil
     private var sum: Int64 = 0
@@ -16,7 +17,7 @@ struct Trapper: StateMachine {
     init(configuration: MachineConfiguration) {}
 
     mutating func apply(_ command: Counter.Command, at context: ApplyContext, effects: inout Effects) -> Int64 {
-        // What it is for: the overflow that a machine's author has not thought of.
+        // Overflow deliberately, to simulate a bug in an application's state machine.
         sum += command.amount == 13 && !Self.isMended ? .max : 0
         sum += command.amount
         return sum
@@ -25,7 +26,7 @@ struct Trapper: StateMachine {
     func answer(_ query: Nothing, at context: QueryContext) -> Int64 { sum }
 }
 
-/// A machine that traps on the queries 13 to 15, and while it reads the command 13.
+/// A state machine that crashes on the queries 13 to 15, and while it decodes the command 13.
 struct Picky: StateMachine {
     init(configuration: MachineConfiguration) {}
 
@@ -43,16 +44,18 @@ struct Picky: StateMachine {
         }
     }
 
-    /// The thread that traps here keeps the lock of this constant.
+    /// A constant whose initializer traps deliberately. The trapping thread still holds the lock of the lazy
+    /// initialization.
     static let zone: Int64 = { fatalError("no such zone") }()
 }
 
 extension Int64 {
-    /// The division by zero that a machine's author has not thought of.
+    /// Divides by zero if the value is 13, to simulate a bug in an application's state machine.
     fileprivate var inverse: Int64 { 12 / (13 - self) }
 }
 
-/// A node with these machines. It takes the flags of `flotilla-node` that tests need.
+/// A test node that registers the crashing state machines `Trapper` and `Picky`. It accepts the options of
+/// `flotilla-node` that the tests need.
 @main
 struct TrapNode {
     static func main() async throws {
@@ -65,7 +68,8 @@ struct TrapNode {
         let name = try NodeName(value("--name"))
         var configuration = NodeConfiguration(
             name: name, listen: try NodeAddress(value("--listen")), dataDirectory: value("--data-dir"))
-        // Without these a test waits until the disk has taken in the first log file, whatever else writes there.
+        // Let tests choose a small write-ahead log file. Otherwise, startup waits until a full-size file has been
+        // written, which is slow on a busy disk.
         if let size = Int(value("--command-max-bytes")) { configuration.kernel.commandBytes = size }
         if let size = Int(value("--wal-max-size-bytes")) { configuration.walFileBytes = size }
         for (flag, peer) in zip(CommandLine.arguments, CommandLine.arguments.dropFirst()) where flag == "--peer" {
