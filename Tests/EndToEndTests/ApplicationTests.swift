@@ -2,7 +2,7 @@ import Flotilla
 import TestSupport
 import Testing
 
-/// Applications that import nothing but `Flotilla`, while the processes of nodes are killed.
+/// Tests applications that use only the public `Flotilla` module, while node processes are killed.
 @Suite(.serialized, .realProcesses) struct ApplicationTests {
     private static let rounds = 3
     private static let writers = 16
@@ -17,7 +17,8 @@ import Testing
             let operations = try await nodes.client()
             _ = try await operations.create(name, machine: name, of: machine, on: names)
             await operations.shutdown()
-            // An application may write to its cluster, and no more. It takes the one that is there.
+            // The application has only the `write` permission on its cluster, so its `create` call must return the
+            // existing cluster.
             let client = try await nodes.client(as: .app, timeout: .seconds(60))
             let cluster = try await client.create(name, machine: name, of: machine)
             try await body(nodes, client, cluster)
@@ -25,7 +26,7 @@ import Testing
         }
     }
 
-    @Test(.certificates) func `no update is lost when leaders are killed, and a listing has every key`() async throws {
+    @Test(.certificates) func `leader kills lose no update, and a listing returns every key`() async throws {
         try await withCluster("kv", of: KeyValue.self) { nodes, _, kv in
             for round in 0..<Self.rounds {
                 let leader = try await leaderNode(of: kv)
@@ -54,7 +55,7 @@ import Testing
         }
     }
 
-    @Test func `jobs that a worker has left are done by the next, though the leader is killed`() async throws {
+    @Test func `another worker completes abandoned jobs, even after the leader is killed`() async throws {
         try await withCluster("queue", of: Queue.self) { nodes, client, queue in
             let all = (10..<40).map { "job \($0)" }
             for job in all { #expect(try await queue.enqueue(job, key: job)) }

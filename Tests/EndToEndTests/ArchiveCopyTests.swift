@@ -2,9 +2,9 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Copies of archived snapshots that leave the machine.
+/// Tests off-site copies of archived snapshots.
 @Suite(.serialized, .realProcesses) struct ArchiveCopyTests {
-    @Test func `a cluster is restored from a copy that a command has taken away`() async throws {
+    @Test func `a cluster is restored from a copy that the copy command has saved`() async throws {
         try await ArchiverStage.with(1) { stage in
             _ = try await stage.write(1...50)
             let copy = stage.cluster.directory.appending(path: "taken.db").path(percentEncoded: false)

@@ -7,7 +7,7 @@ import Testing
     private let program = Binaries.path("flotilla-archiver").path(percentEncoded: false)
 
     @Test(.enabled(if: SmallDisk.isPossible))
-    func `an archive on a full disk is pruned, and the archiver goes on`() async throws {
+    func `an archive on a full disk can be pruned, and the archiver then resumes`() async throws {
         try await ArchiverStage.with(1) { stage in
             let directory = stage.cluster.directory.appending(path: "small")
             try FileManager.default.createDirectory(at: directory, withIntermediateDirectories: true)
@@ -26,13 +26,15 @@ import Testing
                     return holds() ? true : nil
                 }
             }
-            // The disk has room for two snapshots. A reader may hold some of it for a moment.
+            // The disk has space for two snapshots. A reader may briefly occupy some of that space, so ignore earlier
+            // "full" errors.
             try await change(until: "the archive is full after its second snapshot") {
                 archiver.printed.split(separator: "archived a snapshot").dropFirst(2).joined().contains("is full")
             }
-            // Another program takes what is left.
+            // Simulate another program that uses up the remaining disk space.
             try disk.fill()
-            // The archiver may use the freed space for its only further snapshot before the command exits.
+            // Count the snapshots before pruning, because the archiver may store its only further snapshot before
+            // `prune` exits.
             let before = archiver.printed.ranges(of: "archived a snapshot").count
             let pruned = try await run("/usr/bin/env", command("prune", "--keep", "1"))
             #expect(pruned.status == 0 && !pruned.output.hasPrefix("removed 0"), "\(pruned.output)\(pruned.error)")
@@ -41,7 +43,8 @@ import Testing
             archiver.signal(SIGTERM)
             #expect(try await archiver.ended() == 0)
             for words in [command("verify"), command("prune", "--keep", "1"), command("remove", "--cluster", "kv")] {
-                // Each leaves the reserve for the next.
+                // Fill the disk before each command, to check that the previous command has left the reserve file in
+                // place.
                 try disk.fill()
                 let ran = try await run("/usr/bin/env", words)
                 #expect(ran.status == 0, "\(words): \(ran.error)")
@@ -49,7 +52,7 @@ import Testing
         }
     }
 
-    @Test func `an archive is read in a directory that can't be written`() async throws {
+    @Test func `an archive in a read-only directory can be verified, listed and restored`() async throws {
         try await ArchiverStage.with(1) { stage in
             let archiver = try stage.startArchiver()
             try await stage.reaches(try await stage.write(1...5))
@@ -60,7 +63,7 @@ import Testing
             try FileManager.default.copyItem(atPath: stage.database, toPath: shelf + "/archive.db")
             #expect(chmod(shelf + "/archive.db", 0o444) == 0 && chmod(shelf, 0o555) == 0)
             defer { chmod(shelf, 0o755) }
-            // Root writes everywhere, unless it gives that right up.
+            // Root can write to a read-only directory, so drop that capability when the test runs as root.
             let reader = geteuid() == 0 ? ["setpriv", "--bounding-set=-dac_override", program] : [program]
             let restore = [
                 "--endpoints", stage.cluster.endpointList, "--from", "kv", "--cluster", "back", "--members", "n1",

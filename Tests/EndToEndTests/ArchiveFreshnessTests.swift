@@ -4,9 +4,9 @@ import Foundation
 import TestSupport
 import Testing
 
-/// A backup is fresh only if it is, whatever is wrong with nodes and names.
+/// Tests that backups stay up to date, or are reported as outdated, when nodes fail or clusters share a name.
 @Suite(.serialized, .realProcesses, .requires("curl")) struct ArchiveFreshnessTests {
-    @Test func `a node that hangs stops the snapshots of no cluster`() async throws {
+    @Test func `a hanging node does not block the snapshots of any cluster`() async throws {
         try await ArchiverStage.with(3) { stage in
             let started = try await stage.flotilla("cluster", "start", "c", "--count", "8", "--members", "n1,n2,n3")
             #expect(started.status == 0, "\(started.error)")
@@ -35,7 +35,7 @@ import Testing
         }
     }
 
-    @Test func `a cluster whose servers are stopped still counts`() async throws {
+    @Test func `a cluster whose members are stopped is not reported as missing`() async throws {
         try await ArchiverStage.with(1) { stage in
             #expect(try await stage.flotilla("server", "stop", "kv@n1").status == 0)
             #expect(try await stage.flotilla("cluster", "start", "other", "--members", "n1").status == 0)
@@ -45,7 +45,7 @@ import Testing
         }
     }
 
-    @Test func `a moment is restored only if the archive covers it`() async throws {
+    @Test func `a restore to a point in time succeeds only if the archive covers that time`() async throws {
         try await ArchiverStage.with(1) { stage in
             let index = try await stage.flotilla("put", "balance", "old").index
             let quiet = Date.now.addingTimeInterval(0.001).text
@@ -69,7 +69,7 @@ import Testing
         }
     }
 
-    @Test func `a cluster that gets the name of a deleted one is archived at once, and both are restored`() async throws
+    @Test func `a cluster that reuses a deleted name is archived immediately, and both can be restored`() async throws
     {
         try await ArchiverStage.with(1) { stage in
             func identities(_ count: Int) async throws -> [String] {
@@ -99,7 +99,7 @@ import Testing
         }
     }
 
-    @Test func `namesakes on different nodes are both archived`() async throws {
+    @Test func `two clusters with the same name on different nodes are both archived`() async throws {
         try await ArchiverStage.with(1) { stage in
             try await ArchiverStage.with(1) { other in
                 let endpoints = "\(stage.cluster.endpointList),\(other.cluster.endpointList)"
@@ -114,7 +114,7 @@ import Testing
         }
     }
 
-    @Test func `a cluster that does not exist and a file that was removed show in the metrics`() async throws {
+    @Test func `the metrics report a missing cluster and a deleted archive file`() async throws {
         try await ArchiverStage.with(1) { stage in
             let port = try FreePorts.find(1)[0]
             let archiver = try stage.startArchiver("--clusters", "kv,typo", "--listen", "127.0.0.1:\(port)")

@@ -1,18 +1,18 @@
 import Foundation
 import Testing
 
-/// Nodes with a cluster kv, and an archive beside them.
+/// A test fixture with running nodes, a cluster named `kv`, and helpers that run the archiver against them.
 struct ArchiverStage {
     let cluster: LocalCluster
     let programs: ProgramProcess.Group
     var database: String { Self.database(of: cluster) }
 
-    /// Where the archive of some nodes is.
+    /// Returns the path of the archive file in the nodes' test directory.
     static func database(of cluster: LocalCluster) -> String {
         cluster.directory.appending(path: "archive.db").path(percentEncoded: false)
     }
 
-    /// Starts nodes with a cluster kv that has a member on each.
+    /// Starts `count` nodes and a cluster `kv` with a member on each node, and runs `body`.
     static func with(
         _ count: Int, flags: [String] = [], smallDisks: [Int] = [], _ body: (ArchiverStage) async throws -> Void
     ) async throws {
@@ -51,7 +51,8 @@ struct ArchiverStage {
             "flotilla-archiver", ["run"] + defaults.filter { !flags.contains($0[0]) }.joined() + flags)
     }
 
-    /// The metrics of the archiver at a port, without `flotilla_archiver_`.
+    /// Scrapes the archiver that listens on `port`, and returns its metrics by name, without the prefix
+    /// `flotilla_archiver_`.
     static func metrics(at port: UInt16) async throws -> [String: Double] {
         let page = FleetCertificates.page(on: port)
         let text = try await run("/usr/bin/curl", ["-sS", "-m", "60", "\(page.scheme)://\(page.address)/metrics"])
@@ -67,14 +68,14 @@ struct ArchiverStage {
         }
     }
 
-    /// The archive's snapshots.
+    /// Returns the JSON rows of `flotilla-archiver list`, or an empty array if the command fails.
     func list() async throws -> [[String: Any]] {
         let listed = try await archiver("list", "--output", "json")
         guard listed.status == 0 else { return [] }
         return try JSONSerialization.jsonObject(with: Data(listed.output.utf8)) as? [[String: Any]] ?? []
     }
 
-    /// Writes keys, and returns the index of the last.
+    /// Writes one key for each number in `range`, then a key `last`, and returns the log index of that final put.
     func write(_ range: ClosedRange<Int>) async throws -> Int {
         let file = cluster.directory.appending(path: "keys-\(range.lowerBound).tsv")
         let lines = range.map { "key\($0)\tvalue \($0) \(String(repeating: "x", count: 200))\n" }
@@ -84,12 +85,12 @@ struct ArchiverStage {
         return try await flotilla("put", "last", "\(range.upperBound)").index
     }
 
-    /// Writes values that hardly can be compressed.
+    /// Writes `count` MiB of values that compress poorly.
     func write(mebibytes count: Int) async throws {
         let noise = Data((0..<(3 << 18)).map { _ in UInt8.random(in: 0...255) }).base64EncodedData()
         var lines = Data()
         for key in 0..<(count * 512) {
-            // The same bytes come again too late for zlib to find them.
+            // The random bytes repeat only after about 1 MB, which is beyond zlib's window.
             let start = noise.startIndex + key % 500 * 2_048
             lines += Data("noise\(key)\t".utf8) + noise[start..<(start + 2_048)] + Data("\n".utf8)
         }
@@ -99,7 +100,7 @@ struct ArchiverStage {
         #expect(imported.status == 0, "\(imported.error)")
     }
 
-    /// Waits until the archive reaches an entry of kv, from whichever snapshot a restoration begins.
+    /// Waits until a restore from every archived snapshot can reach the entry at `index`.
     func reaches(_ index: Int) async throws {
         _ = try await eventually("the archive reaches entry \(index)") { () -> Bool? in
             let snapshots = try await list()
@@ -119,6 +120,6 @@ extension ToolResult {
 }
 
 extension Date {
-    /// As `--to-time` takes it, and as `list` prints it.
+    /// The date in the format that `--to-time` accepts and that `list` prints.
     var text: String { formatted(Date.ISO8601FormatStyle(includingFractionalSeconds: true)) }
 }

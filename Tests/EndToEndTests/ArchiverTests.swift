@@ -5,7 +5,7 @@ import Testing
 
 /// The archiver with real nodes.
 @Suite(.serialized, .realProcesses, .requires("python3")) struct ArchiverTests {
-    @Test(.certificates) func `a cluster is archived while it runs, and restored under another name`() async throws {
+    @Test(.certificates) func `a running cluster is archived and restored under another name`() async throws {
         try await ArchiverStage.with(3) { stage in
             let archiver = try stage.startArchiver()
             let index = try await stage.write(1...2_000)
@@ -26,7 +26,7 @@ import Testing
             let again = try await stage.restore("--snapshot", "1", "--cluster", "back", "--members", "n1")
             #expect(again.status == 1 && again.error.contains("a cluster named back"), "\(again.error)")
             #expect(try await stage.flotilla("get", "more", "--cluster", "back").output == "1\n", "it is left alone")
-            // A restored cluster outlives its nodes like any other.
+            // The restored cluster must survive a restart of all nodes, like any other cluster.
             for node in stage.cluster.nodes { node.signal(SIGKILL) }
             for node in stage.cluster.nodes { try await node.ended() }
             for name in ["n1", "n2", "n3"] { try stage.cluster.begin(name) }
@@ -35,7 +35,7 @@ import Testing
         }
     }
 
-    @Test func `tokens of locks rise after a restore from an older backup`() async throws {
+    @Test func `fencing tokens keep increasing after a restore from an older backup`() async throws {
         try await ArchiverStage.with(1) { stage in
             func token(of cluster: String) async throws -> UInt64 {
                 let result = try await flotilla(
@@ -63,7 +63,7 @@ import Testing
         }
     }
 
-    @Test func `a cluster is restored as it was at any entry, and at any moment`() async throws {
+    @Test func `a cluster is restored to a given log index or point in time`() async throws {
         try await ArchiverStage.with(1) { stage in
             let archiver = try stage.startArchiver("--interval", "3600")
             _ = try await eventually("a snapshot is there") { () -> Bool? in try await stage.list().isEmpty ? nil : true
@@ -106,8 +106,8 @@ import Testing
         }
     }
 
-    /// A member takes a snapshot by itself whenever enough was written.
-    @Test func `the snapshots of a busy cluster cause the archiver no work`() async throws {
+    /// The member takes snapshots automatically, after every 64 KiB of entries.
+    @Test func `the archiver ignores the automatic snapshots of a busy cluster`() async throws {
         try await ArchiverStage.with(1, flags: ["--snapshot-interval-bytes", "65536"]) { stage in
             let archiver = try stage.startArchiver("--interval", "3600", "--keep", "2")
             let first = try await eventually("a snapshot is there") { try await stage.list().first?["id"] as? Int }
@@ -119,7 +119,7 @@ import Testing
         }
     }
 
-    @Test func `an archiver that returns reads the log before its snapshot removes it`() async throws {
+    @Test func `a restarted archiver reads the log before its own snapshot request compacts it`() async throws {
         try await ArchiverStage.with(1, flags: ["--log-tail-entries", "10"]) { stage in
             var archiver = try stage.startArchiver("--interval", "3600")
             try await stage.reaches(try await stage.write(1...5))
@@ -132,13 +132,13 @@ import Testing
         }
     }
 
-    @Test func `an archiver that was away leaves nothing out that a node still has`() async throws {
+    @Test func `a restarted archiver archives all missed entries that a node still has`() async throws {
         try await ArchiverStage.with(1, flags: ["--snapshot-interval-bytes", "65536"]) { stage in
             var archiver = try stage.startArchiver("--interval", "3600")
             try await stage.reaches(try await stage.write(1...500))
             archiver.signal(SIGTERM)
             #expect(try await archiver.ended() == 0)
-            // The node takes snapshots meanwhile, and cuts nothing yet.
+            // While the archiver is down, the node takes snapshots but does not compact its log yet.
             let index = try await stage.write(501...2_500)
             archiver = try stage.startArchiver("--interval", "3600")
             try await stage.reaches(index)
@@ -150,7 +150,7 @@ import Testing
         }
     }
 
-    @Test func `an archiver that was away for too long continues after the gap, and says so`() async throws {
+    @Test func `an archiver that was down for too long logs the gap and continues after it`() async throws {
         let flags = ["--snapshot-interval-bytes", "65536", "--log-tail-entries", "10"]
         try await ArchiverStage.with(1, flags: flags) { stage in
             var archiver = try stage.startArchiver("--interval", "3600")
@@ -159,14 +159,14 @@ import Testing
             archiver.signal(SIGTERM)
             #expect(try await archiver.ended() == 0)
             let missed = try await stage.write(51...3_000)
-            // The node would keep its log for the archiver for two more minutes.
+            // Restart the node, which would otherwise retain its log for the archiver for two more minutes.
             try await stage.cluster["n1"].killed()
             try await stage.cluster.restart("n1")
             archiver = try stage.startArchiver("--interval", "3600")
             _ = try await eventually("it has seen the gap") {
                 archiver.printed.contains("are in no log any more") ? true : nil
             }
-            // Too little for a snapshot: only the log can have it.
+            // Write too little to trigger a snapshot, so that these entries can reach the archive only through the log.
             let index = try await stage.write(1...10)
             _ = try await eventually("the log goes on") { () -> Bool? in
                 try await stage.list().last?["reachesIndex"] as? Int ?? 0 >= index ? true : nil
@@ -181,7 +181,7 @@ import Testing
         }
     }
 
-    @Test func `an archiver that is killed at any moment leaves a whole archive`() async throws {
+    @Test func `killing the archiver at any moment leaves the archive intact`() async throws {
         try await ArchiverStage.with(1) { stage in
             try await stage.write(mebibytes: 6)
             let flags = ["--level", "1", "--keep", "3"]
@@ -194,10 +194,11 @@ import Testing
             first.signal(SIGKILL)
             try await first.ended()
             for round in 1...50 {
-                // Each has a whole snapshot to archive again.
+                // Change the cluster, so that each archiver process has a full snapshot to archive.
                 #expect(try await stage.flotilla("put", "round", "\(round)").status == 0)
                 let archiver = try stage.startArchiver(flags)
-                // The point is to hit any moment, from the start of the process until everything is in the archive.
+                // Sleep for a random time, so that the kill can hit any phase from process start until the snapshot is
+                // stored.
                 try await Task.sleep(for: span * Double.random(in: 0...1.2))
                 archiver.signal(SIGKILL)
                 try await archiver.ended()
@@ -217,13 +218,14 @@ import Testing
         }
     }
 
-    @Test func `an archive whose maker was killed is made by the next`() async throws {
+    @Test func `an archive whose creation was killed is completed by the next archiver`() async throws {
         try await ArchiverStage.with(1) { stage in
             for round in 0..<20 {
                 let database = stage.cluster.directory.appending(path: "new-\(round).db").path(percentEncoded: false)
                 let arguments = ["run", "--endpoints", stage.cluster.endpointList, "--database", database]
                 let killed = try stage.programs.start("flotilla-archiver", arguments)
-                // Any moment from before there is a file until it is an archive.
+                // Kill the archiver at a random point between before the file exists and after the archive is
+                // initialized.
                 try await Task.sleep(for: .milliseconds(Int.random(in: 0...60)))
                 killed.signal(SIGKILL)
                 try await killed.ended()
@@ -235,13 +237,13 @@ import Testing
         }
     }
 
-    @Test func `two archivers on one database do no harm`() async throws {
+    @Test func `two archivers can share one archive without corruption or gaps`() async throws {
         try await ArchiverStage.with(1) { stage in
             let archivers = [try stage.startArchiver(), try stage.startArchiver()]
             var index = 0
             for round in 0..<5 { index = try await stage.write((round * 300 + 1)...(round * 300 + 300)) }
             try await stage.reaches(index)
-            // Each goes on where the other has been.
+            // Kill one archiver. The other archiver must continue the log without a gap.
             archivers[0].signal(SIGKILL)
             try await archivers[0].ended()
             index = try await stage.write(2_000...2_100)
@@ -259,7 +261,7 @@ import Testing
         }
     }
 
-    @Test func `flipped bits are found, and never restored`() async throws {
+    @Test func `flipped bits in the archive are detected and never restored`() async throws {
         try await ArchiverStage.with(1) { stage in
             let archiver = try stage.startArchiver()
             try await stage.reaches(try await stage.write(1...3_000))
@@ -285,7 +287,8 @@ import Testing
                     #expect(try Data(contentsOf: URL(filePath: target)) == right, "bit \(place)")
                 }
                 guard verified.status != 0 else {
-                    // It was in what is no part of the archive: free room, or what SQLite does not need.
+                    // Verification passed, so the flipped bit must be in free space or in data that SQLite does not
+                    // use.
                     #expect(again.status == 0, "bit \(place) of \(whole.count)")
                     continue
                 }
@@ -304,7 +307,7 @@ import Testing
         }
     }
 
-    @Test func `other programs read an archive by its description`() async throws {
+    @Test func `the example Python script reads the same snapshot as export`() async throws {
         try await ArchiverStage.with(1) { stage in
             let archiver = try stage.startArchiver()
             try await stage.reaches(try await stage.write(1...500))

@@ -4,10 +4,10 @@ import Foundation
 import TestSupport
 import Testing
 
-/// The bank of the examples, as processes.
+/// Tests the bank example with real processes.
 @Suite(.serialized, .withoutCertificates("its node takes no certificates"), .realProcesses)
 struct BankTests {
-    @Test func `no money is lost or made while leaders die, and the tellers know of every transfer`() async throws {
+    @Test func `leader kills neither lose nor create money, and every transfer is accounted for`() async throws {
         try await StoreHosts.with(3, running: "BankNode") { hosts in
             let bank = try await bank(of: hosts)
             let report = try await ProgramProcess.Group.with(in: hosts.directory) { programs in
@@ -34,13 +34,13 @@ struct BankTests {
         }
     }
 
-    @Test func `whoever counts other money than there was says so and fails`() async throws {
+    @Test func `the bank's audit reports a changed total and exits with status 1`() async throws {
         try await StoreHosts.with(1, running: "BankNode") { hosts in
             let bank = try await bank(of: hosts)
             try await ProgramProcess.Group.with(in: hosts.directory) { programs in
                 let tellers = try programs.start("Bank", [hosts.endpointList, "--seconds", "600"])
                 try await transfersGoOn(in: bank)
-                // Money that nobody has moved.
+                // Add money from outside the tellers' transfers, so that the total changes.
                 #expect(try await bank.process(.open(1_000, deposit: 1)).reply == .done)
                 #expect(try await tellers.ended() == 1)
                 #expect(tellers.printed.contains("wrong\tthe sum was 20000, and 20001 later"), "\(tellers.printed)")
@@ -48,7 +48,7 @@ struct BankTests {
         }
     }
 
-    // MARK: What the bank says
+    // MARK: The cluster's state
 
     private func bank(of hosts: StoreHosts) async throws -> ClusterClient<Accounts> {
         let bank = try hosts.client.cluster("bank", of: Accounts.self)
@@ -68,7 +68,7 @@ struct BankTests {
         }
     }
 
-    /// Each account has what the tellers' transfers make of it, and there were as many as they say.
+    /// Checks that the total, the number of transfers and each account's balance match the tellers' report.
     private func check(_ report: Report, against bank: ClusterClient<Accounts>) async throws {
         let total = try await total(of: bank)
         #expect(total == Accounts.Total(accounts: 10, sum: 10_000, transfers: report.figures["done"] ?? 0))
@@ -78,12 +78,12 @@ struct BankTests {
         }
     }
 
-    // MARK: What the tellers say
+    // MARK: The tellers' report
 
-    /// What the tellers have printed.
+    /// The parsed output of the `Bank` program, which runs the tellers.
     private struct Report {
         var figures: [String: UInt64] = [:]
-        /// By how much they have changed each account.
+        /// The net change of each account according to the tellers.
         var changes: [UInt32: Int64] = [:]
 
         init(_ text: String) throws {

@@ -3,7 +3,7 @@ import FlotillaSecurity
 import FlotillaWire
 import Foundation
 
-/// Certificates of three nodes and two clients, made by the command line. They go with the test.
+/// A temporary directory with certificates for three nodes and two clients, created with `flotilla certs create`.
 struct CertificateFolder {
     let path: String
 
@@ -14,17 +14,17 @@ struct CertificateFolder {
         try await body(folder)
     }
 
-    /// Makes the certificates, and renews what must be.
+    /// Creates the certificates, or renews those that need renewal.
     func create() async throws {
         let arguments = ["certs", "create", path, "--node", "n1,n2,n3", "--client", "app,ops"]
         let made = try await run("flotilla", arguments)
         guard made.status == 0 else { throw EndToEndError("no certificates: \(made.error)") }
     }
 
-    /// Where the certificate of a node or a client is, such as `client/app`.
+    /// Returns the certificate directory of a node or a client, such as `client/app`.
     func directory(_ name: String) -> String { "\(path)/\(name)" }
 
-    /// The flags of a node.
+    /// Returns the options that make a node use its certificate.
     func flags(_ node: String) -> [String] { ["--certs-dir", directory("node/\(node)")] }
 
     /// Connects a client with the certificate of that name.
@@ -35,7 +35,7 @@ struct CertificateFolder {
         return try await FlotillaClient.connect(to: endpoints, configuration: configuration)
     }
 
-    /// Puts a text into a file of the folder, whole or not at all.
+    /// Writes `text` atomically to a file in the directory.
     func put(_ text: String, _ file: String) throws {
         try text.write(toFile: "\(path)/\(file)", atomically: true, encoding: .utf8)
     }
@@ -54,13 +54,14 @@ struct CertificateFolder {
 
     // MARK: openssl
 
-    /// What a node answers to bytes that are no frame: it has taken the connection.
+    /// The error that a node sends in response to an invalid frame. Receiving it proves that the node accepted the TLS
+    /// connection.
     static let answer = "a frame of 4294967295 bytes, the limit is 4096"
 
-    /// Has `openssl` connect to a node and send bytes that are no frame.
+    /// Connects to a node with `openssl s_client`, and sends an invalid frame.
     ///
-    /// - Parameter name: whose certificate it shows; `nil` for none.
-    /// - Returns: what it prints until the node closes the connection.
+    /// - Parameter name: the owner of the certificate to present; `nil` for no certificate.
+    /// - Returns: the output of `openssl` until the node closes the connection.
     func openssl(_ name: String?, to node: NodeProcess, _ options: String = "") async throws -> String {
         let files = directory(name ?? "client/app")
         let own = name == nil ? "" : "-cert '\(files)/tls.crt' -key '\(files)/tls.key'"

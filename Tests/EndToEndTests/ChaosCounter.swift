@@ -5,11 +5,12 @@ import FlotillaWire
 import NIOCore
 import Synchronization
 
-/// One counter cluster that is added to while nodes are killed: its snapshots need nothing of the log.
+/// Increments and checks one counter cluster while nodes are killed. Unlike those of a key-value cluster, a counter's
+/// snapshots refer to no log entries.
 final class ChaosCounter: Sendable {
     private struct Book {
         var acknowledged: Int64 = 0
-        /// Additions that may be in the sum or not, the one under way included.
+        /// The number of additions that may or may not have been applied, including the addition in flight.
         var unknown: Int64 = 0
         /// The highest sum that was seen.
         var seen: Int64 = 0
@@ -26,7 +27,7 @@ final class ChaosCounter: Sendable {
         counter = client.cluster(try ClusterName(name), of: Counter.self)
     }
 
-    /// Adds one.
+    /// Increments the counter, and checks that the returned sum is plausible.
     func write(_ tally: ChaosTally) async {
         let floor = book.withLock { book in
             book.unknown += 1
@@ -43,7 +44,7 @@ final class ChaosCounter: Sendable {
         if sum <= floor || sum > most { tally.violation("\(name): the sum \(sum) after \(floor), at most \(most)") }
     }
 
-    /// Reads the sum.
+    /// Reads the sum, and checks that it is consistent with the acknowledged and unknown additions.
     func read(_ tally: ChaosTally) async {
         let floor = book.withLock { max($0.acknowledged, $0.seen) }
         guard let sum = await tally.query(name, { try await self.counter.query(Nothing(), consistency: .consistent) })
@@ -55,7 +56,7 @@ final class ChaosCounter: Sendable {
         if sum < floor || sum > most { tally.violation("\(name): \(sum) was read, \(floor) to \(most) is right") }
     }
 
-    /// Compares the sum with what is known, once nothing is added any more.
+    /// Checks the final sum after all writers have stopped. A read without a response is a violation too.
     func verify(_ tally: ChaosTally) async {
         let reads = tally.result.reads
         await read(tally)

@@ -4,21 +4,22 @@ import FlotillaWire
 import NIOCore
 import Synchronization
 
-/// One key-value cluster that is written to and read while nodes are killed, and what must be true of it.
+/// Writes to and reads from one key-value cluster while nodes are killed, and checks the results.
 ///
-/// One key is overwritten all the time; other keys are put once and kept for long, so that their values must outlive
-/// snapshots and compactions; in the end they are deleted. One writer works at a time, so that the order of the puts is
-/// known.
+/// One key is overwritten continuously. Other keys are put once and deleted much later, so their values must survive
+/// snapshots and compactions. Only one write is in flight at a time, so the order of the puts is known.
 final class ChaosStore: Sendable {
     private struct Book {
-        /// The number that the writer is at.
+        /// The sequence number of the latest write.
         var number = 0
-        /// The last number of the overwritten key that was acknowledged, and those after it of unknown outcome.
+        /// The sequence number of the last acknowledged put of the overwritten key, and the numbers of later puts with
+        /// an unknown outcome.
         var acknowledged = 0
         var unknown: [Int] = []
-        /// The highest number that a read has seen.
+        /// The highest sequence number that a read of the overwritten key has returned.
         var seen = 0
-        /// Keys that are certainly there, oldest first, and some that are certainly gone.
+        /// The numbers of the long-lived keys that must exist, oldest first, and of recently deleted keys that must not
+        /// exist.
         var kept: [Int] = []
         var deleted: [Int] = []
     }
@@ -26,10 +27,10 @@ final class ChaosStore: Sendable {
     let name: String
     private let store: ClusterClient<KeyValue>
     private let valueBytes: Int
-    /// What values are filled up with, from a place that their number says.
+    /// The padding bytes of values. Each value's sequence number determines the offset at which its padding starts.
     private let filling: ByteBuffer
     private let book = Mutex(Book())
-    /// How many keys are kept.
+    /// The number of long-lived keys to keep before the oldest is deleted.
     private static let keptKeys = 32
 
     init(_ client: FlotillaClient, name: String, valueBytes: Int) throws {
@@ -43,7 +44,8 @@ final class ChaosStore: Sendable {
 
     private static func key(_ number: Int) -> KeyValue.Key { KeyValue.Key("kept-\(number)") }
 
-    /// The only value that the put of a number writes under a key: every byte of it can be checked.
+    /// Returns the value for the put with the given sequence number. The value is deterministic, so a read can check
+    /// every byte.
     private func value(_ number: Int) -> ByteBuffer {
         var buffer = ByteBuffer(string: "\(number) ")
         let length = max(0, valueBytes - buffer.readableBytes)
@@ -53,7 +55,8 @@ final class ChaosStore: Sendable {
 
     // MARK: Writing
 
-    /// Does the next write.
+    /// Performs the next write: usually a put of the overwritten key, and sometimes a put or delete of a long-lived
+    /// key.
     func write(_ tally: ChaosTally) async {
         let number = book.withLock { book in
             book.number += 1
@@ -104,7 +107,7 @@ final class ChaosStore: Sendable {
 
     // MARK: Reading
 
-    /// Reads the overwritten key and one of the others while they are written to.
+    /// Reads the overwritten key and one long-lived key concurrently with the writer, and checks the values.
     func read(_ tally: ChaosTally) async {
         let floor = book.withLock { max($0.acknowledged, $0.seen) }
         guard let found = await find(Self.overwritten, tally) else { return }
@@ -120,7 +123,8 @@ final class ChaosStore: Sendable {
         if found != kept { tally.violation("\(name): kept key \(kept) was read as \(found)") }
     }
 
-    /// What stands under a key, by its number; 0 for nothing. `nil` when no answer came.
+    /// Returns the sequence number of the value under `key`: 0 if the key does not exist, and `nil` if the query failed
+    /// or the value is invalid.
     private func find(_ key: KeyValue.Key, _ tally: ChaosTally) async -> Int? {
         guard let answer = await tally.query(name, { try await self.store.query(.get(key), consistency: .consistent) })
         else { return nil }
@@ -133,7 +137,7 @@ final class ChaosStore: Sendable {
         return number
     }
 
-    /// Compares everything with what is known, once nothing is written any more.
+    /// Checks all keys against the acknowledged writes, after the writer has stopped.
     func verify(_ tally: ChaosTally) async {
         let book = book.withLock { $0 }
         if let found = await find(Self.overwritten, tally) {
@@ -152,7 +156,7 @@ final class ChaosStore: Sendable {
         }
     }
 
-    /// Has the member on a node lead, so that what is read comes from its files.
+    /// Transfers leadership to the member on `node`, so that later reads are served from that member's files.
     func lead(on node: NodeName) async throws {
         _ = try await eventually("node \(node) leads \(name)") { () -> Bool? in
             do { try await self.store.transferLeadership(to: node) } catch let error as FlotillaError

@@ -1,13 +1,14 @@
 import FlotillaWire
 import Synchronization
 
-/// What has become of everything that was asked for while nodes were killed.
+/// Counts the outcomes of commands and queries while nodes are killed, and collects consistency violations.
 final class ChaosTally: Sendable {
     struct Counts: Sendable {
         var acknowledged = 0
         var unknown = 0
         var reads = 0
-        /// Reads that found no answer before their deadline, and commands that were certainly not applied by then.
+        /// The number of queries that got no result before their deadline, plus command attempts that were certainly
+        /// not applied.
         var unanswered = 0
         var violations: [String] = []
     }
@@ -16,14 +17,14 @@ final class ChaosTally: Sendable {
 
     var result: Counts { counts.withLock { $0 } }
 
-    /// Notes that something is wrong; the first ones are enough.
+    /// Records a consistency violation. Only the first 20 are kept.
     func violation(_ text: String) {
         counts.withLock { if $0.violations.count < 20 { $0.violations.append(text) } }
     }
 
-    /// Has a command done.
+    /// Runs a command, and retries it as long as it has certainly not been applied.
     ///
-    /// - Returns: its reply; `nil` when its outcome is unknown.
+    /// - Returns: the command's reply; `nil` if its outcome is unknown or it failed unexpectedly.
     func command<Reply>(_ name: String, _ body: () async throws -> Reply) async -> Reply? {
         while true {
             do {
@@ -35,7 +36,7 @@ final class ChaosTally: Sendable {
                 case .outcomeUnknown:
                     counts.withLock { $0.unknown += 1 }
                     return nil
-                // Nothing was appended.
+                // These errors guarantee that the command was not applied, so it is safe to retry.
                 case .timeout, .noLeader, .unreachable, .busy, .noRoom, .overwritten:
                     counts.withLock { $0.unanswered += 1 }
                 default:
@@ -49,7 +50,7 @@ final class ChaosTally: Sendable {
         }
     }
 
-    /// Has a query answered; `nil` when no answer came before the deadline.
+    /// Runs a query, and returns its result. Returns `nil` if the query failed.
     func query<Answer>(_ name: String, _ body: () async throws -> Answer) async -> Answer? {
         do {
             let answer = try await body()

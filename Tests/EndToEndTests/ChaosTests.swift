@@ -6,11 +6,11 @@ import Synchronization
 import TestSupport
 import Testing
 
-/// Many clusters under load whose nodes are killed all the time, with files so small that log files are filled, flushed
-/// and released, snapshots taken and segments compacted at every moment.
+/// Runs many clusters under load while their nodes are killed repeatedly. The files are configured to be so small that
+/// write-ahead log rollover, flushes, snapshots and segment compaction happen constantly.
 ///
-/// `FLOTILLA_CHAOS_SECONDS` says for how long nodes are killed (20), `FLOTILLA_CHAOS_SEED` which and when (at random;
-/// the processes themselves follow no seed).
+/// `FLOTILLA_CHAOS_SECONDS` sets how long nodes are killed (default 20). `FLOTILLA_CHAOS_SEED` determines which nodes
+/// are killed and when (default random). The node processes themselves are not deterministic.
 @Suite(.serialized, .realProcesses) struct ChaosTests {
     private static let flags = [
         "--command-max-bytes", "65536", "--wal-max-size-bytes", "524288", "--wal-max-files-behind", "3",
@@ -31,7 +31,7 @@ import Testing
         ProcessInfo.processInfo.environment[name].flatMap { UInt64($0) }
     }
 
-    @Test func `nothing that was acknowledged is lost by nodes that are killed all the time`() async throws {
+    @Test func `repeatedly killing nodes loses no acknowledged write`() async throws {
         let seconds = Self.number("FLOTILLA_CHAOS_SECONDS") ?? 20
         let seed = Self.number("FLOTILLA_CHAOS_SEED") ?? .random(in: 1...1_000_000)
         print("FLOTILLA_CHAOS_SEED=\(seed)")
@@ -93,7 +93,8 @@ import Testing
         }
     }
 
-    /// Everything is read once more after all nodes were killed at once, from each node in turn.
+    /// Kills and restarts all nodes together, and then verifies all data. Each key-value cluster is read with each node
+    /// as leader in turn.
     private func verify(_ load: Load, _ cluster: LocalCluster) async throws {
         try await cluster.killAndRestartAll()
         for counter in load.counters { await counter.verify(load.tally) }
@@ -105,7 +106,7 @@ import Testing
         }
     }
 
-    /// What the processes have said, and what they have left.
+    /// Stops the nodes, and checks their log output for errors and their data directories for problems.
     private func examine(_ cluster: LocalCluster) async throws {
         for node in cluster.nodes { node.signal(SIGTERM) }
         for node in cluster.nodes { #expect(try await node.ended() == 0) }
@@ -118,7 +119,8 @@ import Testing
             let files = try FileManager.default.subpathsOfDirectory(atPath: directory.path())
             let log = files.filter { $0.hasSuffix(".wal") }
             #expect(!log.contains("wal/0000000000000001.wal"), "log files are released")
-            // Those that wait, those in use and ready, and some on their way.
+            // The limit allows for write-ahead log files that await flushing, are in use, are prepared, or are being
+            // created or deleted.
             #expect(log.count < 20, "\(log)")
             #expect(files.contains { $0.hasSuffix(".snap") })
             #expect(files.contains { $0.hasSuffix(".seg") })
@@ -146,7 +148,7 @@ private struct Chaos {
     mutating func run(for duration: Duration) async throws {
         let end = ContinuousClock.now + duration
         while ContinuousClock.now < end {
-            // Kills come by the clock: what they hit is left to chance.
+            // Kill at random times, so that the kills hit arbitrary operations.
             try await Task.sleep(for: .milliseconds(Int.random(in: 100...1_500, using: &random)))
             try await strike()
         }
@@ -158,7 +160,7 @@ private struct Chaos {
         case 0: try await kill(names)
         case 1...3: try await kill(Array(names.prefix(2)))
         case 4...6:
-            // Once more while it recovers, at whatever it does then.
+            // Kill the node a second time, at a random point during its recovery.
             try await cluster[names[0]].killed()
             try cluster.begin(names[0])
             try await Task.sleep(for: .milliseconds(Int.random(in: 0...60, using: &random)))

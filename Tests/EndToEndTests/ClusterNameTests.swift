@@ -3,9 +3,9 @@ import Foundation
 import TestSupport
 import Testing
 
-/// One name is one cluster, whoever starts it and wherever.
+/// Tests that cluster names are unique across the fleet, and how duplicate names are handled.
 @Suite(.serialized, .realProcesses, .requires("curl")) struct ClusterNameTests {
-    /// The first page of a new exporter.
+    /// Starts an exporter, and returns its first metrics page.
     private func scrape(_ fleet: LocalCluster) async throws -> String {
         try await ProgramProcess.Group.with(in: fleet.directory) { programs in
             let exporter = try programs.start(
@@ -17,8 +17,8 @@ import Testing
         }
     }
 
-    /// Starts a second cluster `c` while the node of the first is down. A catalogue with a leader refuses that until it has
-    /// forgotten the first. It may be electing one, or may not exist yet.
+    /// Starts a second cluster named `c` while the node of the first cluster is down. Retries until the catalogue has
+    /// released the name, because the catalogue may still be electing a leader or may not exist yet.
     private func startNamesake(on members: String, in fleet: LocalCluster) async throws -> ToolResult {
         try await eventually(within: 60, "the catalogue does not hold the name") { () -> ToolResult? in
             _ = try await fleet.command("cluster forget c --force")
@@ -27,7 +27,7 @@ import Testing
         }
     }
 
-    @Test func `a name is started once, in a fleet with room for two clusters`() async throws {
+    @Test func `a name can't be started twice, even on a disjoint set of nodes`() async throws {
         try await LocalCluster.with(6) { fleet in
             for start in ["cluster start a", "cluster start b --size 1"] {
                 try await fleet.must(start)
@@ -43,7 +43,7 @@ import Testing
         }
     }
 
-    @Test func `a namesake from a start beside a silent node is reported, and never hit by mistake`() async throws {
+    @Test func `a duplicate name from an outage is reported, and commands never hit the wrong cluster`() async throws {
         try await LocalCluster.with(2) { fleet in
             try await fleet.must("cluster start c --members n2")
             try await fleet.must("put precious yes --cluster c")
@@ -71,7 +71,7 @@ import Testing
         }
     }
 
-    @Test func `a node is drained and retired although its cluster has a namesake`() async throws {
+    @Test func `a node can be drained and decommissioned although its cluster's name is not unique`() async throws {
         try await LocalCluster.with(4) { fleet in
             try await fleet.must("cluster start c --members n4")
             try await fleet["n4"].killed()
@@ -83,7 +83,7 @@ import Testing
         }
     }
 
-    @Test func `nobody says that a cluster does not exist while its nodes are down`() async throws {
+    @Test func `a cluster whose nodes are down is reported as unavailable, not as unknown`() async throws {
         try await LocalCluster.with(3) { fleet in
             try await fleet.must("cluster start c --members n2,n3")
             for name in ["n2", "n3"] { try await fleet[name].killed() }
@@ -109,7 +109,7 @@ import Testing
         }
     }
 
-    @Test func `a cluster whose servers are stopped is listed, and keeps its name`() async throws {
+    @Test func `a cluster whose members are stopped is listed and keeps its name`() async throws {
         try await LocalCluster.with(2) { fleet in
             try await fleet.must("cluster start c --members n2")
             try await fleet.must("server stop c@n2")

@@ -5,7 +5,7 @@ import Testing
 
 /// The command line against real nodes.
 @Suite(.serialized, .realProcesses) struct CommandLineTests {
-    @Test(.certificates) func `a cluster is started, written, read and looked at`() async throws {
+    @Test(.certificates) func `the basic commands start, write, read and inspect a cluster`() async throws {
         try await LocalCluster.with(3) { cluster in
             let endpoints = cluster.endpointList
             func run(_ arguments: String...) async throws -> ToolResult {
@@ -36,7 +36,7 @@ import Testing
     }
 
     @Test(arguments: ["flotilla", "flotilla-node", "flotilla-archiver", "flotilla-exporter"])
-    func `every program tells its version`(program: String) async throws {
+    func `every program prints its version`(program: String) async throws {
         let ran = try await EndToEndTests.run(program, ["--version"])
         #expect(ran.status == 0 && ran.output == "\(Release.current).\(Release.currentPatch)\n")
     }
@@ -45,7 +45,7 @@ import Testing
         ("flotilla", "import --dry-run"), ("flotilla-node", "--zone"), ("flotilla-archiver", "list --database"),
         ("flotilla-exporter", "--listen"),
     ])
-    func `an unknown variable is named, and an argument that is no UTF-8 is refused`(
+    func `an unknown variable gets a note, and a non-UTF-8 argument is rejected`(
         program: String, words: String
     ) async throws {
         func start(_ last: String) async throws -> ToolResult {
@@ -58,7 +58,7 @@ import Testing
         #expect(refused.status == 2 && refused.error.contains(#"is not UTF-8: Zo\xEB"#), "\(refused.error)")
     }
 
-    @Test func `a cluster grows by a node, loses its leader's member and takes it back`() async throws {
+    @Test func `a member is added, and the leader's member is removed and added again`() async throws {
         try await LocalCluster.with(4) { cluster in
             let endpoints = cluster.endpointList
             func run(_ arguments: String...) async throws -> ToolResult {
@@ -89,7 +89,7 @@ import Testing
         }
     }
 
-    @Test func `the doctor looks at what a node has left`() async throws {
+    @Test func `doctor checks a stopped node's data directory and finds a flipped bit`() async throws {
         try await LocalCluster.with(1) { cluster in
             let endpoints = cluster.endpointList
             _ = try await flotilla(
@@ -105,7 +105,8 @@ import Testing
             #expect(right.output.contains("2 servers, "), "kv and the catalogue")
             let file = cluster.dataDirectory(1).appending(path: "wal/0000000000000001.wal")
             var bytes = try Data(contentsOf: file)
-            // With its length before it: two letters alone may stand in some identity or checksum.
+            // Search for the key together with its length prefix, because two letters alone could also occur in an ID
+            // or a checksum.
             let place = try #require(bytes.range(of: Data([2, 0, 0, 0] + "k7".utf8))).lowerBound + 4
             bytes[place] ^= 0x40
             try bytes.write(to: file)
@@ -115,13 +116,13 @@ import Testing
         }
     }
 
-    @Test func `nobody there is status 4`() async throws {
+    @Test func `an unreachable endpoint causes exit status 4`() async throws {
         let result = try await flotilla("--timeout", "1", "get", "a", endpoints: "127.0.0.1:1")
         #expect(result.status == 4)
         #expect(result.output.isEmpty)
     }
 
-    @Test func `what can't be printed does not count as printed`() async throws {
+    @Test func `a failed write to standard output exits with 5 and does not settle the message`() async throws {
         try await LocalCluster.with(1) { cluster in
             let endpoints = cluster.endpointList
             for (name, machine) in [("kv", "kv"), ("jobs", "queue")] {
@@ -132,7 +133,7 @@ import Testing
             #expect(try await flotilla("put", "a", "1", endpoints: endpoints).status == 0)
             #expect(
                 try await flotilla("queue", "enqueue", "job", "--cluster", "jobs", endpoints: endpoints).status == 0)
-            // Every write to this file ends as on a full disk.
+            // Every write to `/dev/full` fails as on a full disk.
             let program = "'\(Binaries.path("flotilla").path())' --endpoints \(endpoints)"
             let list = try await run("/bin/sh", ["-c", "\(program) list > /dev/full"])
             #expect(list.status == 5 && list.error.contains("No space left"), "\(list.error)")
@@ -144,7 +145,7 @@ import Testing
         }
     }
 
-    @Test func `an import is read back as it was`() async throws {
+    @Test func `list returns exactly the imported records`() async throws {
         try await LocalCluster.with(3) { cluster in
             let endpoints = cluster.endpointList
             _ = try await flotilla(
@@ -162,7 +163,7 @@ import Testing
         }
     }
 
-    @Test func `the benchmark prints what it promises`() async throws {
+    @Test func `the JSON output of bench has all expected fields`() async throws {
         try await LocalCluster.with(1) { cluster in
             let endpoints = cluster.endpointList
             _ = try await flotilla(

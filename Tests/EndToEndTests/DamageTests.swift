@@ -7,7 +7,7 @@ import NIOCore
 import TestSupport
 import Testing
 
-/// Bytes that change on the disks of real nodes.
+/// Tests how real nodes handle corrupted files.
 @Suite(.serialized, .realProcesses) struct DamageTests {
     private func put(_ numbers: Range<Int>, in store: ClusterClient<KeyValue>, bytes: Int = 1) async throws {
         for number in numbers {
@@ -27,14 +27,15 @@ import Testing
         }
     }
 
-    /// Turns a bit of the file that holds some text.
+    /// Flips one bit of `text` in the first file with the given suffix that contains the text. Returns that file's
+    /// name, or `nil` if no file contains the text.
     private func damage(_ text: String, in directory: URL, suffix: String) throws -> String? {
         let files = FileManager.default.enumerator(at: directory, includingPropertiesForKeys: nil)
         while let file = files?.nextObject() as? URL {
             guard file.lastPathComponent.hasSuffix(suffix) else { continue }
             let bytes = try Data(contentsOf: file)
             guard let place = bytes.range(of: Data(text.utf8))?.lowerBound else { continue }
-            // In place, since a node may read the file meanwhile.
+            // Modify the file in place, because a running node may be reading it.
             let handle = try FileHandle(forWritingTo: file)
             try handle.seek(toOffset: UInt64(place))
             try handle.write(contentsOf: [bytes[place] ^ 0x40])
@@ -44,7 +45,7 @@ import Testing
         return nil
     }
 
-    @Test func `a damaged log costs one server, which is replaced; another of its node goes on`() async throws {
+    @Test func `a member with a corrupted write-ahead log is replaced, and no cluster loses data`() async throws {
         try await LocalCluster.with(3) { cluster in
             let client = try await cluster.client()
             for name in ["a", "b"] {
@@ -65,7 +66,7 @@ import Testing
                 return members.allSatisfy(\.isVoter) && members != old ? true : nil
             }
             for text in ["0000000000000001.wal", "at offset "] { try await cluster["n\(victim)"].prints(text) }
-            // With only the new member and one other there is still a majority that knows everything.
+            // Kill the third node, so that the majority must include the replacement member.
             let third = (1...3).first { $0 != victim && "n\($0)" != leader } ?? 3
             try await cluster["n\(third)"].killed()
             try await expectAll(0..<50, in: first)
@@ -75,7 +76,7 @@ import Testing
         }
     }
 
-    @Test func `the only member of a cluster is lost with its log, and says where`() async throws {
+    @Test func `a cluster's only member becomes lost after log corruption, and names the file`() async throws {
         try await LocalCluster.with(1) { cluster in
             let client = try await cluster.client()
             _ = try await client.startCluster(ClusterName("kv"), machine: "kv", nodes: cluster.names)
@@ -96,20 +97,20 @@ import Testing
         }
     }
 
-    @Test func `a damaged entry of a segment is fetched from another member`() async throws {
+    @Test func `a corrupted segment entry is fetched from another member`() async throws {
         let flags = ["--flush-min-bytes", "4096", "--snapshot-interval-bytes", "1073741824"]
         try await LocalCluster.with(3, flags: flags) { cluster in
             let client = try await cluster.client()
             _ = try await client.startCluster(ClusterName("kv"), machine: "kv", nodes: cluster.names)
             let store = client.cluster(try ClusterName("kv"), of: KeyValue.self)
-            // More than a log file, so that the first entries are in segments.
+            // Write more than one write-ahead log file can hold, so that the first entries are flushed to segments.
             try await put(0..<200, in: store, bytes: 64 << 10)
             let leader = try await leaderNode(of: store)
             let number = try #require(Int(leader.dropFirst()))
             _ = try await eventually("a damaged segment") {
                 try damage("value 20 ", in: cluster.dataDirectory(number), suffix: ".seg")
             }
-            // The node may still answer from memory while it syncs the segment.
+            // Retry, because the node may still serve the entry from memory while it syncs the segment.
             _ = try await eventually("the entry from another member") { () -> Bool? in
                 let hasFoundDamage = cluster[leader].printed.contains("is damaged: its entries are fetched")
                 do {

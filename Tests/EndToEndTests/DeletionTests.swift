@@ -5,9 +5,9 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Whole clusters that are deleted while a node is down.
+/// Tests deleting clusters and forgetting nodes while a node is down.
 @Suite(.serialized, .realProcesses) struct DeletionTests {
-    @Test func `a member that was down deletes itself when its node is back`() async throws {
+    @Test func `a member that missed its cluster's deletion is deleted when its node returns`() async throws {
         try await LocalCluster.with(3) { cluster in
             let endpoints = cluster.endpointList
             func start() async throws -> ToolResult {
@@ -32,7 +32,7 @@ import Testing
         }
     }
 
-    @Test func `a node that never returns is forgotten once it has no member any more`() async throws {
+    @Test func `a failed node can be forgotten only after its members are removed`() async throws {
         try await LocalCluster.with(3) { cluster in
             let endpoints = [cluster["n1"], cluster["n2"]].map(\.endpoint).joined(separator: ",")
             let started = try await flotilla(
@@ -48,14 +48,14 @@ import Testing
             #expect(refused.status == 1 && refused.error.contains("a member of kv"), "\(refused.error)")
             let removed = try await flotilla("member", "remove", "kv@n3", endpoints: endpoints)
             #expect(removed.status == 0, "\(removed.error)")
-            // It has never shown that it has no cluster of its own.
+            // `--force` is required, because the node has never confirmed that it is empty.
             let forgotten = try await flotilla("node", "forget", "n3", "--force", endpoints: endpoints)
             #expect(forgotten.status == 0 && forgotten.output == "forgotten n3\n", "\(forgotten.error)")
             #expect(try await flotilla("cluster", "list", endpoints: endpoints).status == 0, "it is missed no more")
         }
     }
 
-    @Test func `without a majority nothing is deleted`() async throws {
+    @Test func `a cluster is not deleted without a majority`() async throws {
         try await LocalCluster.with(3) { cluster in
             let client = try await cluster.client()
             let name = try ClusterName("kv")
@@ -66,7 +66,7 @@ import Testing
             let result = try await flotilla(
                 "--timeout", "1", "cluster", "delete", "kv", endpoints: cluster[leader].endpoint)
             #expect(result.status == 3 || result.status == 4, "\(result.output) \(result.error)")
-            // The two elect a leader that has not got the entry, before the third is heard again.
+            // Kill the old leader first, so that the other two members elect a leader that lacks the deletion entry.
             try await cluster[leader].killed()
             for other in others { try await cluster.restart(other) }
             let rest = others.map { cluster[$0].endpoint }.joined(separator: ",")
@@ -83,18 +83,18 @@ import Testing
         }
     }
 
-    /// Waits until some nodes host nothing, and have nothing left in their directories.
+    /// Waits until the named nodes list no clusters and have no member files left in their data directories.
     private func isEmpty(_ cluster: LocalCluster, _ names: [String]) async throws {
         for name in names {
             _ = try await eventually("\(name) hosts nothing") { () -> Bool? in
                 let list = try await flotilla("cluster", "list", endpoints: cluster[name].endpoint)
-                // With another node down the list says that it may lack something.
+                // Accept status 5, with which `cluster list` reports an incomplete list while another node is down.
                 return [0, 5].contains(list.status) && list.output.isEmpty ? true : nil
             }
             let number = try #require(Int(name.dropFirst()))
             let servers = cluster.dataDirectory(number).appending(path: "servers").path()
             _ = try await eventually("\(name) has no files of servers") { () -> Bool? in
-                // A node that never had a file of a server has no such directory.
+                // The `servers` directory does not exist if the node has never written a member's file.
                 guard FileManager.default.fileExists(atPath: servers) else { return true }
                 return try FileManager.default.contentsOfDirectory(atPath: servers).isEmpty ? true : nil
             }

@@ -2,12 +2,12 @@ import Foundation
 import TestSupport
 import Testing
 
-/// The files that tell container engines and systemd what to run.
+/// Tests the shipped deployment files for container engines and systemd.
 @Suite(
     .enabled(if: SmallDisk.isPossible, "no network of one's own can be made here"), .realProcesses,
     .requiresOptimisedBuild)
 struct DeploymentTests {
-    @Test func `fleets of the shipped files serve, and each process has its own key and the least rights`()
+    @Test func `the shipped deployment files work, with a separate key and minimal permissions per process`()
         async throws
     {
         let script = Binaries.repository.appending(path: "Tests/scripts/deployment-test").path(percentEncoded: false)

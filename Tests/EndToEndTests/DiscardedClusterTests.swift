@@ -2,13 +2,14 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Clusters that were deleted by mistake.
+/// Tests restoring deleted clusters from the files that the nodes keep.
 @Suite(.realProcesses) struct DiscardedClusterTests {
-    /// One has a snapshot and segments, the other only a log that is in memory.
+    /// One deleted cluster has a snapshot and segments. The other has only log entries in memory.
     ///
-    /// A node keeps deleted servers only while a fifth of its disk is free, so this one has a file system of its own.
+    /// A node keeps the files of deleted members only while a fifth of its disk is free, so the test gives the node its
+    /// own file system.
     @Test(.enabled(if: SmallDisk.isPossible, "no file system can be mounted here"))
-    func `a deleted cluster comes back with all that it had`() async throws {
+    func `a deleted cluster is restored with all its data from the discarded files`() async throws {
         try await ArchiverStage.with(
             1,
             flags: [

@@ -7,12 +7,12 @@ import Synchronization
 import TestSupport
 import Testing
 
-/// Node processes with certificates, and what happens when certificates and rights change while they run.
+/// Tests node processes that use TLS, including changes to certificates and permissions while the nodes run.
 @Suite(
     .serialized, .timeLimit(.minutes(4)), .withoutCertificates("its fleets have certificates of their own"),
     .realProcesses)
 struct EncryptedFleetTests {
-    @Test func `openssl gets in with TLS 1.3 and a certificate, and not otherwise`() async throws {
+    @Test func `a node accepts an openssl connection only with TLS 1.3 and a client certificate`() async throws {
         try await CertificateFolder.with { certificates in
             try await LocalCluster.with(1, ownFlags: certificates.flags) { cluster in
                 let node = cluster["n1"]
@@ -26,8 +26,8 @@ struct EncryptedFleetTests {
         }
     }
 
-    /// Nobody verifies the certificate again when a session is resumed.
-    @Test func `a session can't be resumed with a certificate that has expired since`() async throws {
+    /// This needs its own test, because TLS does not verify the certificate again when a session is resumed.
+    @Test func `a TLS session can't be resumed after its certificate has expired`() async throws {
         try await CertificateFolder.with { certificates in
             try await LocalCluster.with(1, ownFlags: certificates.flags) { cluster in
                 let ticket = "'\(certificates.directory("session"))'"
@@ -37,7 +37,7 @@ struct EncryptedFleetTests {
                 #expect(first.contains(CertificateFolder.answer), "\(first)")
                 let second = try await certificates.openssl("client/app", to: cluster["n1"], "-sess_in \(ticket)")
                 #expect(second.contains("Reused, TLSv1.3") && second.contains(CertificateFolder.answer), "\(second)")
-                // Only time has to pass.
+                // Wait until the certificate has expired.
                 try await Task.sleep(until: expiry, clock: .continuous)
                 let third = try await certificates.openssl("client/app", to: cluster["n1"], "-sess_in \(ticket)")
                 #expect(!third.contains(CertificateFolder.answer), "\(third)")
@@ -45,7 +45,7 @@ struct EncryptedFleetTests {
         }
     }
 
-    @Test func `whoever loses every right is disconnected within 15 seconds, nodes too`() async throws {
+    @Test func `a client or node that loses all permissions is disconnected within 15 seconds`() async throws {
         try await CertificateFolder.with { certificates in
             try certificates.put("client/app write *\nclient/ops admin *\n", "access")
             let access = ["--access-file", certificates.directory("access")]
@@ -90,7 +90,7 @@ struct EncryptedFleetTests {
                 let load = Task {
                     var count = 0
                     while !isOver.isOn.withLock({ $0 }) {
-                        // Each connects anew, with the files as they are.
+                        // Open a new connection for each put, so that the current certificate files are used.
                         let client = try await certificates.client("app", to: endpoints)
                         let put = KeyValue.Command.put(KeyValue.Key("k\(count)"), ByteBuffer(string: "v"), ifIndex: nil)
                         _ = try await client.cluster(name, of: KeyValue.self).process(put)
@@ -119,7 +119,8 @@ struct EncryptedFleetTests {
         let isOn = Mutex(false)
     }
 
-    /// How an authority takes another's place, step by step: both count, the new one signs, the old one counts no more.
+    /// The steps of a CA rotation: trust both authorities, sign with the new authority, and stop trusting the old
+    /// authority.
     private static let replacement: [@Sendable (CertificateFolder) async throws -> Void] = [
         { certificates in
             let made = try await run("flotilla", ["certs", "create", certificates.directory("next"), "--client", "x"])
@@ -135,14 +136,14 @@ struct EncryptedFleetTests {
         { certificates in try certificates.put(certificates.text("next/authority/ca.crt"), "authority/ca.crt") },
     ]
 
-    @Test func `a node that takes both kinds names the hosts that still connect without encryption`() async throws {
+    @Test func `a node with tls accept logs each host that connects unencrypted, only once`() async throws {
         try await CertificateFolder.with { certificates in
             try await LocalCluster.with(1, flags: ["--tls", "accept"], ownFlags: certificates.flags) { cluster in
                 for _ in 0..<2 {
                     let shown = try await flotilla("overview", endpoints: cluster.endpointList)
                     #expect(shown.status == 0, "\(shown.error)")
                 }
-                // A node writes all its log lines before it ends.
+                // Stop the node before reading its output, because it flushes all log lines on exit.
                 cluster["n1"].signal(SIGTERM)
                 try await cluster["n1"].ended()
                 let lines = cluster["n1"].printed.split(separator: "\n").filter {

@@ -3,7 +3,7 @@ import Foundation
 import TestSupport
 import Testing
 
-/// The pages of exporter and archiver with certificates, as docs/operate/security.md sets them up.
+/// Tests the HTTPS pages of the exporter and the archiver, configured as in `docs/operate/security.md`.
 @Suite(
     .serialized, .withoutCertificates("its fleets have certificates of their own"), .realProcesses,
     .requires("curl", "prometheus", "promtool"))
@@ -58,7 +58,7 @@ struct EncryptedPagesTests {
         }
     }
 
-    /// Has Prometheus ask both, until it has answers.
+    /// Starts Prometheus, and waits until it has scraped both the exporter and the archiver.
     private func scrape(_ ports: [UInt16], _ directory: URL, _ programs: ProgramProcess.Group) async throws {
         let jobs = zip(["exporter", "archiver"], ports).map { name, port in
             """
@@ -83,7 +83,7 @@ struct EncryptedPagesTests {
         }
     }
 
-    @Test func `an exporter that is refused logs the cause, once`() async throws {
+    @Test func `an exporter that a node rejects logs the cause only once`() async throws {
         defer { try? FileManager.default.removeItem(atPath: folder) }
         try await prepare()
         try await LocalCluster.with(1, flags: ["--certs-dir", "\(folder)/node/n1"]) { cluster in
@@ -93,7 +93,8 @@ struct EncryptedPagesTests {
                 let page = try await eventually("it is ready") {
                     exporter.printed.firstMatch(of: /ready exporter (\S+)\n/)?.1
                 }
-                // Each answer has the time at which the nodes were asked.
+                // Each response contains the time at which the nodes were queried, so two distinct responses prove two
+                // attempts.
                 var answers: Set<String> = []
                 _ = try await eventually("it has asked the node twice") {
                     answers.insert(try await curl("\(page)fleet.json").output)

@@ -9,10 +9,10 @@ import Testing
     private struct Stage {
         let cluster: LocalCluster
         let programs: ProgramProcess.Group
-        /// Where its pages are.
+        /// The URL scheme and address of the exporter's pages.
         let exporter: (scheme: String, address: String)
 
-        /// What a page answers.
+        /// Fetches `path` with curl, from the exporter unless `page` names another server.
         func get(
             _ path: String, _ flags: String..., at page: (scheme: String, address: String)? = nil
         ) async throws -> ToolResult {
@@ -21,7 +21,7 @@ import Testing
                 "/usr/bin/curl", ["-fsS", "--max-time", "20"] + flags + ["\(scheme)://\(address)\(path)"])
         }
 
-        /// The samples of a scrape.
+        /// Scrapes the metrics, checks that no sample is duplicated, and returns the values by series.
         func samples(_ path: String = "/metrics") async throws -> [String: Double] {
             let scraped = try await get(path)
             #expect(scraped.status == 0, "\(scraped.error)")
@@ -53,7 +53,7 @@ import Testing
         }
     }
 
-    @Test(.certificates) func `a fleet is shown, and a dead node as dead`() async throws {
+    @Test(.certificates) func `the exporter reports the fleet, and reports a killed node as down`() async throws {
         try await onStage(["--timeout", "2"]) { stage in
             for number in 0..<20 {
                 #expect(try await flotilla("put", "k\(number)", "v", endpoints: stage.cluster.endpointList).status == 0)
@@ -76,7 +76,7 @@ import Testing
             #expect(open.output.hasSuffix("# EOF\n"))
             stage.cluster["n2"].signal(SIGKILL)
             try await stage.cluster["n2"].ended()
-            // What was seen a moment ago may be told once more.
+            // Retry, because the exporter may serve a cached result from before the kill.
             let after = try await eventually("it is seen") { () -> [String: Double]? in
                 let samples = try await stage.samples()
                 return samples["flotilla_up{node=\"n2\"}"] == 0 ? samples : nil
@@ -89,12 +89,12 @@ import Testing
         }
     }
 
-    /// A node that takes connections and says nothing holds up nobody for longer than it may.
-    @Test func `a node that hangs is down after its time, and scrapes beside each other share it`() async throws {
+    /// A node that accepts connections but never responds must not delay a scrape beyond the timeout.
+    @Test func `a hanging node is reported as down, and concurrent scrapes share one timeout`() async throws {
         try await onStage(["--timeout", "1"]) { stage in
             _ = try await stage.samples()
             stage.cluster["n3"].signal(SIGSTOP)
-            // What was seen a moment ago may be told once more.
+            // Retry, because the exporter may serve a cached result from before the node was suspended.
             _ = try await eventually("it is seen") { () -> Bool? in
                 try await stage.samples()["flotilla_up{node=\"n3\"}"] == 0 ? true : nil
             }
@@ -116,7 +116,7 @@ import Testing
         }
     }
 
-    @Test func `Prometheus scrapes it, and answers with the fleet's figures`() async throws {
+    @Test func `Prometheus scrapes the exporter and evaluates the alert rules`() async throws {
         try await onStage { stage in
             #expect(try await flotilla("put", "a", "1", endpoints: stage.cluster.endpointList).status == 0)
             let scraped = stage.cluster.directory.appending(path: "metrics.txt").path(percentEncoded: false)
@@ -165,7 +165,7 @@ import Testing
         }
     }
 
-    @Test func `alerts and dashboards ask for metrics that there are, of the archiver too`() async throws {
+    @Test func `alerts and dashboards use only metrics that the exporter or archiver exports`() async throws {
         try await onStage { stage in
             #expect(try await flotilla("put", "a", "1", endpoints: stage.cluster.endpointList).status == 0)
             let port = try FreePorts.find(1)[0]
@@ -177,7 +177,7 @@ import Testing
                     "run", "--endpoints", stage.cluster.endpointList, "--database", database, "--listen",
                     "127.0.0.1:\(port)",
                 ])
-            // Every metric is there once a cluster has an archived snapshot.
+            // Wait for an archived snapshot, because some metrics are exported only after that.
             let archiver = try await eventually("the archiver has a snapshot") { () -> String? in
                 let scraped = try await stage.get("/metrics", at: page).output
                 return scraped.contains("\nflotilla_archiver_oldest_restorable_timestamp_seconds{") ? scraped : nil
@@ -199,7 +199,7 @@ import Testing
         }
     }
 
-    @Test func `what makes no sense is refused by name`() async throws {
+    @Test func `an invalid setting is rejected with its name`() async throws {
         for (flags, name) in [
             (["--listen", "nowhere"], "listen"), (["--timeout", "0"], "timeout"), (["--endpoints", "x"], "endpoints"),
             (["--detail-limit", "many"], "detail-limit"), (["--log-level", "loud"], "log-level"),

@@ -1,12 +1,13 @@
 import Foundation
 import Testing
 
-/// The certificates of a fleet, and an access file that gives each program the right that docs/operate/security.md gives it, and no
-/// other. Programs that a test starts find theirs in their environment.
+/// The certificates of a test fleet, and an access file that gives each program exactly the permission that
+/// `docs/operate/security.md` recommends. Programs that a test starts get their certificate through environment
+/// variables.
 ///
-/// Fleets of tests with the trait `.certificates` have them. `FLOTILLA_TEST_CERTS=1` gives them to the fleets of all tests.
+/// Tests with the trait `.certificates` use certificates. `FLOTILLA_TEST_CERTS=1` enables them for all tests.
 struct FleetCertificates {
-    /// Who connects to nodes.
+    /// The kinds of clients, each of which has its own certificate and permissions.
     enum Client: String, CaseIterable {
         case app, archiver, exporter, ops
     }
@@ -14,10 +15,11 @@ struct FleetCertificates {
     static let areForAll = ProcessInfo.processInfo.environment["FLOTILLA_TEST_CERTS"] == "1"
     /// Whether fleets that are started get certificates.
     @TaskLocal static var areWanted = areForAll
-    /// Those of the fleet that the test has; `nil` if it does without.
+    /// The certificates of the current test's fleet; `nil` if the test runs without TLS.
     @TaskLocal static var current: FleetCertificates?
 
-    /// The clusters of the tests' applications. With `*` these would have a right to the nodes, too.
+    /// The clusters on which the `app` client has the `write` permission. They are listed by name, because `*` would
+    /// also grant a permission on the nodes.
     private static let applications = ["jobs", "kv", "locks", "queue", "words"]
 
     private let path: String
@@ -38,12 +40,13 @@ struct FleetCertificates {
     /// The directory with a client's certificate.
     func directory(_ client: Client) -> String { "\(path)/client/\(client)" }
 
-    /// The variables of a node, as `env` takes them.
+    /// Returns a node's environment variables in the form `NAME=VALUE`, as arguments for `env`.
     func variables(ofNode name: String) -> [String] {
         ["FLOTILLA_CERTS_DIR=\(path)/node/\(name)", "FLOTILLA_ACCESS_FILE=\(path)/access"]
     }
 
-    /// The environment of a program that is no node; `nil` for that of the test.
+    /// Returns the environment of a program other than a node, or `nil` to inherit the test's environment if the fleet
+    /// has no certificates.
     static func environment(of program: String, _ arguments: [String]) -> [String: String]? {
         guard let current else { return nil }
         let client: Client =
@@ -53,18 +56,18 @@ struct FleetCertificates {
             case "LockWorker",
                 "Jobs" where !arguments.contains("start"):
                 .app
-            // People, who also restore clusters, and start them for applications.
+            // All other programs run as an operator, who also restores clusters and starts them for applications.
             default: .ops
             }
         let directory = current.directory(client)
         let authority = "\(directory)/ca.crt"
-        // The last two are for curl and Prometheus, which ask for pages.
+        // The last two variables make curl and Prometheus trust the test's authority.
         return ProcessInfo.processInfo.environment.merging([
             "FLOTILLA_CERTS_DIR": directory, "CURL_CA_BUNDLE": authority, "SSL_CERT_FILE": authority,
         ]) { $1 }
     }
 
-    /// Where the pages are that a program serves on a port of this host.
+    /// Returns the URL scheme and address of the pages that a program serves on a local port.
     static func page(on port: UInt16) -> (scheme: String, address: String) {
         current == nil ? ("http", "127.0.0.1:\(port)") : ("https", "localhost:\(port)")
     }
@@ -80,11 +83,11 @@ struct CertificatesTrait: TestTrait, TestScoping {
 }
 
 extension Trait where Self == CertificatesTrait {
-    /// The test's fleets have certificates in every run.
+    /// The trait that makes a test's fleets use certificates in every run.
     static var certificates: Self { Self() }
 }
 
 extension Trait where Self == ConditionTrait {
-    /// Leaves a test out where all others have certificates.
+    /// Skips a test in runs in which `FLOTILLA_TEST_CERTS=1` gives certificates to all fleets.
     static func withoutCertificates(_ reason: Comment) -> Self { .disabled(if: FleetCertificates.areForAll, reason) }
 }

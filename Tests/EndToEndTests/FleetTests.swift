@@ -7,7 +7,7 @@ import Testing
     import Glibc
 #endif
 
-/// Commands that are given to some node of a fleet, whichever has what they are about.
+/// Tests that commands work through any node of a fleet, whether or not that node hosts the cluster concerned.
 @Suite(.serialized, .realProcesses) struct FleetTests {
     /// Starts clusters on one, two and three of three nodes.
     private func withClusters(_ body: (LocalCluster) async throws -> Void) async throws {
@@ -21,7 +21,7 @@ import Testing
         }
     }
 
-    @Test func `each node answers for the whole fleet`() async throws {
+    @Test func `commands for any cluster work through any node`() async throws {
         try await withClusters { cluster in
             let single = cluster.nodes.map { "127.0.0.1:\($0.port)" }
             for (round, endpoints) in (single + [cluster.endpointList]).enumerated() {
@@ -48,7 +48,7 @@ import Testing
         }
     }
 
-    @Test func `a node that is down, or silent, is named`() async throws {
+    @Test func `commands name a node that is killed or suspended`() async throws {
         try await withClusters { cluster in
             for name in ["n1", "n2"] {
                 func run(_ arguments: String...) async throws -> ToolResult {
@@ -58,7 +58,8 @@ import Testing
                 let list = try await run("cluster", "list")
                 #expect(list.status == 5 && list.error.contains("node \(name) (127.0.0.1"), "\(list.error)")
                 #expect(list.output.contains("one\tkv\tone@n3\tone@n3\n"), "\(list.output)")
-                // As health checks ask, which fail only where their own node does.
+                // With a single localhost endpoint, as in a health check, another node's failure must cause only a
+                // warning.
                 let check = try await flotilla(
                     "cluster", "list", "--timeout", "4", endpoints: "127.0.0.1:\(cluster["n3"].port)")
                 #expect(check.status == 0 && check.error.contains("node \(name) (127.0.0.1"), "\(check.error)")
@@ -81,7 +82,7 @@ import Testing
         }
     }
 
-    @Test func `an example says in one line why it can't run`() async throws {
+    @Test func `an example program that can't run prints its error instead of crashing`() async throws {
         try await LocalCluster.with(1) { cluster in
             let address = "127.0.0.1:\(cluster["n1"].port)"
             let directory = cluster.directory.appending(path: "taken").path(percentEncoded: false)

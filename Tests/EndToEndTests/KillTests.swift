@@ -7,7 +7,7 @@ import NIOCore
 import TestSupport
 import Testing
 
-/// What was acknowledged survives the death of processes.
+/// Tests that acknowledged writes survive when node processes are killed.
 @Suite(.serialized, .realProcesses) struct KillTests {
     private enum Victim: CaseIterable {
         case leader
@@ -56,7 +56,7 @@ import Testing
         }
     }
 
-    @Test func `through a failover every command is acknowledged or unknown, and reads carry on`() async throws {
+    @Test func `during a failover, every command is acknowledged or unknown, and reads succeed`() async throws {
         try await LocalCluster.with(3) { cluster in
             let client = try await cluster.client()
             _ = try await client.startCluster(ClusterName("count"), machine: "counter", nodes: cluster.names)
@@ -80,7 +80,7 @@ import Testing
                             }
                         }
                     }
-                    // In the midst of it.
+                    // Kill the leader while the requests are in flight.
                     cluster[leader].signal(SIGKILL)
                     return try await group.reduce(into: [Bool]()) { if let outcome = $1 { $0.append(outcome) } }
                 }
@@ -104,7 +104,7 @@ import Testing
             let store = client.cluster(try ClusterName("kv"), of: KeyValue.self)
             _ = try await store.process(.put(KeyValue.Key("k"), ByteBuffer(string: "v"), ifIndex: nil))
             var gaps: [Duration] = []
-            // More rounds for figures: FLOTILLA_FAILOVERS=20.
+            // Set `FLOTILLA_FAILOVERS=20` for more rounds when measuring the failover time.
             let rounds = ProcessInfo.processInfo.environment["FLOTILLA_FAILOVERS"].flatMap { Int($0) } ?? 5
             for _ in 0..<rounds {
                 let leader = try await leaderNode(of: store)

@@ -5,7 +5,8 @@ import Testing
 /// Each command works with the permission that docs/reference/security.md names for it, and needs no other.
 @Suite(.serialized, .withoutCertificates("its fleets have certificates of their own"), .realProcesses)
 struct LeastRightsTests {
-    /// The table of docs/reference/security.md: for each command a client, such as `read` or `admin-all`.
+    /// For each command in the table of `docs/reference/security.md`, the name of the client that has exactly the
+    /// documented permission, such as `read` or `admin-all`.
     private let clients: [String: String]
 
     init() throws {
@@ -18,7 +19,8 @@ struct LeastRightsTests {
             })
     }
 
-    // A step is a command line, and after `=>` its status if that is not 0. `FILE` is a path, and `N2` the address of n2.
+    // Each line is one step: a command line, followed by `=>` and the expected exit status if that is not 0. `FILE`
+    // stands for a path, and `N2` for the address of n2.
     private static let data = """
         cluster start orders --size 1
         put a 1 --cluster orders
@@ -114,12 +116,12 @@ struct LeastRightsTests {
         node forget n3 => 1
         """
 
-    /// The longest command of the table that a step begins with.
+    /// Returns the longest command in the permission table that is a prefix of `step`.
     private func command(of step: Substring) -> String? {
         clients.keys.filter { "\(step) ".hasPrefix("\($0) ") }.max { $0.count < $1.count }
     }
 
-    @Test func `the table has each command that asks a node, and each has a step`() async throws {
+    @Test func `every command that contacts a node is in the permission table and is tested`() async throws {
         struct Help: Decodable { var command: Command }
         struct Command: Decodable {
             var commandName: String
@@ -134,11 +136,11 @@ struct LeastRightsTests {
         #expect(Set(clients.keys).subtracting(steps.compactMap(command)).isEmpty)
     }
 
-    @Test func `commands for data need no other right`() async throws { try await follow(Self.data, onNodes: 1) }
+    @Test func `data commands need only one permission`() async throws { try await follow(Self.data, onNodes: 1) }
 
-    @Test func `commands for members need no other right`() async throws { try await follow(Self.members, onNodes: 3) }
+    @Test func `member commands need only one permission`() async throws { try await follow(Self.members, onNodes: 3) }
 
-    @Test func `commands for nodes need no other right`() async throws { try await follow(Self.nodes, onNodes: 3) }
+    @Test func `node commands need only one permission`() async throws { try await follow(Self.nodes, onNodes: 3) }
 
     private func follow(_ steps: String, onNodes count: Int) async throws {
         try await CertificateFolder.with { certificates in

@@ -1,6 +1,6 @@
 import Testing
 
-/// The command line, as an operator of these nodes runs it.
+/// Helpers that run the `flotilla` command against these nodes.
 extension LocalCluster {
     /// Runs a command whose words are separated by spaces.
     ///
@@ -11,9 +11,9 @@ extension LocalCluster {
             line.split(separator: " ").map(String.init) + ["--timeout", "20"], endpoints: endpoints)
     }
 
-    /// Runs a command that must succeed.
+    /// Runs a command, and fails the test unless the command exits with status 0.
     ///
-    /// - Returns: what it has printed.
+    /// - Returns: the command's standard output.
     @discardableResult
     func must(
         _ line: String, at node: String? = nil, sourceLocation: SourceLocation = #_sourceLocation

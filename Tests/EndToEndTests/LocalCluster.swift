@@ -10,7 +10,8 @@ import Testing
     import Glibc
 #endif
 
-/// Some node processes with data directories of their own, all gone when the test ends.
+/// A fleet of local node processes, each with its own data directory. The processes and directories are removed when
+/// the test ends.
 final class LocalCluster {
     let directory: URL
     private(set) var nodes: [NodeProcess] = []
@@ -18,16 +19,16 @@ final class LocalCluster {
     private let flags: [String]
     private let ownFlags: (String) -> [String]
     private let program: String
-    /// Where the data of the first nodes is that are on disks of their own.
+    /// The size-limited file systems that hold the data directories of the first nodes.
     private(set) var smallDisks: [SmallDisk] = []
     private var certificates: FleetCertificates?
 
-    /// Starts that many nodes and waits until they serve.
+    /// Starts `count` nodes, waits until they are ready, runs `body`, and removes the nodes.
     ///
     /// - Parameters:
-    ///   - ownFlags: more flags for a node, by its name.
-    ///   - smallDisks: how many MiB the file systems hold on which the first nodes have their data, for each of these nodes.
-    ///   - prepare: puts something into the directories before the nodes start.
+    ///   - ownFlags: returns additional options for the node with the given name.
+    ///   - smallDisks: the sizes in MiB of separate file systems for the data directories of the first nodes.
+    ///   - prepare: fills the data directories before the nodes start.
     static func with<Value>(
         _ count: Int, flags: [String] = [], ownFlags: @escaping (String) -> [String] = { _ in [] },
         smallDisks: [Int] = [], program: String = "flotilla-node",
@@ -64,7 +65,7 @@ final class LocalCluster {
         self.ownFlags = ownFlags
         directory = URL(filePath: NSTemporaryDirectory()).appending(path: "flotilla-test-\(UUID().uuidString)")
         try FileManager.default.createDirectory(at: directory, withIntermediateDirectories: true)
-        // Small files: what is tested is not how fast a disk fills.
+        // Use small write-ahead log files, so that tests do not spend their time preallocating files.
         self.flags = ["--command-max-bytes", "1048576", "--wal-max-size-bytes", "8388608"] + flags
         ports = try FreePorts.find(count)
     }
@@ -92,15 +93,15 @@ final class LocalCluster {
     var endpoints: [NodeAddress] { ports.map { NodeAddress(host: "127.0.0.1", port: $0) } }
     var endpointList: String { endpoints.map(\.description).joined(separator: ",") }
 
-    /// Starts a node again that has ended.
+    /// Restarts a node that has exited, and waits until it is ready.
     func restart(_ name: String) async throws {
         try begin(name)
         try await self[name].ready()
     }
 
-    /// Starts a node again that has ended, without waiting for it.
+    /// Restarts a node that has exited, without waiting until it is ready.
     ///
-    /// - Parameter launcher: as in `NodeProcess`.
+    /// - Parameter launcher: a wrapper command or environment variables for the node, as in `NodeProcess.init`.
     func begin(_ name: String, launcher: [String] = []) throws {
         guard let position = nodes.firstIndex(where: { $0.name == name }) else { return }
         nodes[position] = try process(position + 1, launcher: launcher)
@@ -111,14 +112,14 @@ final class LocalCluster {
         get throws {
             let names = try FileManager.default.contentsOfDirectory(atPath: directory.path())
             return try names.sorted().filter { $0.hasSuffix(".out") }.flatMap { name in
-                // What a killed process has printed may end within a character.
+                // Decode leniently, because the output of a killed process may end in the middle of a character.
                 let text = String(decoding: try Data(contentsOf: directory.appending(path: name)), as: UTF8.self)
                 return text.split(separator: "\n").map(String.init)
             }
         }
     }
 
-    /// Kills every node at once and starts them again.
+    /// Kills all nodes at the same time, restarts them, and waits until they are ready.
     func killAndRestartAll() async throws {
         for node in nodes { node.signal(SIGKILL) }
         for node in nodes { try await node.ended() }
@@ -142,9 +143,9 @@ final class LocalCluster {
 
     // MARK: Clients
 
-    /// A client of all nodes, or of some.
+    /// Connects a client to `nodes`, or to all nodes by default.
     ///
-    /// - Parameter client: whose rights it has, where the fleet has certificates.
+    /// - Parameter client: the certificate, and so the permissions, to use if the fleet has certificates.
     func client(
         as client: FleetCertificates.Client = .ops, of nodes: [NodeProcess]? = nil, timeout: Duration = .seconds(15)
     ) async throws -> FlotillaClient {
@@ -160,7 +161,7 @@ final class LocalCluster {
     }
 }
 
-/// The name of the node that leads a cluster.
+/// Waits for a cluster's leader, and returns the name of the leader's node.
 func leaderNode<Machine>(of cluster: ClusterClient<Machine>) async throws -> String {
     guard let leader = try await cluster.leader(waiting: true) else { throw EndToEndError("no leader") }
     return leader.node.description

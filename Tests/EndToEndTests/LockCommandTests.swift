@@ -7,7 +7,7 @@ import Testing
     import Glibc
 #endif
 
-/// `flotilla lock NAME -- COMMAND`, as scripts use it.
+/// Tests `flotilla lock NAME -- COMMAND` with real processes.
 @Suite(.serialized, .realProcesses, .requires("python3")) struct LockCommandTests {
     private static let flags = ["--session-lease-seconds", "5"]
 
@@ -28,9 +28,9 @@ import Testing
         ["--endpoints", cluster.endpointList, "lock", "a", "--cluster", "locks"] + options + ["--", "sh", "-c", script]
     }
 
-    /// Starts a command under the lock, and waits until it runs.
+    /// Runs `script` under the lock, and waits until the script has printed "has it".
     ///
-    /// - Parameter launcher: a command that starts the command line.
+    /// - Parameter launcher: a wrapper command, such as `nohup`, that starts `flotilla`.
     private func hold(
         _ script: String, options: [String] = [], through launcher: [String] = [], in cluster: LocalCluster,
         _ programs: ProgramProcess.Group
@@ -41,14 +41,15 @@ import Testing
         return holder
     }
 
-    /// A script that ends at SIGTERM, while its worker ignores that. The worker prints its process ID.
+    /// A script that exits on SIGTERM, with a child process (the worker) that ignores SIGTERM. The worker prints its
+    /// process ID.
     private static let deafWorker = #"sh -c 'trap "" TERM; echo worker $$ has it; exec sleep 600'; echo done"#
 
     private func worker(of holder: ProgramProcess) throws -> pid_t {
         try #require(holder.printed.firstMatch(of: #/worker (\d+) has/#).flatMap { pid_t($0.output.1) })
     }
 
-    @Test func `a command runs with the token of its grant, and its status is passed on`() async throws {
+    @Test func `a command receives its fencing token, and its exit status is passed on`() async throws {
         try await withLocks { cluster, _ in
             var last: UInt64 = 0
             for _ in 0..<2 {
@@ -73,7 +74,7 @@ import Testing
         }
     }
 
-    @Test func `others wait, or say that they did not want to, until the command has ended`() async throws {
+    @Test func `a second lock command waits or times out until the first command has exited`() async throws {
         try await withLocks { cluster, programs in
             let holder = try await hold("echo has it; exec sleep 60", in: cluster, programs)
             let late = try await lock("--wait", "0", "--", "true", in: cluster)
@@ -84,7 +85,7 @@ import Testing
         }
     }
 
-    @Test func `the command is ended when the lock is lost`() async throws {
+    @Test func `the command is terminated when the lock is lost`() async throws {
         try await withLocks { cluster, programs in
             let holder = try await hold(
                 "trap 'echo the trap ran; exit 0' TERM; echo has it; while :; do sleep 0.1; done", in: cluster,
@@ -95,7 +96,7 @@ import Testing
         }
     }
 
-    @Test func `a worker that ignores SIGTERM is killed when the lock is lost, whatever the grace`() async throws {
+    @Test func `a child that ignores SIGTERM is killed on lock loss, despite a long grace period`() async throws {
         try await withLocks { cluster, programs in
             let holder = try await hold(
                 Self.deafWorker, options: ["--lease", "3", "--grace", "600"], in: cluster, programs)
@@ -106,7 +107,7 @@ import Testing
     }
 
     @Test(arguments: [SIGKILL, SIGUSR1, SIGSTOP])
-    func `nothing of the command runs when the next one gets the lock of a killed or suspended holder`(
+    func `the command of a killed or suspended holder is gone before the next client gets the lock`(
         _ signal: Int32
     ) async throws {
         try await withLocks { cluster, programs in
@@ -121,7 +122,7 @@ import Testing
         }
     }
 
-    @Test func `the lock is held until the children of the command have ended too`() async throws {
+    @Test func `the lock is held until the command's child processes have exited too`() async throws {
         try await withLocks { cluster, programs in
             let holder = try await hold(Self.deafWorker, in: cluster, programs)
             holder.signal(SIGTERM)
@@ -132,7 +133,7 @@ import Testing
         }
     }
 
-    @Test func `an interrupt ends what the command has left in the background`() async throws {
+    @Test func `SIGINT terminates the command's background processes`() async throws {
         try await withLocks { cluster, programs in
             let holder = try await hold(
                 "sleep 600 & echo has it", through: ["env", "--default-signal=INT"], in: cluster, programs)
@@ -142,14 +143,14 @@ import Testing
         }
     }
 
-    @Test func `a child in another process group is ended too, but a daemon is left alone`() async throws {
+    @Test func `a child in another process group is terminated, but a daemon keeps running`() async throws {
         try await withLocks { cluster, programs in
             let daemon = try await hold(
                 "setsid sh -c 'echo worker $$ has it; exec sleep 600' &", in: cluster, programs)
             let number = try worker(of: daemon)
             defer { #expect(kill(number, SIGKILL) == 0) }
             #expect(try await daemon.ended() == 0)
-            // `timeout` begins a process group.
+            // `timeout` runs its command in a new process group.
             let holder = try await hold(
                 "timeout 600 sh -c 'echo worker $$ has it; exec sleep 600'; echo done", in: cluster, programs)
             holder.signal(SIGTERM)
@@ -168,7 +169,7 @@ import Testing
         }
     }
 
-    @Test func `others see the name of the holder`() async throws {
+    @Test func `other clients see the holder's name`() async throws {
         try await withLocks { cluster, programs in
             _ = try await hold("echo has it; exec sleep 600", options: ["--name", "nightly"], in: cluster, programs)
             let client = try await cluster.client()
@@ -178,7 +179,7 @@ import Testing
         }
     }
 
-    @Test func `without a cluster the error names those that have locks`() async throws {
+    @Test func `without --cluster, the error lists the clusters that run the locks state machine`() async throws {
         try await withLocks { cluster, _ in
             let ran = try await flotilla("lock", "a", "--", "true", endpoints: cluster.endpointList)
             #expect(
@@ -187,8 +188,8 @@ import Testing
         }
     }
 
-    /// Runs a program at a terminal, with a pipe as its input. Types the first argument once the program has printed
-    /// "has it", and ends with the program's status.
+    /// A Python script that runs a program on a pseudo-terminal, with a pipe as its standard input. The script types
+    /// its first argument once the program has printed "has it", and exits with the program's status.
     private static let typist = """
         import os, pty, signal, sys
         child, terminal = pty.fork()
@@ -203,7 +204,7 @@ import Testing
         """
 
     @Test(arguments: [("7\n", 7), ("\u{3}", 130)] as [(String, Int32)])
-    func `a prompt at the terminal gets its answer, or Ctrl-C`(keys: String, status: Int32) async throws {
+    func `the command can read from the terminal and receives Ctrl-C`(keys: String, status: Int32) async throws {
         try await withLocks { cluster, programs in
             let command = arguments([], "echo has it; read status </dev/tty; exit $status", in: cluster)
             let typist = try programs.start(

@@ -3,9 +3,9 @@ import Foundation
 import TestSupport
 import Testing
 
-/// The workers of the examples, of which one leads, as processes.
+/// Tests the `LockWorker` example with real processes. The worker that holds the lock is the only one that works.
 @Suite(.serialized, .realProcesses) struct LockTests {
-    @Test func `when the worker that leads is killed, the next takes over with a higher token`() async throws {
+    @Test func `when the lock holder is killed, the next worker takes over with a higher token`() async throws {
         try await withWorkers { cluster, _, work, workers in
             for (leading, next) in [("w1", "w2"), ("w2", "w3")] {
                 let last = try await work.line(by: leading)
@@ -19,14 +19,14 @@ import Testing
         }
     }
 
-    @Test func `when the leader of the cluster is killed, the worker goes on and nobody else works`() async throws {
+    @Test func `when the Raft leader is killed, the lock holder keeps the lock and its token`() async throws {
         try await withWorkers { cluster, client, work, _ in
             let locks = try client.locks("locks")
             for _ in 0..<2 {
                 let leader = try await leaderNode(of: try client.cluster("locks", of: Counter.self))
                 try await cluster[leader].killed()
                 try await work.goesOn()
-                // Whoever leads now knows who owns the lock and who waits.
+                // The new Raft leader must know the lock's holder and both waiters.
                 let holder = try await locks.holder(of: "leader")
                 #expect(holder?.name == "w1" && holder?.waiting == 2)
                 #expect(try work.lines.last?.token == holder?.token.rawValue)
@@ -39,7 +39,7 @@ import Testing
         }
     }
 
-    @Test func `a worker that was stopped for long does nothing with its old token, and waits again`() async throws {
+    @Test func `a worker that was suspended past its lease does not use its old token, and waits again`() async throws {
         try await withWorkers { _, client, work, workers in
             let sleeper = try #require(workers["w1"])
             let last = try await work.line(by: "w1")
@@ -53,7 +53,7 @@ import Testing
             try await work.goesOn()
             try work.check()
             #expect(try work.lines.last?.worker == "w2")
-            // Whoever ends properly leaves the lock to the next.
+            // A worker that shuts down gracefully must release the lock to the next worker.
             workers["w2"]?.signal(SIGTERM)
             #expect(try await workers["w2"]?.ended() == 0)
             _ = try await work.line(by: "w3")
@@ -61,7 +61,7 @@ import Testing
         }
     }
 
-    @Test func `the file takes nothing from a token that is lower than one that it has seen`() async throws {
+    @Test func `the shared file rejects a token that is lower than an earlier token`() async throws {
         try await withWorkers(["w1"], on: 1, after: "token 1000000 worker w0\n") { _, _, work, workers in
             let worker = try #require(workers["w1"])
             _ = try await eventually("it is refused") { worker.printed.contains(" is refused") ? true : nil }
@@ -71,7 +71,8 @@ import Testing
 
     // MARK: Workers
 
-    /// Starts workers one after the other, each when the one before leads or waits.
+    /// Starts the workers in order, each after the previous worker holds the lock or is waiting for it, and runs
+    /// `body`.
     private func withWorkers(
         _ names: [String] = ["w1", "w2", "w3"], on nodes: Int = 3, after content: String = "",
         _ body: (LocalCluster, FlotillaClient, Work, [String: ProgramProcess]) async throws -> Void
@@ -98,7 +99,7 @@ import Testing
         }
     }
 
-    /// What the workers have done.
+    /// The shared file to which the lock holder appends lines with its token and name.
     private struct Work {
         struct Line: Equatable {
             var token: UInt64
@@ -109,7 +110,7 @@ import Testing
 
         var lines: [Line] {
             get throws {
-                // What follows the last line feed is still being written.
+                // Drop the text after the last line feed, which is still being written.
                 try String(contentsOf: file, encoding: .utf8).components(separatedBy: "\n").dropLast().map { line in
                     let words = line.split(separator: " ")
                     guard words.count == 4, words[0] == "token", words[2] == "worker", let token = UInt64(words[1])
@@ -119,7 +120,8 @@ import Testing
             }
         }
 
-        /// Runs `body` while no worker holds the lock of the file. A worker that stops with it would block the others.
+        /// Runs `body` while no worker holds the `flock` on the file. A worker that was suspended while holding it
+        /// would block the other workers.
         func betweenLines(_ body: () async throws -> Void) async throws {
             let descriptor = open(file.path(), O_RDONLY | O_CLOEXEC)
             guard descriptor >= 0 else { throw EndToEndError("can't open the file of the workers: \(errno)") }
@@ -128,7 +130,7 @@ import Testing
             try await body()
         }
 
-        /// The last line, once it is one of that worker.
+        /// Waits until the file's last line is from `worker`, and returns that line.
         func line(by worker: String) async throws -> Line {
             try await eventually("a line by \(worker)") { try lines.last.flatMap { $0.worker == worker ? $0 : nil } }
         }
@@ -138,7 +140,7 @@ import Testing
             _ = try await eventually("ten more lines") { try lines.count > before + 10 ? true : nil }
         }
 
-        /// Tokens never go down, and each belongs to one worker.
+        /// Checks that tokens never decrease, and that each token belongs to only one worker.
         func check() throws {
             var owners: [UInt64: String] = [:]
             var last: UInt64 = 0
@@ -153,7 +155,7 @@ import Testing
 }
 
 extension [String] {
-    /// The strings without those that are the same as the one before.
+    /// The strings with consecutive duplicates removed.
     fileprivate var uniqued: [String] {
         reduce(into: []) { if $0.last != $1 { $0.append($1) } }
     }

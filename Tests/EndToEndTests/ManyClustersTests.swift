@@ -6,7 +6,7 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Many clusters on few nodes: they start, elect, take commands, and are all there after a kill.
+/// Tests that many clusters on few nodes start, elect leaders, accept commands, and survive a kill of all nodes.
 @Suite(.serialized, .realProcesses) struct ManyClustersTests {
     private func check(nodes: Int, clusters: Int) async throws {
         try await LocalCluster.with(nodes) { cluster in
@@ -36,7 +36,7 @@ import Testing
         }
     }
 
-    /// A few at a time, so that the clients' side is no storm.
+    /// Runs `body` for the numbers 1 to `count`, at most 64 at a time so that the client does not flood the nodes.
     private func forEach(_ count: Int, _ body: @escaping @Sendable (Int) async throws -> Void) async throws {
         try await withThrowingTaskGroup(of: Void.self) { group in
             for number in 1...count {
@@ -47,11 +47,11 @@ import Testing
         }
     }
 
-    @Test func `a thousand clusters of one member live on one node`() async throws {
+    @Test func `a thousand single-member clusters run on one node`() async throws {
         try await check(nodes: 1, clusters: 1_000)
     }
 
-    @Test func `two hundred clusters of three members live on three nodes`() async throws {
+    @Test func `two hundred three-member clusters run on three nodes`() async throws {
         try await check(nodes: 3, clusters: 200)
     }
 }

@@ -7,7 +7,7 @@ import NIOCore
 import TestSupport
 import Testing
 
-/// How a node process begins and ends, and what it says when it can't begin.
+/// Tests the startup and shutdown of a node process, and its error messages when it can't start.
 @Suite(.serialized, .realProcesses) struct NodeLifeTests {
     private func withDirectory<Value>(_ body: (URL) async throws -> Value) async throws -> Value {
         let directory = URL(filePath: NSTemporaryDirectory()).appending(path: "flotilla-life-\(UUID().uuidString)")
@@ -22,7 +22,7 @@ import Testing
             flags: ["--command-max-bytes", "1048576", "--wal-max-size-bytes", "8388608"] + flags)
     }
 
-    @Test func `SIGTERM and SIGINT end a node in good order`() async throws {
+    @Test func `SIGTERM and SIGINT shut a node down with exit status 0`() async throws {
         try await withDirectory { directory in
             for signal in [SIGTERM, SIGINT] {
                 let node = try node("n1", in: directory)
@@ -43,7 +43,7 @@ import Testing
         }
     }
 
-    @Test func `another node's directory is refused`() async throws {
+    @Test func `a node refuses to start on another node's data directory`() async throws {
         try await withDirectory { directory in
             let first = try node("n1", in: directory)
             try await first.ready()
@@ -54,7 +54,7 @@ import Testing
         }
     }
 
-    @Test func `a taken port is refused`() async throws {
+    @Test func `a node refuses to start on a port that is in use`() async throws {
         try await LocalCluster.with(1) { cluster in
             try await withDirectory { directory in
                 let second = try NodeProcess(
@@ -69,7 +69,7 @@ import Testing
     @Test(arguments: [
         ["0000000000000001"], ["0000000000000002"], ["0000000000000001", "0000000000000002", "0000000000000003"],
     ])
-    func `a log that lacks a file is refused, and never starts as a shorter one`(lost: [String]) async throws {
+    func `a node refuses to start if a write-ahead log file is missing`(lost: [String]) async throws {
         try await LocalCluster.with(1) { cluster in
             let client = try await cluster.client()
             _ = try await client.startCluster(ClusterName("kv"), machine: "kv", nodes: cluster.names)
@@ -79,7 +79,7 @@ import Testing
                 let names = try FileManager.default.contentsOfDirectory(atPath: log.path())
                 return names.filter { $0.hasSuffix(".wal") }.count == 3 ? true : nil
             }
-            // Ended in good order, so that the number of the third is noted too.
+            // Shut down gracefully, so that the node has also recorded the existence of the third file.
             cluster["n1"].signal(SIGTERM)
             try await cluster["n1"].ended()
             for name in lost { try FileManager.default.removeItem(at: log.appending(path: "\(name).wal")) }
@@ -89,7 +89,7 @@ import Testing
         }
     }
 
-    @Test func `a log file that has become empty is refused`() async throws {
+    @Test func `a node refuses to start if a write-ahead log file was truncated to zero bytes`() async throws {
         try await LocalCluster.with(1) { cluster in
             let client = try await cluster.client()
             _ = try await client.startCluster(ClusterName("kv"), machine: "kv", nodes: cluster.names)
@@ -125,7 +125,7 @@ import Testing
         (["--cluster-setting", "jobs*:segment-max-bytes=4095"], "cluster-settings"),
         (["--cluster-setting", "a/b:log-tail-entries=1"], "cluster-settings"),
     ])
-    func `a setting that makes no sense is refused by name`(flags: [String], key: String) async throws {
+    func `an invalid setting is rejected in one line that names it`(flags: [String], key: String) async throws {
         try await withDirectory { directory in
             let node = try NodeProcess(
                 "n1", port: 0, dataDirectory: directory.appending(path: "data"), directory: directory, peers: [],
@@ -136,7 +136,7 @@ import Testing
         }
     }
 
-    @Test func `settings come from flags, then the environment, then a file`() async throws {
+    @Test func `options override the settings file, and an unknown key in the file is rejected`() async throws {
         try await withDirectory { directory in
             let file = directory.appending(path: "node.yaml")
             try "log-level: error\ncommand-max-bytes: 1048576\nwal-max-size-bytes: 8388608\n".write(
@@ -164,7 +164,7 @@ import Testing
     }
 
     @Test(.withoutCertificates("it speaks without TLS"))
-    func `bytes that are not the protocol close the connection and nothing else`() async throws {
+    func `data that is not Flotilla's protocol closes only that connection`() async throws {
         try await LocalCluster.with(1) { cluster in
             let port = cluster["n1"].port
             let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)

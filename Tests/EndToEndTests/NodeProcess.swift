@@ -7,31 +7,34 @@ import Testing
     import Glibc
 #endif
 
-/// Where the binaries are that the tests run: what `FLOTILLA_BIN` names, or beside the tests themselves.
+/// Locates the executables that the tests run: in the directory that `FLOTILLA_BIN` names, or else next to the test
+/// executable.
 enum Binaries {
     static let directory = ProcessInfo.processInfo.environment["FLOTILLA_BIN"].map { URL(filePath: $0) } ?? built
 
-    /// Where the tests are, and the programs that were built with them.
+    /// The directory of the test executable, which also contains the executables that were built with it.
     static let built = URL(filePath: CommandLine.arguments[0]).resolvingSymlinksInPath().deletingLastPathComponent()
 
-    /// One of the programs of this package by its name; one of the system's by its path.
+    /// Returns the location of one of this package's executables. An absolute path, as for a system program, is
+    /// returned unchanged.
     static func path(_ name: String) -> URL {
         name.hasPrefix("/") ? URL(filePath: name) : directory.appending(path: name)
     }
 
-    /// Where the sources are.
+    /// The root directory of the repository.
     static var repository: URL {
         URL(filePath: #filePath).deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
     }
 }
 
-/// Something did not come about before its deadline, or a process could not be run.
+/// The error for a condition that was not met before its deadline, or for a process that could not be run.
 struct EndToEndError: Error, CustomStringConvertible {
     let description: String
     init(_ description: String) { self.description = description }
 }
 
-/// Waits until something holds: looks again and again, at most until the deadline.
+/// Calls `look` repeatedly until it returns a value. Throws at the deadline, or immediately if `look` throws an
+/// `EndToEndError`. Other errors are retried.
 func eventually<Value>(
     within seconds: Double = 30, _ what: String, _ look: () async throws -> Value?
 ) async throws -> Value {
@@ -41,7 +44,7 @@ func eventually<Value>(
         do { if let value = try await look() { return value } } catch let error as EndToEndError {
             throw error
         } catch { last = error }
-        // Between two looks only; what is waited for is the condition.
+        // Pause briefly between polls.
         try await Task.sleep(for: .milliseconds(10))
     }
     throw EndToEndError("\(what): not within \(seconds) s\(last.map { " (\($0))" } ?? "")")
@@ -54,14 +57,15 @@ final class NodeProcess: Sendable {
     let output: URL
     private let process: Mutex<Process>
 
-    /// The nodes of the examples, which take no flags.
+    /// The example nodes, which take positional arguments instead of options.
     private static let examples = ["SeatsNode"]
 
-    /// Starts a node whose standard output and error go to files in `directory`.
+    /// Starts a node whose standard output and error go to a file in `directory`.
     ///
     /// - Parameters:
-    ///   - launcher: a command that replaces itself by the node's, which follows it, or variables for it.
-    ///   - program: the node's, of those that the build makes.
+    ///   - launcher: arguments for `env` that precede the node's command: environment variables, or a wrapper command
+    ///     that executes the node.
+    ///   - program: the name of the node's executable.
     init(
         _ name: String, port: UInt16, dataDirectory: URL, directory: URL, peers: [(String, UInt16)],
         flags: [String] = [], launcher: [String] = [], program: String = "flotilla-node"
@@ -81,17 +85,18 @@ final class NodeProcess: Sendable {
         self.process = Mutex(process)
     }
 
-    /// Everything that it has printed so far.
+    /// Everything that the node has printed so far.
     var printed: String { (try? String(contentsOf: output, encoding: .utf8)) ?? "" }
 
     var isRunning: Bool { process.withLock { $0.isRunning } }
 
-    /// Waits until the node has printed some text. A background thread writes its log lines, so they can come late.
+    /// Waits until the node has printed `text`. A background thread writes the node's log lines, so they can be
+    /// delayed.
     func prints(_ text: String) async throws {
         _ = try await eventually("\(text) from node \(name)") { printed.contains(text) ? true : nil }
     }
 
-    /// Waits for the line that says that it serves.
+    /// Waits until the node has printed its `ready` line. Throws if the node exits first.
     func ready() async throws {
         _ = try await eventually("node \(name) ready") { () -> Bool? in
             if self.printed.contains("ready \(self.name)") { return true }
@@ -100,7 +105,7 @@ final class NodeProcess: Sendable {
         }
     }
 
-    /// The bytes of its resident memory now, and the most since its start; 0 once it has ended.
+    /// The node's current and peak resident memory in bytes; 0 once the node has exited.
     var memory: (now: Int, peak: Int) {
         let path = "/proc/\(process.withLock { $0.processIdentifier })/status"
         let lines = ((try? String(contentsOfFile: path, encoding: .utf8)) ?? "").split(separator: "\n")
@@ -110,41 +115,41 @@ final class NodeProcess: Sendable {
         return (bytes("VmRSS"), bytes("VmHWM"))
     }
 
-    /// Sends it a signal.
+    /// Sends a signal to the node's process.
     func signal(_ signal: Int32) { process.withLock { $0.send(signal) } }
 
-    /// Waits for its end and returns its status.
+    /// Waits until the node has exited, and returns its exit status.
     @discardableResult
     func ended() async throws -> Int32 {
         _ = try await eventually("the end of node \(name)") { self.isRunning ? nil : true }
         return process.withLock { $0.terminationStatus }
     }
 
-    /// Ends it at once, as a power cut would.
+    /// Kills the node with SIGKILL, and waits until it has exited.
     func killed() async throws {
         signal(SIGKILL)
         try await ended()
     }
 }
 
-/// What a run of the command line gave.
+/// The exit status and output of a program that has finished.
 struct ToolResult {
     let status: Int32
     let output: String
     let error: String
 }
 
-/// Runs the command line against some endpoints.
+/// Runs `flotilla` with the given endpoints, and waits for it to exit.
 func flotilla(_ arguments: String..., endpoints: String) async throws -> ToolResult {
     try await flotilla(arguments, endpoints: endpoints)
 }
 
-/// Runs the command line against some endpoints.
+/// Runs `flotilla` with the given endpoints, and waits for it to exit.
 func flotilla(_ arguments: [String], endpoints: String) async throws -> ToolResult {
     try await run("flotilla", ["--endpoints", endpoints] + arguments)
 }
 
-/// Runs one of the programs to its end.
+/// Runs a program, waits up to two minutes for it to exit, and returns its status and output.
 func run(_ program: String, _ arguments: [String]) async throws -> ToolResult {
     let directory = URL(filePath: NSTemporaryDirectory()).appending(path: "flotilla-tool-\(UUID().uuidString)")
     try FileManager.default.createDirectory(at: directory, withIntermediateDirectories: true)
@@ -163,7 +168,7 @@ func run(_ program: String, _ arguments: [String]) async throws -> ToolResult {
         status: box.withLock { $0.terminationStatus },
         output: try String(contentsOf: files.output, encoding: .utf8),
         error: try String(contentsOf: files.error, encoding: .utf8))
-    // Whoever only expects a status leaves the reason here.
+    // Print the error output of a failed program, because many callers check only the status.
     if result.status != 0 { print("exit \(result.status) of \(program) \(arguments): \(result.error)") }
     return result
 }

@@ -5,7 +5,7 @@ import Testing
     @Test func `a killed node is reaped although it has a child process`() async throws {
         try await LocalCluster.with(1) { cluster in
             try await cluster["n1"].killed()
-            // The child stands in for the backtracer of a crashing node.
+            // The `sleep` child simulates the backtracer process that a crashing node spawns.
             try cluster.begin("n1", launcher: ["sh", "-c", #"sleep 60 & exec "$@""#, "sh"])
             try await cluster["n1"].ready()
             await #expect(throws: Never.self) { try await cluster["n1"].killed() }

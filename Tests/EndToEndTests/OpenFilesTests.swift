@@ -6,9 +6,9 @@ import NIOCore
 import TestSupport
 import Testing
 
-/// A node whose process may have few files open. Each connection is one of them.
+/// Tests a node with a low limit on open files, towards which each connection counts.
 @Suite(.serialized, .timeLimit(.minutes(2)), .realProcesses) struct OpenFilesTests {
-    /// Connects to a port of this host, and says nothing.
+    /// Opens a TCP connection to a local port without sending anything, and returns its descriptor.
     private func openConnection(to port: UInt16) throws -> Int32 {
         let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
         guard descriptor >= 0 else { throw EndToEndError("no socket: \(errno)") }
@@ -25,7 +25,7 @@ import Testing
         return descriptor
     }
 
-    @Test func `connections leave a node enough files to work with`() async throws {
+    @Test func `idle connections can't use up the file descriptors that a node needs`() async throws {
         try await LocalCluster.with(1) { cluster in
             cluster["n1"].signal(SIGTERM)
             try await cluster["n1"].ended()
@@ -38,7 +38,7 @@ import Testing
             var sockets: [Int32] = []
             defer { for socket in sockets { close(socket) } }
             for _ in 0..<200 { sockets.append(try openConnection(to: cluster["n1"].port)) }
-            // Each snapshot is a new file.
+            // Take snapshots, because each snapshot makes the node open a new file.
             for number in 0..<20 {
                 _ = try await store.process(
                     .put(KeyValue.Key("k\(number)"), ByteBuffer(string: "v"), ifIndex: nil))

@@ -7,9 +7,9 @@ import NIOCore
 import TestSupport
 import Testing
 
-/// A leader that is stopped and goes on later must do no harm.
+/// Tests that a leader that is suspended and later resumed causes no inconsistency.
 @Suite(.serialized, .realProcesses) struct PauseTests {
-    @Test func `a stopped leader is replaced, and later neither loses a write nor reads a stale value`() async throws {
+    @Test func `a suspended leader is replaced, and then loses no write and serves no stale read`() async throws {
         try await LocalCluster.with(3) { cluster in
             let client = try await cluster.client()
             _ = try await client.startCluster(ClusterName("kv"), machine: "kv", nodes: cluster.names)
@@ -21,7 +21,7 @@ import Testing
             try await put("0", through: store)
             for round in 1...3 {
                 let old = try await leaderNode(of: store)
-                // Clients that know nobody but the one that will be stopped.
+                // This client's only endpoint is the leader that is about to be suspended.
                 let loyal = try await cluster.client(as: .app, of: [cluster[old]])
                 let loyalStore = loyal.cluster(try ClusterName("kv"), of: KeyValue.self)
                 try await put("\(round) before", through: loyalStore)
@@ -33,7 +33,8 @@ import Testing
                     try await put("\(round)", through: freshStore)
                     return true
                 }
-                // What is sent to the stopped one waits in its socket and is the first that it sees.
+                // These requests queue up in the suspended leader's socket, and are the first that it handles when it
+                // resumes.
                 async let late = loyalStore.query(.get(key), consistency: .consistent)
                 async let lateWrite: Void = put("\(round) late", through: loyalStore)
                 cluster[old].signal(SIGCONT)

@@ -2,9 +2,10 @@ import Foundation
 import TestSupport
 import Testing
 
-/// These tests start hundreds of programs from one process.
+/// Checks that the test helpers leak no file descriptors, because the end-to-end tests start hundreds of programs from
+/// one process.
 @Suite(.realProcesses) struct ProcessFilesTests {
-    @Test func `a program that was run leaves no file open in the tests`() async throws {
+    @Test func `running a program leaves none of its output files open in the test process`() async throws {
         let result = try await run("/bin/readlink", ["/proc/self/fd/1", "/proc/self/fd/2"])
         let files = result.output.split(separator: "\n")
         try #require(files.count == 2)

@@ -5,7 +5,7 @@ import Synchronization
     import Glibc
 #endif
 
-/// One of the programs, which runs beside the test.
+/// A program other than a node that runs in the background during a test.
 final class ProgramProcess: Sendable {
     private let program: String
     private let output: URL
@@ -24,18 +24,18 @@ final class ProgramProcess: Sendable {
         self.process = Mutex(process)
     }
 
-    /// Everything that it has printed so far.
+    /// Everything that the program has printed so far.
     var printed: String { (try? String(contentsOf: output, encoding: .utf8)) ?? "" }
 
     var isRunning: Bool { process.withLock { $0.isRunning } }
 
-    /// Sends it a signal.
+    /// Sends a signal to the program. SIGKILL is also sent to the program's children.
     func signal(_ signal: Int32) { process.withLock { $0.send(signal) } }
 
     /// Sends a signal to the program, and never to its children.
     func signalWithoutChildren(_ signal: Int32) { kill(process.withLock { $0.processIdentifier }, signal) }
 
-    /// Sends it SIGSTOP, and waits until all its threads have stopped.
+    /// Sends SIGSTOP to the program, and waits until all of its threads have stopped.
     func stopped() async throws {
         signal(SIGSTOP)
         let threads = "/proc/\(process.withLock { $0.processIdentifier })/task"
@@ -46,19 +46,20 @@ final class ProgramProcess: Sendable {
         }
     }
 
-    /// Waits for its end and returns its status.
+    /// Waits until the program has exited, and returns its exit status.
     @discardableResult
     func ended() async throws -> Int32 {
         _ = try await eventually("the end of \(program)") { self.isRunning ? nil : true }
         return process.withLock { $0.terminationStatus }
     }
 
-    /// The programs that a test has started. Those that still run in the end are ended at once.
+    /// Tracks the programs that a test has started, and kills those that are still running when the test ends.
     final class Group {
         private let directory: URL
         private var started: [ProgramProcess] = []
 
-        /// Runs something that may start programs.
+        /// Runs `body` with a new group, and then kills the group's remaining programs. Prints their output if `body`
+        /// throws.
         static func with<Value>(in directory: URL, _ body: (Group) async throws -> Value) async throws -> Value {
             let group = Group(directory: directory)
             do {

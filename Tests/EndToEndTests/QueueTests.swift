@@ -7,9 +7,9 @@ import Synchronization
 import TestSupport
 import Testing
 
-/// A queue with real processes: what effects are for.
+/// Tests queues with real node processes, including the delivery of messages to consumers.
 @Suite(.serialized, .realProcesses) struct QueueTests {
-    @Test func `messages are added, taken, settled and given back from the command line`() async throws {
+    @Test func `messages are enqueued, consumed, settled and returned from the command line`() async throws {
         try await LocalCluster.with(3) { cluster in
             func queue(_ arguments: String...) async throws -> ToolResult {
                 try await flotilla(arguments + ["--cluster", "jobs"], endpoints: cluster.endpointList)
@@ -26,7 +26,7 @@ import Testing
             #expect(keyed.output == "4\n" && again.output == "4\n" && again.error.contains("already enqueued"))
             let taken = try await queue("queue", "consume", "--count", "2")
             #expect(taken.output == "1\tone\n2\ttwo\n", "\(taken.error)")
-            // The command has ended, and with it its session: what it held is there again.
+            // The command's session ended when it exited, so its unsettled messages must return to the queue.
             _ = try await eventually("they are given back") { () -> Bool? in
                 try await queue("queue", "status").output.hasPrefix("ready\t4\nheld\t0\n") ? true : nil
             }
@@ -39,7 +39,7 @@ import Testing
         }
     }
 
-    @Test func `looking at a message is no delivery`() async throws {
+    @Test func `consuming without settling from the command line does not count as a delivery`() async throws {
         try await LocalCluster.with(1) { cluster in
             func queue(_ arguments: String...) async throws -> ToolResult {
                 try await flotilla(["queue"] + arguments + ["--cluster", "jobs"], endpoints: cluster.endpointList)
@@ -54,7 +54,7 @@ import Testing
         }
     }
 
-    @Test(.certificates) func `the job queue of the examples does each job once`() async throws {
+    @Test(.certificates) func `the Jobs example processes each job once`() async throws {
         try await LocalCluster.with(3) { cluster in
             func jobs(_ arguments: String...) async throws -> ToolResult {
                 try await run("Jobs", [cluster.endpointList] + arguments)
@@ -89,7 +89,7 @@ import Testing
         }
     }
 
-    @Test func `each message is worked on while leaders and consumers die`() async throws {
+    @Test func `each message is settled exactly once while leaders and a consumer fail`() async throws {
         try await LocalCluster.with(3) { cluster in
             let producer = try await cluster.client(timeout: .seconds(60))
             let name = try ClusterName("jobs")
@@ -101,7 +101,7 @@ import Testing
             let workers = clients.map { client in
                 Task { try await work(client.cluster(name, of: Queue.self), settled) }
             }
-            // One that takes and never settles, until it is gone.
+            // This consumer receives messages but never settles them, so they must be redelivered after it shuts down.
             let idler = try await cluster.client(as: .app, timeout: .seconds(60))
             let idle = try await idler.cluster(name, of: Queue.self).consume(prefetch: 20)
             let adding = Task {
@@ -119,7 +119,7 @@ import Testing
                 guard case .status(let status) = try await jobs.query(.status) else { return nil }
                 return status.ready + status.held == 0 ? true : nil
             }
-            // The queue knows before the worker has heard.
+            // Wait for the workers too, because the queue applies a settlement before the worker receives the reply.
             let texts = try await eventually("the workers have heard it") { () -> [String]? in
                 settled.texts.count >= 1_500 ? settled.texts : nil
             }

@@ -4,7 +4,7 @@ import NIOCore
 import TestSupport
 import Testing
 
-/// Nodes and archivers go on with what those of a released version left.
+/// Tests that the current nodes and archiver work with the data directories and archives of earlier releases.
 @Suite(.serialized, .realProcesses, .requires("xz")) struct ReleasedDataTests {
     static let releases = ["cce3636", "4a5ec97", "0712b7e", "710bbee"]
 
@@ -20,7 +20,7 @@ import Testing
         }
     }
 
-    /// Everything in a cluster of keys and values.
+    /// Returns all keys and values of a key-value cluster.
     private func pairs(_ stage: ArchiverStage, _ cluster: String) async throws -> [String: String] {
         let listed = try await stage.flotilla("list", "--cluster", cluster)
         #expect(listed.status == 0, "\(listed.error)")
@@ -33,12 +33,12 @@ import Testing
         return pairs
     }
 
-    /// Whether the clusters of these names hold what they should.
+    /// Checks that the named key-value, counter and queue clusters have the expected contents.
     private func expect(
         _ contents: ReleasedFleet.Contents, _ stage: ArchiverStage, kv: String = "kv", hits: String = "hits",
         jobs: String = "jobs"
     ) async throws {
-        // A failure must not print thousands of values.
+        // Compare outside `#expect`, so that a failure does not print thousands of values.
         let isRight = try await pairs(stage, kv) == contents.kv
         #expect(isRight, "the keys and values of \(kv)")
         #expect(try await stage.flotilla("counter", "get", "--cluster", hits).output == "\(contents.hits)\n")
@@ -46,7 +46,7 @@ import Testing
         #expect(queue.output.hasPrefix("ready\t\(contents.jobs)\nheld\t0\n"), "\(queue.output)\(queue.error)")
     }
 
-    /// Whether a tree has the keys and the history that it should.
+    /// Checks that a tree has the expected keys at its newest revision and at two earlier revisions.
     private func expectTree(_ name: String, _ contents: ReleasedFleet.Contents, _ client: FlotillaClient) async throws {
         for (revision, wanted) in zip([nil, 100, 200] as [Int64?], try #require(contents.tree)) {
             var found: [[String: String]] = []
@@ -64,7 +64,7 @@ import Testing
     }
 
     @Test(arguments: releases.drop { $0 != "0712b7e" })
-    func `a released version's tree and locks keep working, also from its archive`(release: String) async throws {
+    func `an earlier release's tree and locks work, also after a restore`(release: String) async throws {
         try await with(release) { stage, contents in
             for name in ["etcd", "locks"] {
                 let restored = try await stage.restore(
@@ -83,7 +83,7 @@ import Testing
     }
 
     @Test(arguments: releases)
-    func `the doctor finds nothing wrong with the directories of a released version`(release: String) async throws {
+    func `doctor finds no problems in an earlier release's data directories`(release: String) async throws {
         try await ReleasedFleet.with(release) { fleet in
             for directory in fleet.nodes {
                 let said = try await run("flotilla", ["doctor", directory.path()])
@@ -93,7 +93,7 @@ import Testing
     }
 
     @Test(arguments: releases)
-    func `nodes serve what a released version's nodes hold, and write on`(release: String) async throws {
+    func `nodes serve an earlier release's data and accept new writes`(release: String) async throws {
         try await with(release) { stage, contents in
             try await expect(contents, stage)
             var next = contents
@@ -115,7 +115,7 @@ import Testing
     }
 
     @Test(arguments: releases)
-    func `a released version's archive is verified, restored, and continued`(release: String) async throws {
+    func `an earlier release's archive is verified, restored and extended`(release: String) async throws {
         try await with(release) { stage, contents in
             let verified = try await stage.archiver("verify")
             #expect(verified.status == 0, "\(verified.output)\(verified.error)")

@@ -1,18 +1,18 @@
 import Foundation
 
-/// What three nodes of a released version and their archiver left, unpacked; see `Tests/Released`.
+/// The unpacked data directories and archive of a three-node fleet that ran an earlier release. See `Tests/Released`.
 struct ReleasedFleet {
-    /// What is in it.
+    /// The expected contents of the fleet's clusters.
     struct Contents: Decodable {
         /// The keys and values of the cluster `kv`.
         var kv: [String: String]
-        /// The number of the cluster `hits`.
+        /// The value of the counter cluster `hits`.
         var hits: String
         /// How many messages wait in the cluster `jobs`.
         var jobs: Int
-        /// The flags that the nodes had.
+        /// The command-line options with which the nodes ran.
         var args: [String]
-        /// The last token of the cluster `locks`.
+        /// The last fencing token that the cluster `locks` issued.
         var token: UInt64?
         /// The keys of the cluster `etcd` in etcd's JSON: at the newest revision, and at the revisions 100 and 200.
         var tree: [[[String: String]]]?
@@ -23,11 +23,11 @@ struct ReleasedFleet {
     /// The data directories of the nodes n1 to n3.
     var nodes: [URL] { (1...3).map { directory.appending(path: "n\($0)") } }
 
-    /// Unpacks it, and removes it in the end.
+    /// Unpacks the data of `release` into a temporary directory, runs `body`, and deletes the directory.
     static func with(_ release: String, _ body: (ReleasedFleet) async throws -> Void) async throws {
         let directory = URL(filePath: NSTemporaryDirectory()).appending(path: "flotilla-released-\(UUID().uuidString)")
         try FileManager.default.createDirectory(at: directory, withIntermediateDirectories: true)
-        // The run of the tests fails where something is left behind.
+        // Always delete the directory, because the test run fails if temporary files remain.
         defer { try? FileManager.default.removeItem(at: directory) }
         let packed = Binaries.repository.appending(path: "Tests/Released/\(release)/fleet.tar.xz")
         let unpacked = try await run("/usr/bin/env", ["tar", "-xf", packed.path(), "-C", directory.path()])
@@ -38,7 +38,8 @@ struct ReleasedFleet {
         try await body(ReleasedFleet(directory: fleet, contents: contents))
     }
 
-    /// Gives its directories to the nodes of the same names, and the archive to their archiver.
+    /// Moves the data directories to the nodes of the same names in `cluster`, and the archive to the path that
+    /// `ArchiverStage` uses.
     func move(to cluster: LocalCluster) throws {
         let files = FileManager.default
         for (position, node) in nodes.enumerated() {

@@ -5,9 +5,10 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Nodes that are decommissioned and forgotten. No cluster gets smaller, and the commands say only what is true.
+/// Tests decommissioning and forgetting nodes. No cluster may lose a member in the process, and the commands' reports
+/// must be accurate.
 @Suite(.serialized, .realProcesses) struct RetirementTests {
-    @Test func `two nodes are retired at once, and get no member back`() async throws {
+    @Test func `two nodes are decommissioned concurrently and receive no new members`() async throws {
         try await LocalCluster.with(6) { fleet in
             try await fleet.must("cluster start c --members n1,n2,n3 --count 4")
             let endpoints = fleet.endpointList
@@ -33,13 +34,13 @@ import Testing
         }
     }
 
-    @Test func `a cluster that has grown keeps its size, and a begun move is finished`() async throws {
+    @Test func `decommission keeps a grown cluster's size and completes a move in progress`() async throws {
         try await LocalCluster.with(3) { fleet in
             try await fleet.must("cluster start c --members n1")
             try await fleet.must("member add c@n2")
             #expect(try await fleet.must("node decommission n1").hasPrefix("moved c from n1 to n3\nn1 has no members"))
             #expect(try await fleet.memberNodes(of: "c") == ["n2", "n3"])
-            // All that a command has done which was interrupted after its first step.
+            // Simulate a decommission that was interrupted after its first step, by starting the move directly.
             try await fleet.must("node decommission n1 --cancel")
             let client = try await fleet.client()
             let cluster = client.cluster(try ClusterName("c"), of: KeyValue.self)
@@ -51,7 +52,7 @@ import Testing
         }
     }
 
-    @Test func `a node with the only copy of a cluster is neither called empty nor forgotten`() async throws {
+    @Test func `a node with a cluster's only member is not declared empty, and forget needs --force`() async throws {
         try await LocalCluster.with(4) { fleet in
             try await fleet.must("cluster start c --members n1,n2,n3")
             try await fleet.must("cluster start solo --members n3")
@@ -69,7 +70,7 @@ import Testing
         }
     }
 
-    @Test func `members that were left behind serve nothing on forgotten nodes`() async throws {
+    @Test func `forgotten nodes that return with their old members serve no requests`() async throws {
         try await LocalCluster.with(3) { fleet in
             try await fleet.must("cluster start kv --members n1,n2,n3")
             try await fleet.must("transfer-leadership \(try await fleet.must("leader").contains("n1") ? "n2" : "n1")")
@@ -98,7 +99,7 @@ import Testing
         }
     }
 
-    @Test func `leaders avoid a node that was drained, and one that leads as a last resort`() async throws {
+    @Test func `leaders avoid drained nodes, and use a last-resort node only if necessary`() async throws {
         try await LocalCluster.with(3, ownFlags: { $0 == "n3" ? ["--lead", "last-resort"] : [] }) { fleet in
             func leaders() async throws -> Set<String> {
                 Set(

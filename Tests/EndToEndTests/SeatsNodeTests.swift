@@ -5,10 +5,10 @@ import Seats
 import TestSupport
 import Testing
 
-/// The machine and the node of the tutorial, as processes.
+/// Tests the tutorial's `Seats` state machine and node with real processes.
 @Suite(.serialized, .withoutCertificates("its node takes no certificates"), .realProcesses)
 struct SeatsNodeTests {
-    @Test func `a seat is sold once, whoever leads, and its buyer's node may die meanwhile`() async throws {
+    @Test func `a held seat can be bought after the leader is killed, and is sold only once`() async throws {
         try await LocalCluster.with(3, program: "SeatsNode") { cluster in
             let (anna, ben) = (try await cluster.client(), try await cluster.client())
             let name = try ClusterName("hall")
@@ -21,7 +21,7 @@ struct SeatsNodeTests {
             #expect(try await hers.process(.buy("A1")).reply == .done)
             #expect(try await his.process(.hold("A2")).reply == .done)
             #expect(try await his.query(Seats.Query(seat: "A1")) == .sold)
-            // Whoever held a seat and is gone holds it no more.
+            // A seat must be released when the client that holds it shuts down.
             await ben.shutdown()
             _ = try await eventually("the seat is free") { () -> Bool? in
                 try await hers.query(Seats.Query(seat: "A2")) == .free ? true : nil

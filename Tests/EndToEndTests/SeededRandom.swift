@@ -1,4 +1,4 @@
-/// A generator that gives the same for the same seed.
+/// A deterministic random number generator (SplitMix64).
 struct SeededRandom: RandomNumberGenerator {
     private var state: UInt64
 

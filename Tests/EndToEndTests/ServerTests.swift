@@ -3,9 +3,9 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Single servers and stores, as an operator sees them.
+/// Tests the `flotilla server` and `flotilla store` commands with real nodes.
 @Suite(.serialized, .realProcesses) struct ServerTests {
-    @Test func `a server is stopped, started, deleted and replaced from the command line`() async throws {
+    @Test func `a member is stopped, started, deleted and replaced from the command line`() async throws {
         try await LocalCluster.with(3) { cluster in
             func run(_ arguments: String...) async throws -> ToolResult {
                 try await flotilla(arguments + ["--timeout", "15"], endpoints: cluster.endpointList)
@@ -42,7 +42,7 @@ import Testing
         }
     }
 
-    @Test func `what is left of a cluster goes on when somebody says that the rest is lost`() async throws {
+    @Test func `server shrink --yes lets the last surviving member accept writes again`() async throws {
         try await LocalCluster.with(3) { cluster in
             func run(_ arguments: String...) async throws -> ToolResult {
                 try await flotilla(arguments + ["--timeout", "15"], endpoints: "127.0.0.1:\(cluster["n1"].port)")
@@ -63,7 +63,7 @@ import Testing
         }
     }
 
-    @Test func `stores are started here and joined there`() async throws {
+    @Test func `a store is started on one node and joined from another node`() async throws {
         try await LocalCluster.with(2) { cluster in
             func store(_ node: String, _ arguments: String...) async throws -> ToolResult {
                 try await flotilla(

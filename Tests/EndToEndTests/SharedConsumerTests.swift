@@ -5,7 +5,7 @@ import NIOCore
 import TestSupport
 import Testing
 
-/// A client that consumes a queue more than once: for the queue it is one consumer.
+/// Tests a client that consumes the same queue several times. The queue treats all of these calls as one consumer.
 @Suite(.serialized, .timeLimit(.minutes(2)), .realProcesses) struct SharedConsumerTests {
     private func withJobs(_ count: Int, _ body: (ClusterClient<Queue>) async throws -> Void) async throws {
         try await LocalCluster.with(1) { cluster in
@@ -19,7 +19,7 @@ import Testing
         }
     }
 
-    /// Takes one job and does it, as many would write it.
+    /// Consumes and settles one job, and returns without stopping the consumer, as application code commonly does.
     private func doOne(_ jobs: ClusterClient<Queue>) async throws -> String? {
         let consumer = try await jobs.consume(prefetch: 1)
         for try await delivery in consumer {
@@ -29,7 +29,7 @@ import Testing
         return nil
     }
 
-    @Test func `a function that does one job can be called again`() async throws {
+    @Test func `a client can consume one job at a time in repeated calls`() async throws {
         try await withJobs(3) { jobs in
             for number in 1...3 {
                 let done = try await doOne(jobs)

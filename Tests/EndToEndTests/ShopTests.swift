@@ -7,7 +7,7 @@ import Testing
 
 @testable import NextShop
 
-/// The shop of the examples, as three processes that are used by HTTP.
+/// Tests the shop example as three processes, through its HTTP API.
 @Suite(.serialized, .withoutCertificates("its nodes take no certificates"), .realProcesses, .requires("curl"))
 struct ShopTests {
     private let ports: [UInt16]
@@ -26,7 +26,8 @@ struct ShopTests {
             }
             for host in 0..<3 { try await order(at: host) }
 
-            // The dispatcher dies. Another one is elected after the lease, and a new tenant needs no third process.
+            // Kill the dispatcher. Another dispatcher must be elected after the lease expires, and the two remaining
+            // processes must be able to create a new tenant.
             let first = try await dispatcher(of: hosts, askedAt: 0)
             let other = (first + 1) % 3
             try await hosts.end(first, by: SIGKILL)
@@ -37,13 +38,13 @@ struct ShopTests {
             #expect(try await ask(other, "POST", "shops/ben/stock/fig?count=1") == (200, "1\n"))
             try await hasShipped(orders, at: other)
 
-            // All die right after an order.
+            // Kill all processes immediately after an order.
             try await order(at: other)
             try await hosts.killAndRestartAll()
             for host in 0..<3 { try await serves(host) }
             try await hasShipped(orders, at: first)
 
-            // The next code reads a snapshot and a log of this one.
+            // Upgrade to `NextShop`, which must read the snapshots and logs that the current version has written.
             let shop = try hosts.client.cluster("shop-ann", of: Shop.self)
             for member in try await shop.members().configuration.members {
                 try await shop.takeSnapshot(on: member.id.node)
@@ -80,7 +81,7 @@ struct ShopTests {
         #expect(try await ask(2, "POST", "shops/cy/orders/fig").status == 409)
     }
 
-    // MARK: What the processes say
+    // MARK: HTTP requests
 
     private func ask(_ host: Int, _ method: String, _ path: String) async throws -> (status: Int, body: String) {
         let url = "http://127.0.0.1:\(ports[host])/\(path)"

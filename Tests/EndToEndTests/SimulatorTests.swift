@@ -2,10 +2,10 @@ import FlotillaSimulation
 import TestSupport
 import Testing
 
-/// The simulator as people run it.
+/// Tests the `flotilla-simulate` executable.
 @Suite(.serialized) struct SimulatorTests {
-    @Test func `a seed does the same in every process, built for release or for debugging`() async throws {
-        // Each process hashes with another seed, so an order that follows from a dictionary would show.
+    @Test func `a seed produces the same trace in every process and build configuration`() async throws {
+        // Each process has a different hash seed, so any dependence on dictionary order would change the trace.
         let worlds = seeds(quick: 3, full: 6)
         let arguments = ["--seeds", "1..\(worlds.count)", "--hashes"]
         let first = try await run("flotilla-simulate", arguments)
@@ -20,7 +20,7 @@ import Testing
         #expect(second.output.split(separator: "\n").prefix(worlds.count).map(String.init) == here)
     }
 
-    @Test func `what makes no sense is refused with a word`() async throws {
+    @Test func `invalid arguments are rejected with an error message`() async throws {
         for arguments in [["--seeds", "9..3"], ["--seeds", "x"], ["--seeds", "1..4", "--trace"], ["--keep", "1,b"]] {
             let result = try await run("flotilla-simulate", arguments)
             #expect(result.status != 0)

@@ -2,12 +2,12 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Hosts whose names nobody can resolve.
+/// Tests a fleet with a host whose name cannot be resolved.
 @Suite(
     .enabled(if: SmallDisk.isPossible, "no network of one's own can be made here"), .realProcesses,
     .requires("ip", "python3"))
 struct SlowNameTests {
-    @Test func `two nodes of three serve though no name server answers for the third`() async throws {
+    @Test func `two of three nodes serve requests while DNS lookups for the third hang`() async throws {
         let script = Binaries.repository.appending(path: "Tests/scripts/slow-name").path(percentEncoded: false)
         let result = try await run(script, [Binaries.directory.path(percentEncoded: false)])
         #expect(result.status == 0, "\(result.output)\(result.error)")

@@ -5,15 +5,15 @@ import Synchronization
     import Glibc
 #endif
 
-/// A small file system in memory, seen only by processes that are started with its `launcher`.
+/// A small in-memory file system that is visible only to processes started with `launcher`.
 ///
-/// A process of its own holds it in a mount namespace, so that no rights are needed that a user has not where user
-/// namespaces are allowed. This process reaches it by way of `/proc`.
+/// A helper process holds the file system in a mount namespace, so no privileges are needed where user namespaces are
+/// allowed. The test process accesses the files through `/proc`.
 final class SmallDisk: Sendable {
     private let holder: SystemTool
     private let directory: URL
 
-    /// Whether such file systems can be made here.
+    /// Whether this host allows mounting such a file system.
     static let isPossible: Bool = {
         let directory = URL(filePath: NSTemporaryDirectory()).appending(path: "flotilla-mount-\(UUID().uuidString)")
         do {
@@ -32,7 +32,7 @@ final class SmallDisk: Sendable {
         "mount -t tmpfs -o size=\(mebibytes)m tmpfs '\(directory.path())'"
     }
 
-    /// Puts a file system over a directory that is there.
+    /// Mounts a file system of the given size on an existing directory.
     init(mebibytes: Int, at directory: URL) async throws {
         self.directory = directory
         let mount = Self.mount(mebibytes, at: directory)
@@ -43,17 +43,17 @@ final class SmallDisk: Sendable {
         try FileManager.default.removeItem(atPath: mark)
     }
 
-    /// What a command line must begin with to see the file system.
+    /// The command prefix that runs a program in the file system's mount namespace.
     var launcher: [String] {
         ["nsenter", "-t", "\(holder.processIdentifier)", "-m"] + (Self.isRoot ? [] : ["-U", "--preserve-credentials"])
     }
 
-    /// Where other processes find a file of the file system.
+    /// Returns the path through which processes outside the namespace can access a file on this file system.
     func path(_ name: String) -> String {
         "/proc/\(holder.processIdentifier)/root\(directory.path())/\(name)"
     }
 
-    /// Takes all the room that is left, and what has become free since it was taken last.
+    /// Uses up all free space by extending a ballast file. Call it again to use up space that was freed later.
     func fill() throws {
         let descriptor = open(path("ballast"), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw EndToEndError("no ballast: \(errno)") }
@@ -63,16 +63,16 @@ final class SmallDisk: Sendable {
         guard errno == ENOSPC else { throw EndToEndError("the disk could not be filled: \(errno)") }
     }
 
-    /// Gives the room back that was taken, if any was.
+    /// Deletes the ballast file that `fill()` has written, if there is one.
     func makeRoom() throws {
         guard unlink(path("ballast")) == 0 || errno == ENOENT else { throw EndToEndError("no room: \(errno)") }
     }
 
-    /// Lets go of the file system, when no process uses it any more.
+    /// Terminates the helper process. The file system disappears once no other process uses it.
     func remove() { holder.kill() }
 }
 
-/// A tool of the system that runs beside the test.
+/// A system program that runs in the background, with its output discarded.
 private final class SystemTool: Sendable {
     private let process: Mutex<Process>
     let processIdentifier: Int32

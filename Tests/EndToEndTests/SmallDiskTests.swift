@@ -7,7 +7,8 @@ import Synchronization
 import TestSupport
 import Testing
 
-/// A node whose disk is full refuses commands, does everything else, and goes on by itself once there is room.
+/// Tests that a node with a full disk rejects commands, keeps serving everything else, and recovers automatically once
+/// space is freed.
 @Suite(
     .serialized, .enabled(if: SmallDisk.isPossible, "no file system of one's own can be mounted here"), .realProcesses)
 struct SmallDiskTests {
@@ -16,41 +17,42 @@ struct SmallDiskTests {
         "--flush-min-bytes", "16384", "--log-tail-entries", "64",
     ]
 
-    @Test func `a full disk is refused, survived and left behind`() async throws {
+    @Test func `a node with a full disk rejects commands, keeps running and then recovers`() async throws {
         try await run(smallDisks: [64]) { scene in
             try await scene.fill()
             try await scene.observeRefusal(by: "n1")
-            // A leader whose disk has room takes commands; the follower without any does not stop it.
+            // A leader with free disk space must accept commands, even though one follower's disk is full.
             for store in scene.load.stores.prefix(4) { try await store.lead(on: NodeName("n2")) }
             try await scene.observeWrites("writes through another leader")
             try await scene.observeRefusal(by: "n1")
         }
     }
 
-    @Test func `a node does not start on a full disk, and says so`() async throws {
+    @Test func `a node refuses to start on a full disk and prints the reason`() async throws {
         try await run(smallDisks: [64]) { scene in
             try await scene.fill()
             try await scene.cluster["n1"].killed()
-            // The node may have deleted a file in its last moment.
+            // Fill the disk again, because the node may have deleted a file just before it was killed.
             for disk in scene.cluster.smallDisks { try disk.fill() }
             try scene.cluster.begin("n1")
             #expect(try await scene.cluster["n1"].ended() == 1)
             #expect(scene.cluster["n1"].printed.contains("No space left on device"))
-            // What the others do without it is theirs.
+            // The other two nodes must keep accepting writes while this node is down.
             try await scene.observeWrites("writes while it is away")
             try scene.makeRoom()
             try await scene.cluster.restart("n1")
         }
     }
 
-    @Test func `all disks are full at once`() async throws {
+    @Test func `the fleet recovers after all disks were full at the same time`() async throws {
         try await run(smallDisks: [64, 64, 64]) { scene in
             try await scene.fill()
             for node in ["n1", "n2", "n3"] { try await scene.observeRefusal(by: node) }
         }
     }
 
-    /// Runs something with disks that are full in the course of it, makes room, and looks whether all is as before.
+    /// Runs `body`, which fills the disks, under load. Then frees the space, and checks that the nodes recover without
+    /// losing data.
     private func run(smallDisks: [Int], _ body: (FullDiskScene) async throws -> Void) async throws {
         try await LocalCluster.with(3, flags: Self.flags, smallDisks: smallDisks) { cluster in
             let client = try await cluster.client(timeout: .seconds(2))
@@ -63,7 +65,8 @@ struct SmallDiskTests {
                 try await body(scene)
                 try await scene.observeRecovery()
             } catch {
-                // A write is tried until its outcome is known. What is told is the error that came first.
+                // Free the space, because the writers retry until their outcome is known and would otherwise never
+                // stop. Ignore a failure here, so that the original error is reported.
                 try? scene.makeRoom()
                 isOver.withLock { $0 = true }
                 await working
@@ -81,19 +84,21 @@ struct SmallDiskTests {
     }
 }
 
-/// Clusters that are written to and read all the time.
+/// The load of continuous writes and reads that runs during the full-disk tests.
 private struct FullDiskLoad: Sendable {
     let stores: [ChaosStore]
-    /// Those that have a single member.
+    /// The key-value clusters that have a single member, one on each node.
     let single: [ChaosStore]
-    /// One on each node. Their commands are never refused as growth, so they fill the log.
+    /// One counter cluster on each node. Counter commands don't grow the state and so are not rejected early, which
+    /// lets them fill the write-ahead log.
     let counters: [ClusterClient<Counter>]
     let tally = ChaosTally()
 
     func run(until isOver: @escaping @Sendable () -> Bool) async {
         await withTaskGroup(of: Void.self) { group in
             let long = Counter.Command(amount: 1, annotation: ByteBuffer(repeating: 0, count: 16_000))
-            // These commands only fill the disk, and fail once it is full. The tally checks the puts.
+            // Ignore errors: these commands only fill the disk, and fail once it is full. Only the puts are checked for
+            // consistency.
             for counter in counters { group.addTask { while !isOver() { _ = try? await counter.process(long) } } }
             for store in stores + single {
                 group.addTask { while !isOver() { await store.write(tally) } }
@@ -103,12 +108,12 @@ private struct FullDiskLoad: Sendable {
     }
 }
 
-/// Clusters on nodes of which some have small disks, and what is looked at while these are full.
+/// The clusters of a full-disk test, and the checks that run while some of the nodes' disks are full.
 private struct FullDiskScene {
     let cluster: LocalCluster
     let client: FlotillaClient
     let load: FullDiskLoad
-    /// Clusters with a single member that rest, on each node one.
+    /// One idle single-member cluster on each node, by node name.
     let single: [String: ClusterClient<KeyValue>]
 
     private static let key = KeyValue.Key("key")
@@ -161,9 +166,10 @@ private struct FullDiskScene {
 
     private var nodesWithSmallDisks: [String] { cluster.nodes.prefix(cluster.smallDisks.count).map(\.name) }
 
-    // MARK: Full
+    // MARK: Full disks
 
-    /// Fills the small disks until nothing makes room any more: what was under way ends by removing files.
+    /// Keeps filling the small disks until their nodes have reported a full disk for two seconds. One fill is not
+    /// enough, because work in progress frees space when it deletes files.
     func fill() async throws {
         var since: ContinuousClock.Instant?
         _ = try await eventually("full disks") { () -> Bool? in
@@ -179,11 +185,11 @@ private struct FullDiskScene {
         }
     }
 
-    /// What holds on a node whose disk is full.
+    /// Checks that a node with a full disk rejects writes, but keeps running and serving reads.
     func observeRefusal(by node: String) async throws {
         let possible = try await refuse(on: node)
         #expect(try await possible.contains(get(on: node) ?? ""))
-        // An election needs a record in the log.
+        // An election would need to write to the write-ahead log. Check that requesting one does not interrupt reads.
         try await single[node]?.triggerElection(on: NodeName(node))
         #expect(try await possible.contains(get(on: node) ?? ""))
         let reads = load.tally.result.reads
@@ -191,10 +197,10 @@ private struct FullDiskScene {
         #expect(cluster[node].isRunning)
     }
 
-    /// Puts until it is refused; returns what the value may be now.
+    /// Repeats a put until the node rejects it, and returns the values that the key may have now.
     ///
-    /// Files that are removed make room for a moment. A put that is taken then may have to wait for room in the log,
-    /// until after its deadline.
+    /// Deleted files briefly free some space. A put that is accepted then may wait for space in the write-ahead log
+    /// until after its deadline, so its outcome is unknown.
     private func refuse(on node: String) async throws -> [String] {
         var possible = [try await get(on: node) ?? "nothing"]
         _ = try await eventually("a refusal by \(node)") { () -> Bool? in
@@ -218,11 +224,11 @@ private struct FullDiskScene {
         _ = try await eventually(what) { load.tally.result.acknowledged > count + 500 ? true : nil }
     }
 
-    // MARK: Room
+    // MARK: Recovery
 
     func makeRoom() throws { for disk in cluster.smallDisks { try disk.makeRoom() } }
 
-    /// Makes room, and looks whether everything goes on by itself.
+    /// Frees the disk space, and checks that writes resume automatically within five seconds.
     func observeRecovery() async throws {
         try makeRoom()
         let since = ContinuousClock.now
@@ -234,7 +240,7 @@ private struct FullDiskScene {
         try await observeWrites("more writes")
     }
 
-    /// Everything is read from each node in turn.
+    /// Verifies all data, and reads each replicated cluster with each node as leader in turn.
     func verify() async throws {
         for node in try cluster.names {
             for store in load.stores {

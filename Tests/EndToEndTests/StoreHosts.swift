@@ -6,10 +6,11 @@ import Foundation
     import Glibc
 #endif
 
-/// The processes of an example that has a `StoreService`, by their numbers from 0. All are gone when the test ends.
+/// The processes of an example application that embeds a `StoreService`, numbered from 0. All processes are killed when
+/// the test ends.
 final class StoreHosts {
     let directory: URL
-    /// A client of all their nodes.
+    /// A client that has the nodes of all processes as its endpoints.
     let client: FlotillaClient
     private(set) var processes: [Int: ProgramProcess] = [:]
     private let addresses: [String]
@@ -17,9 +18,9 @@ final class StoreHosts {
     private let flags: (Int) -> [String]
     private let group: ProgramProcess.Group
 
-    /// Starts that many processes, and does not wait for them.
+    /// Starts `count` processes without waiting until they are ready, and runs `body`.
     ///
-    /// - Parameter flags: more flags for a process, by its number.
+    /// - Parameter flags: returns additional options for the process with the given number.
     static func with(
         _ count: Int, running program: String, flags: @escaping (Int) -> [String] = { _ in [] },
         _ body: (StoreHosts) async throws -> Void
@@ -53,7 +54,7 @@ final class StoreHosts {
 
     var endpointList: String { addresses.joined(separator: ",") }
 
-    /// The number of the process whose node has a name.
+    /// Returns the number of the process whose node has the given name.
     func host(named name: String) throws -> Int {
         guard let host = addresses.firstIndex(where: { $0.replacing(":", with: "-") == name }) else {
             throw EndToEndError("no node \(name) among \(addresses)")
@@ -61,9 +62,9 @@ final class StoreHosts {
         return host
     }
 
-    /// Starts a process on its data, without waiting for it.
+    /// Starts or restarts a process with its data directory, without waiting until it is ready.
     ///
-    /// - Parameter program: another release of the program.
+    /// - Parameter program: a different executable to run, such as a newer release; `nil` for the original executable.
     func start(_ host: Int, running program: String? = nil) throws {
         let data = directory.appending(path: "data-\(host)").path(percentEncoded: false)
         processes[host] = try group.start(
@@ -78,7 +79,7 @@ final class StoreHosts {
         return try await process.ended()
     }
 
-    /// Kills all processes at once and starts them again.
+    /// Kills all processes at the same time, and restarts them.
     func killAndRestartAll() async throws {
         for process in processes.values where process.isRunning { process.signal(SIGKILL) }
         for process in processes.values { try await process.ended() }

@@ -6,17 +6,17 @@ import Foundation
 import TestSupport
 import Testing
 
-/// A state machine that ends the process of its node.
+/// Tests how a node handles state machines that trap (crash at run time).
 @Suite(.serialized, .withoutCertificates("its node takes no certificates"), .realProcesses)
 struct TrapTests {
-    /// The messages of the node's machine `Picky`.
+    /// A client-side stand-in with the same message types as the node's `Picky` state machine.
     private struct Numbers: StateMachine {
         init(configuration: MachineConfiguration) {}
         mutating func apply(_ command: Int64, at context: ApplyContext, effects: inout Effects) -> Int64 { command }
         func answer(_ query: Int64, at context: QueryContext) -> Int64 { query }
     }
 
-    @Test func `a query that traps ends no node, and a command that can't be read without a trap only one`()
+    @Test func `a query that traps, or a command whose decoding traps, fails while the cluster keeps working`()
         async throws
     {
         try await LocalCluster.with(3, program: "TrapNode") { cluster in
@@ -38,7 +38,7 @@ struct TrapTests {
             await client.shutdown()
         }
     }
-    @Test func `a node that a trap has blocked ends, and says why`() async throws {
+    @Test func `a node that is deadlocked after a trap exits and logs the reason`() async throws {
         try await withPicky { node, picky in
             for (query, reason) in [(13, "Division by zero"), (14, "no such zone")] as [(Int64, String)] {
                 await #expect(throws: FlotillaError.self) { try await picky.query(query) }
@@ -53,7 +53,7 @@ struct TrapTests {
     }
 
     @Test(arguments: [(15, []), (13, ["--no-handlers"])] as [(Int64, [String])])
-    func `an abort ends the node, and without the handlers any trap does`(query: Int64, flags: [String]) async throws {
+    func `an abort kills the node, as does any trap without the handlers`(query: Int64, flags: [String]) async throws {
         try await withPicky(flags) { node, picky in
             await #expect(throws: FlotillaError.self) { try await picky.query(query, timeout: .seconds(3)) }
             let status = try await node.ended()
@@ -75,7 +75,7 @@ struct TrapTests {
         }
     }
 
-    @Test func `a machine that traps ends its node twice, and then only its own server`() async throws {
+    @Test func `a command that traps crashes its node twice, and then halts only its own member`() async throws {
         try await LocalCluster.with(1, program: "TrapNode") { cluster in
             func overview() async throws -> NodeOverview.Server? {
                 let client = try await cluster.client()
@@ -105,7 +105,8 @@ struct TrapTests {
             await #expect { try await trapper.query(Nothing(), consistency: .local, timeout: .seconds(5)) } throws: {
                 ($0 as? FlotillaError)?.code == .halted
             }
-            // The program is mended. Only whoever is responsible has it try again.
+            // Restart the node with a fixed state machine. The member must stay halted until an operator requests a
+            // retry.
             cluster["n1"].signal(SIGTERM)
             try await cluster["n1"].ended()
             try cluster.begin("n1", launcher: ["FLOTILLA_MENDED=1"])

@@ -3,7 +3,7 @@ import Foundation
 import TestSupport
 import Testing
 
-/// A tree through the command line and the example.
+/// Tests trees through the command line, the SDK and the `Discovery` example.
 @Suite(.realProcesses) struct TreeTests {
     @Test func `the commands for keys work on a tree, and its history survives a restart`() async throws {
         try await LocalCluster.with(3) { fleet in
@@ -29,11 +29,11 @@ import Testing
         }
     }
 
-    @Test func `the runbook's way to a larger tree keeps its keys, lifetimes and history`() async throws {
+    @Test func `the runbook's procedure to enlarge a tree keeps its keys, lifetimes and history`() async throws {
         let page = try String(contentsOf: Binaries.repository.appending(path: "docs/runbook.md"), encoding: .utf8)
         let recipe = try #require(page.firstMatch(of: /(?s)## Increasing the size limit of a tree.*?```sh(.*?)```/)).1
         try await LocalCluster.with(3) { fleet in
-            // With another `history-seconds`, a full tree drops its history after a few seconds.
+            // Set `history-seconds` to 0. With any other value, a full tree drops its history after a few seconds.
             let limits = "--set max-bytes=300 --set history-seconds=0 --set history-bytes=5000"
             try await fleet.must("cluster start shop --machine tree \(limits)")
             for words in ["/a 1", "/leader me --ttl 900"] { try await fleet.must("put \(words) --cluster shop") }
@@ -70,7 +70,7 @@ import Testing
         }
     }
 
-    @Test func `an instance of the example sees another come and die`() async throws {
+    @Test func `an instance of the Discovery example sees another instance join and fail`() async throws {
         try await LocalCluster.with(3) { fleet in
             try await fleet.must("cluster start services --machine tree --members n1,n2,n3")
             try await ProgramProcess.Group.with(in: fleet.directory) { programs in
@@ -86,7 +86,7 @@ import Testing
     }
 
     @Test(.withoutCertificates("its fleet has certificates of its own"))
-    func `the right to read allows watches, and no write in a command or in a query`() async throws {
+    func `the read permission allows watches but no writes, not even through a query`() async throws {
         try await CertificateFolder.with { certificates in
             try certificates.put("client/app read tree\nclient/ops admin *\n", "access")
             let access = ["--access-file", certificates.directory("access")]

@@ -3,9 +3,10 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Node processes that wait for an operator before clusters run newer versions of their machines.
+/// Tests nodes with `machine-upgrade: manual`, whose clusters switch to newer state machine versions only after an
+/// operator approves.
 @Suite(.serialized, .realProcesses) struct UpgradeTests {
-    @Test func `an upgrade is finished when all nodes answer, or without those that don't`() async throws {
+    @Test func `upgrade finish requires all nodes to respond, unless --force is given`() async throws {
         try await LocalCluster.with(3, flags: ["--machine-upgrade", "manual"]) { cluster in
             func upgrade(_ arguments: String...) async throws -> ToolResult {
                 try await flotilla(["upgrade"] + arguments, endpoints: cluster.endpointList)

@@ -4,13 +4,13 @@ import FlotillaWire
 import NIOCore
 import Synchronization
 
-/// Writers that put numbered values and remember what became of each.
+/// A set of writers that put increasing numbers, and record the outcome of each put.
 final class Workload: Sendable {
-    /// What became of the puts of one writer's key, in order.
+    /// The outcomes of the puts to one writer's key.
     struct Record: Sendable {
         /// The last value that was acknowledged.
         var acknowledged = 0
-        /// Values after it whose outcome is unknown.
+        /// The values after `acknowledged` whose puts have an unknown outcome.
         var unknown: [Int] = []
     }
 
@@ -19,7 +19,7 @@ final class Workload: Sendable {
         var acknowledged = 0
         var unknown = 0
         var unexpected: [String] = []
-        /// When the last put before and the first put after each gap were acknowledged.
+        /// The time at which each put was acknowledged.
         var acknowledgedAt: [ContinuousClock.Instant] = []
     }
 
@@ -30,7 +30,7 @@ final class Workload: Sendable {
 
     func stop() { isStopped.withLock { $0 = true } }
 
-    /// Puts rising numbers, each writer under its own key, until it is told to stop.
+    /// Runs the writers until `stop()` is called. Each writer puts increasing numbers under its own key.
     func run(_ store: ClusterClient<KeyValue>, writers: Int) async {
         await withTaskGroup(of: Void.self) { group in
             for writer in 0..<writers { group.addTask { await self.write(store, as: writer) } }
@@ -65,14 +65,15 @@ final class Workload: Sendable {
 
     static func key(_ writer: Int) -> KeyValue.Key { KeyValue.Key("writer-\(writer)") }
 
-    /// What is wrong with what a consistent read finds now; empty when nothing that was acknowledged is lost.
+    /// Reads each writer's key, and returns a description of each value that contradicts the recorded outcomes. The
+    /// result is empty if no acknowledged write was lost.
     func violations(in store: ClusterClient<KeyValue>) async throws -> [String] {
         var violations: [String] = []
         for (writer, record) in result.records.sorted(by: { $0.key < $1.key }) {
             let answer = try await store.query(.get(Self.key(writer)), consistency: .consistent)
             let found: Int
             if case .item(let item) = answer { found = Int(String(buffer: item.value)) ?? -1 } else { found = 0 }
-            // A put that was unknown may have come after the last acknowledged one.
+            // A later put with an unknown outcome may have been applied, so its value is acceptable too.
             if found != record.acknowledged, !record.unknown.contains(found) {
                 violations.append("writer \(writer): \(found) found, \(record.acknowledged) acknowledged")
             }

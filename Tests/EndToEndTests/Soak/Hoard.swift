@@ -2,7 +2,7 @@ import Flotilla
 import NIOCore
 import Synchronization
 
-/// Numbered items in a cluster of any shipped machine that stores some.
+/// Fills a `tree`, `queue`, `locks` or `kv` cluster with numbered items, for tests of memory use.
 struct Hoard: Sendable {
     let name: String
     let machine: String
@@ -16,15 +16,16 @@ struct Hoard: Sendable {
         if machine == "queue" { try await client.queue(name).changeLimits(messagesMax: 1 << 30, bytesMax: 1 << 32) }
     }
 
-    /// `kv` and `locks` keep only names in memory, so these get the length.
+    /// Returns the key of an item. `kv` and `locks` keep only keys and lock names in memory, so for them the key is
+    /// padded to `bytes`.
     private func key(_ item: Int, bytes: Int) -> String {
         let key = "/\(item &* 2_654_435_761 % 4_294_967_291)"
         return machine == "tree" ? key : key + String(repeating: "k", count: max(0, bytes - key.utf8.count))
     }
 
-    /// Stores items until one is refused with `noRoom`.
+    /// Stores items until all are stored or the cluster rejects them with `noRoom`.
     ///
-    /// - Returns: how many were stored, and the end of those that were tried.
+    /// - Returns: the number of stored items, and the first item that was not attempted.
     @discardableResult
     func store(_ items: Range<Int>, bytes: Int, keys: Int = .max) async throws -> (count: Int, end: Int) {
         let value = ByteBuffer(repeating: 7, count: bytes)
@@ -39,7 +40,7 @@ struct Hoard: Sendable {
         }
     }
 
-    /// Deletes every item, or every other. A queue counts only the messages that it has taken.
+    /// Deletes every `step`-th item. For a queue, item `n` stands for the `n + 1`-th message that the queue accepted.
     func delete(_ items: Range<Int>, bytes: Int, step: Int = 1) async throws {
         let deleted = try await each(of: items, atOnce: 500) { item in
             guard item.isMultiple(of: step) else { return }

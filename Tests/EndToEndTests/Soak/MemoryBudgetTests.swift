@@ -4,7 +4,8 @@ import NIOCore
 import TestSupport
 import Testing
 
-/// Twenty trees, a deep queue and a greedy writer on nodes of 1 GiB. A node above that is killed, and the test fails.
+/// Runs twenty trees, a long queue and a writer that fills all available memory, on nodes that are limited to 1 GiB. A
+/// node that exceeds the limit is killed, and the test fails.
 @Suite(.enabled(if: isSoakingMemory, "'make soak' runs it"), .realProcesses) @MainActor final class MemoryBudgetTests {
     private nonisolated static let limit = 1 << 30
     private var nodes: [NodeProcess] = []
@@ -44,7 +45,7 @@ import Testing
         }
     }
 
-    /// 600 MB of history for 40 MB of keys. None of it may be refused for good.
+    /// Overwrites 40 MB of keys until 600 MB of history have been written. Every put must eventually succeed.
     private nonisolated func overwrite(_ trees: [Hoard]) async throws {
         try await withThrowingDiscardingTaskGroup { group in
             for tree in trees {
@@ -61,7 +62,8 @@ import Testing
         let kinds = [("tree", 1_100_000), ("queue", 33_000), ("kv", 1_000), ("tree", 100), ("queue", 4_300_000)]
         let (machine, bytes) = kinds[round % kinds.count]
         let greedy = try await Hoard("greedy\(round)", of: machine, by: client, on: fleet.names)
-        // In every third round a node misses the growth, and needs a snapshot.
+        // In every third round, kill one node while the cluster grows, so that the node has to catch up from a
+        // snapshot.
         let absent = round % 3 == 1 ? fleet.nodes[round / 3 % 3] : nil
         try await absent?.killed()
         let stored = try await greedy.store(0..<Int.max, bytes: bytes)
@@ -103,12 +105,13 @@ import Testing
                 Issue.record("\(node.name) has taken \(bytes >> 20) MiB")
                 try await node.killed()
             }
-            // The time between two looks. The system remembers the peak.
+            // Polling at this interval misses no spike, because the kernel records the peak memory.
             try await Task.sleep(for: .milliseconds(100))
         }
     }
 
-    /// Every put and read must succeed, and the lease must last.
+    /// Uses a small tree continuously while memory is scarce. Every put and read must succeed, and the tree's lease
+    /// must not expire.
     private func useSmallTree(by client: FlotillaClient) async throws {
         let tree = try await client.create("small", of: Tree.self)
         let lease = Tree.Lease(id: 1)
@@ -120,7 +123,7 @@ import Testing
             #expect(try await tree.get("/count")?.string == "\(smallCommands)")
             longestWait = max(longestWait, .now - start)
             smallCommands += 1
-            // The pace of a quiet client.
+            // Pause to simulate a client with little load.
             try await Task.sleep(for: .milliseconds(100))
         }
     }

@@ -5,7 +5,7 @@ import Testing
 
 let isSoakingMemory = ProcessInfo.processInfo.environment["FLOTILLA_SOAK_MEMORY"] != nil
 
-/// Compares the resident memory of a node with what its machine reports.
+/// Compares the resident memory of a node with the size that its state machine reports.
 @Suite(.serialized, .enabled(if: isSoakingMemory, "'make soak' runs it"), .realProcesses) struct MemoryUseTests {
     private static let rows = [
         ("tree", 3_000, 66_000), ("tree", 1_000_000, 16), ("queue", 3_000, 66_000), ("queue", 1_500_000, 16),
@@ -13,7 +13,7 @@ let isSoakingMemory = ProcessInfo.processInfo.environment["FLOTILLA_SOAK_MEMORY"
     ]
 
     @Test(arguments: rows)
-    func `a node takes what its machine reports, and gives it back`(
+    func `a node's memory matches the reported state size, and is released after deletes`(
         machine: String, count: Int, bytes: Int
     ) async throws {
         try await LocalCluster.with(1, flags: ["--memory-table-max-bytes", "\(16 << 20)"]) { fleet in

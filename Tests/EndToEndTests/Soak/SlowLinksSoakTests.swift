@@ -2,8 +2,8 @@ import Flotilla
 import TestSupport
 import Testing
 
-/// 200 clusters on links of 20 Mbit/s with a round trip of 20 ms. It checks bytes and not latencies, so a busy host can't
-/// make it fail.
+/// Runs 200 clusters on links of 20 Mbit/s with a round trip of 20 ms. The test checks byte counts instead of
+/// latencies, so a busy host can't make it fail.
 @Suite(.realProcesses, .requiresOptimisedBuild) @MainActor struct SlowLinksSoakTests {
     private static let flags = [
         "--command-max-bytes", "1048576", "--wal-max-size-bytes", "16777216", "--memory-table-max-bytes", "134217728",
@@ -11,7 +11,7 @@ import Testing
     ]
     private static let memoryLimit = 640 << 20
 
-    @Test func `load slows the fleet only while it lasts, also when a host falls silent`() async throws {
+    @Test func `traffic and queues return to idle after each burst, even if a host was partitioned`() async throws {
         try await SoakStage.with("slow links") { stage in
             stage.network.shapeLinks(SoakLine.Shape(bytesPerSecond: 2_500_000, delay: .milliseconds(10)))
             try await stage.startNodes(3, settings: Self.flags)
@@ -50,7 +50,7 @@ import Testing
     }
 
     private func silence(_ node: SoakNode, on stage: SoakStage) async throws {
-        // The lengths of the load before the fault, and of the fault.
+        // Let the load run for two seconds, and then partition the node for five seconds.
         try await Task.sleep(for: .seconds(2))
         stage.journal.note("fault: \(node.name) falls silent")
         stage.network.cut(node.ports.relay, .fromAll)
@@ -59,7 +59,8 @@ import Testing
         stage.journal.count("silent host")
     }
 
-    /// Each command must reach its two followers about once. Afterwards the nodes must be level, and nearly silent.
+    /// Runs `load`, and checks that each command is sent to its two followers only about once. Afterwards, all nodes
+    /// must have caught up, and their traffic must drop to almost nothing.
     private func checkTraffic(of load: [SoakStage.Work], on stage: SoakStage) async throws {
         func commandBytes() async throws -> Int {
             try await overviews(on: stage).flatMap(\.servers).reduce(0) { $0 + $1.values["command_bytes_total"] }
@@ -90,7 +91,7 @@ import Testing
         return overviews
     }
 
-    /// Every command of the quiet cluster is answered, and counts once.
+    /// Increments the lightly loaded counter cluster, and checks that the command succeeds and is applied exactly once.
     private func count(with counter: ClusterClient<Counter>, on stage: SoakStage) async throws {
         let value = try await counter.add(1, timeout: SoakJournal.patience)
         stage.journal.count("quiet command")

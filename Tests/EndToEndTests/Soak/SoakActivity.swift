@@ -1,15 +1,15 @@
-/// Work of one kind that several tasks do. A check asks whether any of it has overlapped with a command.
+/// Tracks concurrent operations of one kind, so that a check can tell whether any of them overlapped with a command.
 @MainActor final class SoakActivity {
-    /// The numbers of the pieces of work that are under way.
+    /// The sequence numbers of the operations in progress.
     private(set) var running: Set<Int> = []
     private var begun = 0
 
     var isIdle: Bool { running.isEmpty }
 
-    /// A value for `wasIdle(since:)`; `nil` while work is under way.
+    /// A token to pass to `wasIdle(since:)` later; `nil` while an operation is in progress.
     var mark: Int? { isIdle ? begun : nil }
 
-    /// Whether no work was under way at the mark, and none has begun since.
+    /// Returns whether no operation was in progress when `mark` was taken, and no operation has begun since.
     func wasIdle(since mark: Int?) -> Bool { mark == begun }
 
     func perform<Value>(_ work: @MainActor () async throws -> Value) async rethrows -> Value {

@@ -1,21 +1,24 @@
 import Flotilla
 import Foundation
 
-/// Three nodes with a cluster of locks and a queue, and six processes of `LeaseUser`: three holders and three workers.
+/// The fixture of the lease soak test: three nodes with a lock cluster and a queue, and six `LeaseUser` processes
+/// (three lock holders and three queue workers).
 @MainActor final class SoakApplications {
-    /// One run of `LeaseUser`.
+    /// One `LeaseUser` process.
     struct Application {
         let role: String
-        /// No other run has this name.
+        /// The process's name, which is unique within the test.
         let name: String
         let process: ProgramProcess
-        /// The numbers of the clients that have first dialled a relay while it started. Its own is among them.
+        /// The numbers of the clients that first connected to a relay while this process was starting. They include the
+        /// process's own client.
         let clients: Set<UInt64>
     }
 
-    /// The lease that the applications choose. The nodes keep their default of a minute.
+    /// The session lease that the applications request. The nodes keep their default of one minute.
     static let leaseSeconds = 3
-    /// The locks that a holder keeps until it loses them. `withLock` takes the first, and `lead` the second.
+    /// The locks that a holder keeps until it loses them. The first is acquired with `withLock`, and the second with
+    /// `lead`.
     static let keptLocks = ["kept", "elected"]
 
     let stage: SoakStage
@@ -50,7 +53,8 @@ import Foundation
             _ = try await client.create("jobs", of: Queue.self, on: names)
             return true
         }
-        // A session that begins at level 0 gets the lease of the nodes.
+        // Wait until all members have left format level 0, at which a session would get the nodes' default lease
+        // instead of the requested lease.
         for node in stage.nodes {
             try await journal.wait(until: "the servers of \(node.name) leave format level 0", about: node.name) {
                 try await !node.overview().servers.contains { $0.values.contains(NamedValue("format_level", 0)) }
@@ -103,12 +107,12 @@ import Foundation
             let isAcknowledged = (try? await client.queue("jobs").enqueue(job)) == true
             if isAcknowledged { acknowledged.insert(job) }
             journal.count("enqueue", succeeded: isAcknowledged)
-            // Jobs arrive at any moment of a worker's loop.
+            // Pause for a random time, so that jobs arrive at every point of a worker's loop.
             try await Task.sleep(for: .milliseconds(Int.random(in: 0...15)))
         }
     }
 
-    /// Checks the new events, and that no application has ended by itself.
+    /// Checks the new events for violations, and checks that no application has exited unexpectedly.
     func check() throws {
         for event in try events.readNewEvents() {
             count(event)
@@ -132,7 +136,7 @@ import Foundation
         if [.returned, .settled].contains(event.kind) { successes[event.process, default: 0] += 1 }
     }
 
-    /// Waits for a condition, and checks the new events before each look.
+    /// Waits for a condition, and checks the new events before each poll.
     func wait(until what: String, about subject: String, _ holds: @MainActor () async throws -> Bool) async throws {
         try await journal.wait(until: what, about: subject) {
             try check()
@@ -140,7 +144,7 @@ import Foundation
         }
     }
 
-    /// Waits until each application has got the brief lock or settled a job three more times.
+    /// Waits until each application has completed three more `withLock` calls or settled three more jobs.
     func waitForProgress() async throws {
         try check()
         let before = successes
@@ -151,7 +155,8 @@ import Foundation
         }
     }
 
-    /// Waits until the queue is empty, and shuts the applications down. Then each acknowledged job must be done.
+    /// Waits until the queue is empty, and shuts the applications down. Then checks that every acknowledged job was
+    /// processed, and that every holder that lost a lock was notified.
     func finish() async throws {
         try await wait(until: "the queue is empty", about: "jobs") {
             guard case .status(let status) = try await client.queue("jobs").query(.status) else { return false }

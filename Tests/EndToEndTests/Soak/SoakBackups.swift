@@ -3,12 +3,14 @@ import FlotillaTestNode
 import FlotillaWire
 import Foundation
 
-/// Three nodes with an archiver beside them, and what must be true of its backups.
+/// The fixture of the backup soak test: three nodes and an archiver, with checks of the backups' age and contents.
 @MainActor final class SoakBackups {
-    /// Seconds between snapshots, and how many stay. One can go back a minute.
+    /// The seconds between snapshots, and the number of snapshots to keep. Together they give a restore window of one
+    /// minute.
     private static let interval = 15
     private static let keep = 5
-    /// How many seconds a backup may be older than promised. Faults follow each other, and the machine may be busy.
+    /// How many seconds older than its guaranteed age a backup may be. The allowance covers consecutive faults and a
+    /// busy test host.
     private static let allowance: TimeInterval = 60
     private static let loads = [
         SoakStore.Load(name: "small", keys: 400, sizes: 20...500, writers: 8),
@@ -17,7 +19,7 @@ import Foundation
 
     let stores: [SoakStore]
     let usage: SoakUsage
-    /// The highest ages that were seen, in seconds.
+    /// The highest observed ages of the archived log, the archived snapshot and the off-site copy, in seconds.
     private(set) var oldest: (log: TimeInterval, snapshot: TimeInterval, copy: TimeInterval) = (0, 0, 0)
 
     private let stage: SoakStage
@@ -42,7 +44,8 @@ import Foundation
             let peers = ports.indices.filter { $0 != position }.flatMap {
                 ["--peer", "n\($0 + 1)=\(ports[$0].address)"]
             }
-            // The storage settings are the defaults. The disk of a busy machine must not end a node.
+            // Use the default storage settings, but allow long disk stalls so that a busy test host does not make a
+            // node exit.
             stage.nodes.append(
                 try SoakNode(name, ports: own, program: "flotilla-node", in: stage.directory, journal: stage.journal) {
                     ["--name", name, "--listen", "\(own.listen)", "--advertise", "\(own.address)", "--data-dir", $0]
@@ -85,7 +88,7 @@ import Foundation
         archivedSince = .now
     }
 
-    /// The newest copy that the copy command has taken.
+    /// Returns the path at which the copy command saves the store's newest copy.
     private func copy(of store: SoakStore) -> String { stage.directory.appending(path: "\(store.name).copy").path() }
 
     private func list(_ database: String) async throws -> [SoakViews.Snapshot] {
@@ -96,11 +99,13 @@ import Foundation
 
     // MARK: Ages and gaps
 
-    /// Checks how old the archive and the copies are, that the metrics don't claim better, and that there is no gap.
+    /// Checks that the archive and the copies are recent enough, that the age metrics don't understate their age, and
+    /// that the archived log has no gap.
     func checkAges() async throws {
         guard archiver.isRunning else { throw SoakFailure("the archiver has ended", about: "archive") }
         let now = Date.now
-        // The archive can only have become fresher since the metrics were read.
+        // Read the metrics before the archive. The archive can only get newer in between, so the reported ages must be
+        // upper bounds.
         let metrics = try await ArchiverStage.metrics(at: metricsPort)
         let snapshots = try await list(database)
         guard metrics["log_gaps_total"] == 0 else {
@@ -108,7 +113,8 @@ import Foundation
         }
         for store in stores {
             let own = snapshots.filter { $0.cluster == store.name }
-            // One more is the base of the promised time, one is the newest, and one is about to be removed.
+            // Allow three more snapshots than `keep`: the snapshot before the restore window, the newest snapshot, and
+            // a snapshot that is about to be pruned.
             guard own.count <= Self.keep + 3 else {
                 throw SoakFailure("the archive has too many snapshots: \(own)", about: store.name)
             }
@@ -122,7 +128,7 @@ import Foundation
             oldest = (max(oldest.log, log), max(oldest.snapshot, snapshot), max(oldest.copy, copy))
         }
         stage.journal.count("check of ages")
-        // Each check starts four processes.
+        // Pause between checks, because each check starts four processes.
         try await Task.sleep(for: .seconds(2))
     }
 
@@ -137,7 +143,8 @@ import Foundation
 
     // MARK: Restores
 
-    /// Restores at random moments until the time is up.
+    /// Runs restores at random intervals until the test's time is up, alternating between a point in time, the latest
+    /// state and the latest copy.
     func restoreAtRandom() async throws {
         while !stage.isTimeUp {
             try await Task.sleep(for: .milliseconds(Int.random(in: 1_000...8_000, using: &random)))
@@ -150,9 +157,9 @@ import Foundation
         }
     }
 
-    /// Goes back to a moment within the promised time.
+    /// Restores the store to a random point in time within the restore window, and checks the result.
     private func restoreMoment(of store: SoakStore) async throws {
-        // Half of it, so that the moment is still kept when the restore begins.
+        // Use only the newer half of the window, so that the chosen time is still covered when the restore begins.
         let back = Double.random(in: 0...Double(Self.interval * (Self.keep - 1) / 2), using: &random)
         let seconds = max(archivedSince + 1, .now - back).timeIntervalSince1970
         let moment = Date(timeIntervalSince1970: seconds.rounded(.down))
@@ -171,14 +178,15 @@ import Foundation
         stage.journal.count(database == self.database ? "restore of all" : "restore of a copy", succeeded: index != nil)
     }
 
-    /// Restores a cluster on one node, compares it with what was acknowledged, and deletes it.
+    /// Restores a cluster on one node, compares it with the acknowledged writes, and deletes it.
     ///
-    /// - Returns: the last entry that it has; `nil` if a fault was in the way, or the moment is not archived yet.
+    /// - Returns: the last restored index; `nil` if a fault prevented the restore, or the requested time is not
+    ///   archived yet.
     private func restore(_ store: SoakStore, from database: String, _ target: [String]) async throws -> UInt64? {
         restores += 1
         let name = "back\(1_000 + restores)"
         let node = stage.nodes[Int.random(in: stage.nodes.indices, using: &random)]
-        // Faults go on at the other nodes.
+        // Protect the target node from faults during the restore. Faults continue on the other nodes.
         return try await node.hold {
             let outcome = try await commands.noted(
                 "flotilla-archiver",
@@ -196,7 +204,8 @@ import Foundation
         }
     }
 
-    /// Checks, after the faults and the load, that the archive gets everything and is whole.
+    /// Checks, after the faults and the load have ended, that the archive catches up with all writes and passes
+    /// verification.
     func checkEnd() async throws {
         let end = Date(timeIntervalSince1970: Date.now.timeIntervalSince1970.rounded(.up))
         for store in stores {

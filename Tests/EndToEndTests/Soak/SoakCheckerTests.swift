@@ -1,6 +1,7 @@
 import Testing
 
-/// The checks of the soak test find what they look for, and excuse only what they should.
+/// Tests that the soak test's lock and job checkers reject invalid histories, and accept only the anomalies that a
+/// failure explains.
 @Suite struct SoakCheckerTests {
     private func check(_ history: String) throws {
         var (locks, jobs) = (SoakLockChecker(), SoakJobChecker())
@@ -23,7 +24,7 @@ import Testing
         "a does j 1, b does j 1, a settled j 1, b refused j 1",
         "a does i 2, a settled i 2, a does j 2, a refused j 2",
     ])
-    func `a faulty history fails`(_ history: String) {
+    func `an invalid history is rejected`(_ history: String) {
         #expect(throws: SoakFailure.self) { try check(history) }
     }
 
@@ -36,5 +37,5 @@ import Testing
         "a does j 1, a unsettled j 1, b does j 1, b settled j 1",
         "a does j 1, b does j 1, b settled j 1, a refused j 2",
     ])
-    func `a history that failures explain passes`(_ history: String) throws { try check(history) }
+    func `a history that failures explain is accepted`(_ history: String) throws { try check(history) }
 }

@@ -1,17 +1,18 @@
 import Flotilla
 
-/// A key-value cluster of the fleet, the application that uses it, and what must be true of it.
+/// A key-value cluster in the soak test, with a writer and a reader that check its consistency.
 ///
-/// The writer puts each key once. The reader has another client, and reads the key that was acknowledged last. So a
-/// leader that was cut off can't answer it without being caught.
+/// The writer puts each key once. The reader uses a different client, and reads the most recently acknowledged key,
+/// which detects a stale read from a partitioned leader.
 @MainActor final class SoakCluster {
     let name: String
     let id: String
-    /// The size that no move and no repair may go below.
+    /// The minimum number of members that the cluster must have during every move and repair.
     var leastSize = 3
-    /// Whether an operator changes or deletes the cluster. The other operator leaves it alone, except for moves.
+    /// Whether an operator is changing or deleting the cluster. The other operator then skips the cluster, except that
+    /// its commands may move members.
     var isReserved = false
-    /// Whether an operator has begun to delete it.
+    /// Whether an operator has begun to delete the cluster.
     var isEnding = false
     /// The latest term in which a write was acknowledged.
     private(set) var term: UInt64 = 0
@@ -30,7 +31,7 @@ import Flotilla
 
     private static let filling = String(repeating: "x", count: 300)
 
-    /// Starts the application.
+    /// Starts the cluster's writer and reader.
     init(_ name: String, id: String, writer: FlotillaClient, reader: FlotillaClient, on stage: SoakStage) throws {
         self.name = name
         self.id = id
@@ -40,12 +41,13 @@ import Flotilla
         tasks = [Task { try await repeatUntilStopped(write) }, Task { try await repeatUntilStopped(read) }]
     }
 
-    /// A restored cluster has the keys of its source too, so each key names its cluster.
+    /// The prefix of this cluster's keys. It contains the cluster ID, because a restored cluster also has the keys of
+    /// its source.
     private var prefix: String { "\(id)/" }
 
     private func value(_ number: Int) -> String { "\(number) \(Self.filling)" }
 
-    /// Whether a write was acknowledged that was begun after the one with a number.
+    /// Returns whether a write with a sequence number above `number` has been acknowledged.
     func hasWritten(after number: Int) -> Bool { acknowledged.last.map { $0.number > number } ?? false }
 
     // MARK: The application
@@ -85,7 +87,7 @@ import Flotilla
         } catch { stage.journal.count("consistent read", succeeded: false) }
     }
 
-    /// Ends the application, and waits for its last requests.
+    /// Stops the writer and the reader, and waits for their last requests.
     func stop() async throws {
         isStopped = true
         for task in tasks { try await task.value }
@@ -99,7 +101,7 @@ import Flotilla
         try await check(writesOf: self, present: wanted, absent: unwanted)
     }
 
-    /// Checks that a restored cluster has exactly the writes of its source through an entry.
+    /// Checks that this restored cluster has exactly the writes that `source` had at the log index `index`.
     func checkKeys(restoredFrom source: SoakCluster, through index: UInt64) async throws {
         try await check(
             writesOf: source, present: source.acknowledged.filter { $0.index <= index }.map(\.number),

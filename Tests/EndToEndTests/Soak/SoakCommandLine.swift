@@ -1,9 +1,10 @@
 import FlotillaWire
 import Foundation
 
-/// Runs `flotilla` and `flotilla-archiver` for one actor, and writes down what they say.
+/// Runs `flotilla` and `flotilla-archiver` on behalf of one participant of a soak test, and records the results in the
+/// test's journal.
 @MainActor struct SoakCommandLine {
-    /// What a command has said.
+    /// The exit status and output of a command.
     struct Outcome: CustomStringConvertible {
         let command: String
         /// The exit status; `nil` if the test has killed the command.
@@ -12,7 +13,7 @@ import Foundation
         let error: String
 
         var succeeded: Bool { status == 0 }
-        /// Whether the command has said that it could reach nobody, and so has done nothing.
+        /// Whether the command exited with status 4, which means that it reached no leader or node and had no effect.
         var didNothing: Bool { status == 4 }
 
         var description: String {
@@ -28,10 +29,11 @@ import Foundation
     }
 
     let stage: SoakStage
-    /// Who runs the commands, for the journal.
+    /// The name of the participant that runs the commands, for the journal.
     let user: String
 
-    /// The addresses of the nodes in service. Each call has another one first, so all nodes coordinate in turn.
+    /// The addresses of the nodes in service, in a new random order on each access, so that commands are coordinated by
+    /// all nodes.
     var endpoints: String {
         stage.nodes.filter { !$0.isRetired }.shuffled().map(\.ports.address.description).joined(separator: ",")
     }
@@ -45,7 +47,7 @@ import Foundation
             "flotilla", arguments, options: ["--endpoints", endpoints, "--timeout", "8"], killedAfter: interruption)
     }
 
-    /// Runs a `flotilla` command that only looks, and prints JSON. It is left out of the journal.
+    /// Runs a read-only `flotilla` command with JSON output, without recording it in the journal.
     func look(_ arguments: String..., at endpoint: String? = nil) async throws -> Outcome {
         let options = ["--endpoints", endpoint ?? endpoints, "--output", "json"]
         return try await execute("flotilla", arguments, options: options, killedAfter: nil)
@@ -69,7 +71,7 @@ import Foundation
     ) async throws -> Outcome {
         let command = ([program] + arguments).joined(separator: " ")
         let files = ["out", "err"].map { stage.directory.appending(path: "command-\(UUID().uuidString).\($0)") }
-        // What stays here goes with the directory.
+        // Ignore failures to delete the files, because the test's whole directory is deleted at the end.
         defer { for file in files { try? FileManager.default.removeItem(at: file) } }
         let process = Process()
         process.executableURL = Binaries.path(program)

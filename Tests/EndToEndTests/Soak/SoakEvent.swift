@@ -1,21 +1,21 @@
-/// A line of the file that the processes of `LeaseUser` and the test append to.
+/// One line of the event file, to which the `LeaseUser` processes and the test append.
 struct SoakEvent {
     enum Kind: String {
-        // Of any process. The test writes `killed` and `suspended` before the signal.
+        // Events of any process. The test writes `killed` and `suspended` before it sends the signal.
         case ready, failed, killed, suspended
-        /// A suspended process has had the time to notice what it has lost.
+        /// A resumed process has had enough time to notice that it has lost its locks.
         case recovered
-        // Of holders, with a lock and a token.
+        // Events of lock holders, each with a lock and a fencing token.
         case begins, ends, returned, lost
-        // Of workers, with a job and the number of sessions that the client has opened.
+        // Events of queue workers, each with a job and the number of sessions that the client has opened.
         case does, settled, refused, unsettled
     }
 
     let process: String
     let kind: Kind
-    /// The lock or the job.
+    /// The name of the lock or the job.
     let subject: String
-    /// The token or the number of sessions.
+    /// The fencing token of a lock event, or the number of sessions of a job event.
     let number: UInt64
 
     init(_ line: some StringProtocol) throws {

@@ -1,11 +1,12 @@
 import Foundation
 
-/// The test's side of the file of events. All writers append, so the order of the lines is the order in time.
+/// The test's access to the event file that it shares with the `LeaseUser` processes. All writers append, so the lines
+/// are in chronological order.
 final class SoakEventFile {
     let path: String
     private let file: FileHandle
     private let reader: FileHandle
-    /// The beginning of a line whose end was not there yet.
+    /// The incomplete last line from the previous read.
     private var rest = Data()
 
     init(in directory: URL) throws {

@@ -1,8 +1,9 @@
 import Foundation
 
-/// Kills, suspends and cuts off nodes. No fault here destroys data, and each ends after a few seconds.
+/// Injects random faults: kills, suspends and partitions nodes. These faults destroy no data, and each ends after a few
+/// seconds.
 @MainActor final class SoakFaults {
-    /// A fault that only one of the tests has. It lasts about as long as its second argument says.
+    /// An additional fault that is specific to one soak test. It should last about as long as the given duration.
     typealias Special = @MainActor (SoakNode, Duration) async throws -> Void
 
     private enum Kind: CaseIterable {
@@ -23,13 +24,13 @@ import Foundation
 
     func run() async throws {
         while !stage.isTimeUp {
-            // Faults come by the clock: what they hit is left to chance.
+            // Inject faults at random times, so that they hit arbitrary operations.
             try await Task.sleep(for: .milliseconds(Int.random(in: 500...5_000, using: &random)))
             try await strike()
         }
     }
 
-    /// Draws a fault, and returns when it is over.
+    /// Injects one random fault, and returns when the fault has ended.
     func strike() async throws {
         let free = stage.nodes.shuffled(using: &random).filter { !$0.isHeld }
         switch Int.random(in: 0..<20, using: &random) {
@@ -42,7 +43,8 @@ import Foundation
         }
     }
 
-    /// Some faults end before anybody notices them, and others outlast an election.
+    /// Returns a random fault duration, so that some faults end before they are detected and others outlast an
+    /// election.
     private func drawDuration() -> Duration { .milliseconds(Int.random(in: 100...5_000, using: &random)) }
 
     private func drawFault(of node: SoakNode) -> SoakStage.Work {

@@ -1,11 +1,11 @@
 import FlotillaWire
 import Foundation
 
-/// What must be true once the faults and the commands have ended.
+/// The final checks of the fleet soak test, which run after the faults and the operators' commands have ended.
 extension SoakFleet {
     private var commands: SoakCommandLine { SoakCommandLine(stage: stage, user: "final check") }
 
-    /// Waits until the fleet has healed by itself, and checks the data of each cluster and of the archive.
+    /// Waits until the fleet has healed automatically, and checks the data of each cluster and of the archive.
     func checkHealed() async throws {
         journal.note("the faults and the commands have ended")
         for cluster in clusters {
@@ -40,7 +40,7 @@ extension SoakFleet {
         try await checkArchive()
     }
 
-    /// Stops the nodes, and has the doctor read their disks.
+    /// Stops the nodes, and checks their data directories with `flotilla doctor`.
     func checkDisks() async throws {
         for cluster in clusters { try await cluster.stop() }
         for node in nodes {
@@ -67,7 +67,7 @@ extension SoakFleet {
         guard verified.succeeded else { throw SoakFailure("\(verified)", about: "archive") }
     }
 
-    /// Waits until nothing is wrong any more. The journal says what was wrong meanwhile.
+    /// Waits until `findTrouble` returns `nil`, and records each new problem that it reports in the journal.
     private func heals(
         _ what: String, about subject: String, _ findTrouble: @MainActor () async throws -> String?
     ) async throws {

@@ -2,12 +2,14 @@ import FlotillaClient
 import FlotillaTestNode
 import FlotillaWire
 
-/// Invariant 6: two used fleets with a common node name don't connect by themselves.
+/// Tests invariant 6: nodes of two established fleets never connect to each other automatically, even if the fleets
+/// share a node name.
 extension SoakFleet {
     /// The only cluster of the other fleet.
     static let strangersCluster = "foreign"
 
-    /// Kills a node. For a while, the nodes that dial its address reach a node of another fleet with the same name.
+    /// Kills a node, and temporarily redirects its peers' connections to a node of another fleet that has the same
+    /// name.
     func replaceByStranger(_ node: SoakNode, for duration: Duration) async throws {
         guard arrivals.isIdle else { return }
         try await strangers.perform {
@@ -17,7 +19,7 @@ extension SoakFleet {
             var failure: (any Error)?
             do { try await receiveFleet(at: stranger, insteadOf: node, for: duration) } catch { failure = error }
             await stranger.client.shutdown()
-            // In a task of its own, since this one may be cancelled.
+            // Stop the other fleet's node in an unstructured task, because the current task may be cancelled.
             _ = try await Task { try await stranger.stop() }.value
             if let failure {
                 for line in stranger.log.suffix(20) { journal.note("the stranger's log: \(line)") }

@@ -2,40 +2,42 @@ import FlotillaClient
 import FlotillaWire
 import Foundation
 
-/// Six nodes in three zones with an archiver, and what the test knows of their clusters.
+/// The fixture of the fleet soak test: six nodes in three zones, an archiver, and the test's model of their clusters.
 @MainActor final class SoakFleet {
-    /// The clusters that the archiver follows. Nobody deletes them.
+    /// The clusters that the archiver backs up. The operators never delete them.
     static let archived = ["base-a", "base-b"]
 
-    /// Small files, so that snapshots are taken and sent. Only `node rebuild` replaces members. The disk of a busy
-    /// machine must not end a node.
+    /// The nodes' options. Small files make the nodes take and send snapshots often. Automatic rebuilding is off, so
+    /// that only `node rebuild` replaces members. Long disk stalls are allowed, because the test host may be busy.
     nonisolated static let flags = [
         "--command-max-bytes", "65536", "--wal-max-size-bytes", "1048576", "--snapshot-interval-bytes", "65536",
         "--log-tail-entries", "32", "--rebuild-after-seconds", "0", "--disk-hang-limit-seconds", "300",
     ]
 
     let stage: SoakStage
-    /// The clients of the applications.
+    /// The clients that the clusters' writers and readers use.
     let clients: [FlotillaClient]
     let archiver: ProgramProcess
-    /// The clusters that were started with success, and are not deleted.
+    /// The clusters that were started successfully and have not been deleted.
     private(set) var clusters: [SoakCluster] = []
-    /// The identities of the clusters that an operator has begun to delete.
+    /// The IDs of the clusters that an operator has begun to delete.
     var endedIdentities: Set<String> = []
-    /// The names of deleted clusters. A later start may take one.
+    /// The names of deleted clusters, which later starts may reuse.
     var freeNames: [String] = []
-    /// Names under which a failed command may have left something. The inspector deletes that.
+    /// The names for which a failed command may have left a cluster or members. `SoakInspector` deletes those
+    /// leftovers.
     var abandonedNames: Set<String> = []
-    /// The names of clusters whose start was reported as not done, with that report.
+    /// The names of clusters whose start was reported to have had no effect, each with the command's output.
     var refusedStarts: [String: String] = [:]
 
-    /// The commands that make a cluster.
+    /// Tracks the running commands that create a cluster.
     let starts = SoakActivity()
-    /// The commands that move members.
+    /// Tracks the running commands that move members.
     let moves = SoakActivity()
-    /// Nodes with an empty disk that have not met the fleet yet. Such a node joins whichever fleet it dials.
+    /// Tracks the nodes with an empty data directory that have not connected to the fleet yet. Such a node joins
+    /// whichever fleet it reaches first.
     let arrivals = SoakActivity()
-    /// Nodes of another fleet that run at the address of a node.
+    /// Tracks the nodes of another fleet that are running at the address of one of this fleet's nodes.
     let strangers = SoakActivity()
 
     private var namesGiven = 0
@@ -89,13 +91,13 @@ import Foundation
 
     // MARK: Clusters
 
-    /// A name that no cluster has had. No name is the beginning of another, so a search of the logs finds only one.
+    /// Returns a new cluster name. No name is a prefix of another, so a search of the logs finds only one cluster.
     func newName() -> String {
         namesGiven += 1
         return "c\(1_000 + namesGiven)"
     }
 
-    /// Takes in a cluster that was started, and starts its application.
+    /// Adds a newly started cluster to the test's model, and starts its writer and reader.
     @discardableResult
     func adopt(_ name: String, id: String) throws -> SoakCluster {
         let cluster = try SoakCluster(
@@ -109,11 +111,13 @@ import Foundation
 
     func cluster(named name: String) -> SoakCluster? { clusters.first { $0.name == name } }
 
-    /// The members of a cluster, with every change that was committed before this call. Checks invariants 2 and 4.
+    /// Returns the members of a cluster, including every change that was committed before this call. Also checks that
+    /// the cluster has not shrunk (invariant 2), and has no member on a node that was declared empty (invariant 4).
     ///
-    /// A deposed leader may answer `member list`. So this waits for a write, and takes no list from an earlier term.
+    /// A deposed leader may respond to `member list`, so this waits for a new write and ignores lists from an earlier
+    /// term.
     ///
-    /// - Returns: `nil` if an operator deletes the cluster.
+    /// - Returns: `nil` if an operator is deleting the cluster.
     func members(of cluster: SoakCluster) async throws -> SoakViews.Members? {
         let (name, leastSize, begun) = (cluster.name, cluster.leastSize, cluster.begun)
         let empty = nodes.filter(\.isDeclaredEmpty)
@@ -138,7 +142,7 @@ import Foundation
         return list
     }
 
-    /// Whether each member of each cluster on a node has its server there.
+    /// Returns whether every member that a cluster's configuration places on `node` is a voter and exists on that node.
     func hasAllServers(_ node: SoakNode) async throws -> Bool {
         for cluster in clusters {
             guard let member = try await members(of: cluster)?.member(on: node.name) else { continue }
@@ -148,14 +152,14 @@ import Foundation
         return true
     }
 
-    /// Erases the disk of a stopped node, starts the node, and waits until it has met the fleet.
+    /// Erases the data directory of a stopped node, starts the node, and waits until it has connected to the fleet.
     func startAsNew(_ node: SoakNode) async throws {
         try await journal.wait(until: "the other fleet is gone", about: node.name) { strangers.isIdle }
         try await arrivals.perform {
             journal.note("fault: \(node.name) starts with an empty disk")
             try node.eraseDisk()
             try await node.start()
-            // One of the two may be new too.
+            // Wait for two peers, because one of them may also be a new node that has not joined the fleet yet.
             try await journal.wait(until: "the new \(node.name) meets two nodes", about: node.name) {
                 try await node.overview().peers.count(where: \.isUp) >= 2
             }

@@ -1,27 +1,30 @@
 import Flotilla
 import Foundation
 
-/// Three processes of `TenantHost`, which embed their nodes and create the same clusters.
+/// The fixture of the embedded soak test: three `TenantHost` processes, which embed their nodes and create the same
+/// clusters.
 ///
-/// Each addition adds one. So a sum that is acknowledged twice shows a lost write, or two clusters with one name.
+/// Each addition increments a counter by one, so a sum that is acknowledged twice reveals a lost write or two clusters
+/// with the same name.
 @MainActor final class SoakHosts {
     private let stage: SoakStage
     private let client: FlotillaClient
     /// The sums that were acknowledged, by tenant.
     private var sums: [String: Set<Int>] = [:]
-    /// How many additions each host has had acknowledged.
+    /// The number of acknowledged additions of each host.
     private var additions: [String: Int] = [:]
 
     private var journal: SoakJournal { stage.journal }
 
-    /// The program is no part of a release, so `FLOTILLA_BIN` may lack it. Then the one of this build runs.
+    /// The path of the `TenantHost` executable. It is not part of a release, so if `FLOTILLA_BIN` lacks it, the
+    /// executable from this build is used.
     private static var program: String {
         let given = Binaries.path("TenantHost").path()
         if FileManager.default.fileExists(atPath: given) { return given }
         return Binaries.built.appending(path: "TenantHost").path()
     }
 
-    /// Starts the hosts, and waits until each of them works.
+    /// Starts the hosts, and waits until each host has completed an addition.
     init(on stage: SoakStage) async throws {
         self.stage = stage
         let all = try await stage.allocatePorts(3)
@@ -37,14 +40,16 @@ import Foundation
         try await waitForAdditions()
     }
 
-    /// Reads what the hosts have printed. Then reads a tenant's sum, which must have all of that.
+    /// Collects the additions that the hosts have printed, and checks that a consistent read of a recent tenant
+    /// includes all of them.
     func check() async throws {
         try readLines()
         guard let tenant = sums.keys.sorted().suffix(4).randomElement() else { return }
         journal.count("consistent read", succeeded: try await checkSum(of: tenant))
     }
 
-    /// Gives a host an empty disk, if every cluster can do without the old one. Then waits until the hosts have healed.
+    /// Restarts a host with an empty data directory, unless a cluster still depends on the host's data. Then waits
+    /// until all clusters have their members again.
     func replaceDisk(of node: SoakNode) async throws {
         try await silence(node)
         try await node.stop()
@@ -74,7 +79,7 @@ import Foundation
         }
     }
 
-    /// Kills or suspends a host, in turns, and waits until the other two have created a new tenant without it.
+    /// Alternately kills or suspends a host, and waits until the other two hosts have created a new tenant without it.
     private func silence(_ node: SoakNode) async throws {
         let known = Set(try await node.overview().servers.map { "\($0.cluster)" })
         let isSuspended = journal.successes(of: "create with a silent host").isMultiple(of: 2)
@@ -107,7 +112,9 @@ import Foundation
         }
     }
 
-    /// - Returns: whether the cluster has answered.
+    /// Checks that a consistent read of the tenant's counter includes all acknowledged additions.
+    ///
+    /// - Returns: whether the read succeeded.
     private func checkSum(of tenant: String) async throws -> Bool {
         let least = sums[tenant]?.max() ?? 0
         guard let sum = try? await client.counter(tenant).value() else { return false }

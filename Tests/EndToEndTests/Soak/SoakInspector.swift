@@ -1,12 +1,13 @@
 import FlotillaWire
 
-/// Looks at the fleet all the time, whatever the operators do. It also deletes what their failed commands have left.
+/// Continuously checks the fleet's invariants while the operators work. Also deletes the clusters and members that
+/// their failed commands have left.
 @MainActor final class SoakInspector {
     private let fleet: SoakFleet
     private let commands: SoakCommandLine
-    /// The identities that were seen with a leader, by the name of the cluster.
+    /// The IDs of the clusters that were seen with a leader, by cluster name.
     private var led: [String: Set<String>] = [:]
-    /// The working servers that each disk had at the last look.
+    /// The working members in each data directory at the previous check, by node ID.
     private var working: [NodeID: [NodeOverview.Server]] = [:]
     private var turn = 0
 
@@ -22,7 +23,8 @@ import FlotillaWire
         ]
     }
 
-    /// Invariants 1 and 6, as `cluster list` shows them.
+    /// Uses `cluster list` to check that cluster names are unique (invariant 1), and that no cluster of another fleet
+    /// appears (invariant 6).
     private func checkNames() async throws {
         guard fleet.archiver.isRunning else { throw SoakFailure("the archiver has ended by itself", about: "error") }
         let listed = try await commands.look("cluster", "list")
@@ -31,7 +33,7 @@ import FlotillaWire
             guard row.name != SoakFleet.strangersCluster else {
                 throw SoakFailure("invariant 6: the fleet lists the cluster of another fleet", about: row.name)
             }
-            // A member that has missed the end of its cluster may still name a leader.
+            // Skip deleted clusters, because a member that has missed the deletion may still report a leader.
             guard row.leader != nil, !fleet.endedIdentities.contains(row.id) else { continue }
             if let refusal = fleet.refusedStarts[row.name] {
                 throw SoakFailure("\(row.name) has a leader, but \(refusal)", about: row.name)
@@ -45,13 +47,15 @@ import FlotillaWire
         }
     }
 
-    /// Invariants 2 and 4, for one cluster after the other.
+    /// Checks the next cluster in turn: it must not have shrunk (invariant 2), or have a member on a node that was
+    /// declared empty (invariant 4).
     private func checkMembers() async throws {
         turn += 1
         _ = try await fleet.members(of: fleet.clusters[turn % fleet.clusters.count])
     }
 
-    /// Invariants 3 and 4, as the overviews show them.
+    /// Uses the nodes' overviews to check that no voter disappears before its removal (invariant 3), and that a node
+    /// that was declared empty has no members (invariant 4).
     private func checkServers() async throws {
         for node in fleet.nodes {
             let wasDeclaredEmpty = node.isDeclaredEmpty
@@ -69,7 +73,8 @@ import FlotillaWire
         }
     }
 
-    /// No fault damages a file. So a server may only stop working once its removal is committed.
+    /// Throws if a member that has stopped working is still a voter. No fault corrupts files, so a member may stop
+    /// working only after its removal is committed.
     private func checkRemoved(_ server: NodeOverview.Server) async throws {
         guard let cluster = fleet.cluster(named: "\(server.cluster)"), let list = try await fleet.members(of: cluster),
             list.members.contains(where: { $0.uid == "\(server.uid)" && $0.role == "voter" })
@@ -77,7 +82,8 @@ import FlotillaWire
         throw SoakFailure("invariant 3: \(server.id) has left, but is still a voter: \(list)", about: cluster.name)
     }
 
-    /// Deletes the clusters and servers that failed commands have left. They would keep a node from being retired.
+    /// Deletes the clusters and members that failed commands have left, because they would block the decommissioning of
+    /// a node.
     private func deleteAbandoned() async throws {
         let names = fleet.abandonedNames
         guard !names.isEmpty else { return }

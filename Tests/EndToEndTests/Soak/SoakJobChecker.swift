@@ -1,15 +1,16 @@
-/// Checks the events of queue workers: no job is done twice without a failure.
+/// Checks the events of queue workers: no job may be processed twice unless a failure explains it.
 ///
-/// A job is settled once. So each other run of it must end with a failure of its worker: the process is killed,
-/// `settle` throws, or the queue refuses `settle` because the worker's session has ended.
+/// A job is settled only once, so every other attempt to process the job must end with a failure of its worker: the
+/// process is killed, `settle` throws, or the queue rejects `settle` because the worker's session has expired.
 struct SoakJobChecker {
-    /// The jobs that some worker has done.
+    /// The jobs that at least one worker has processed.
     private(set) var done: Set<String> = []
     /// The worker that has settled each job.
     private var settlers: [String: String] = [:]
-    /// The session in which each worker has begun its latest job.
+    /// The number of the session in which each worker began its latest job.
     private var sessions: [String: UInt64] = [:]
-    /// The same for the latest job that it has settled. That session was alive.
+    /// The number of the session in which each worker began its latest settled job. That session is known to have been
+    /// alive.
     private var liveSessions: [String: UInt64] = [:]
 
     mutating func check(_ event: SoakEvent) throws {

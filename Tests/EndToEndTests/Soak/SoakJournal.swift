@@ -1,10 +1,10 @@
 import FlotillaWire
 import Foundation
 
-/// The product has broken a rule, or has not reached a state in time.
+/// The error for a violated invariant, or for an expected state that was not reached in time.
 struct SoakFailure: Error, CustomStringConvertible {
     let description: String
-    /// The name of a cluster or a node. The report shows the lines of the logs that have it.
+    /// The name of the affected cluster or node. The failure report includes the log lines that contain this text.
     let subject: String
 
     init(_ description: String, about subject: String) {
@@ -13,16 +13,16 @@ struct SoakFailure: Error, CustomStringConvertible {
     }
 }
 
-/// What a soak test has done, and how often each kind of action has succeeded.
+/// The log of a soak test's actions, with success counts for each kind of action and helpers for waiting.
 @MainActor final class SoakJournal {
-    /// How long the fleet may take for anything. Faults go on meanwhile, and the machine may be busy.
+    /// The timeout of every wait. It is long, because faults continue during the wait and the test host may be busy.
     nonisolated static let patience = Duration.seconds(180)
 
     private(set) var lines: [String] = []
     private var counts: [String: (tried: Int, succeeded: Int)] = [:]
     private var failure: SoakFailure?
 
-    /// Adds a line. Its time has the format of the nodes' logs.
+    /// Appends a line to the journal, with a timestamp in the format of the nodes' log output.
     func note(_ text: String) {
         lines.append("\(Date().formatted(Date.ISO8601FormatStyle(includingFractionalSeconds: true))) \(text)")
     }
@@ -34,12 +34,12 @@ struct SoakFailure: Error, CustomStringConvertible {
 
     func successes(of kind: String) -> Int { counts[kind]?.succeeded ?? 0 }
 
-    /// A line for each kind of action.
+    /// One line for each kind of action, with its numbers of attempts and successes.
     var summary: [String] {
         counts.sorted { $0.key < $1.key }.map { "\($0.key): \($0.value.succeeded) of \($0.value.tried) succeeded" }
     }
 
-    /// Keeps the failure of a task that can't throw. The next wait throws it.
+    /// Records the failure of a task that can't throw. The next wait or `check()` throws the failure.
     func report(_ failure: SoakFailure) {
         note("FAILURE: \(failure)")
         if self.failure == nil { self.failure = failure }
@@ -52,9 +52,9 @@ struct SoakFailure: Error, CustomStringConvertible {
 
     // MARK: Waiting
 
-    /// Looks again and again until there is a value, and fails at the deadline.
+    /// Calls `look` repeatedly until it returns a value, and throws at the deadline.
     ///
-    /// - Parameter look: an error of the SDK counts as "not yet".
+    /// - Parameter look: returns `nil` to be called again. A `FlotillaError` is retried too.
     func value<Value>(
         _ what: String, about subject: String, every pause: Duration = .milliseconds(100),
         _ look: @MainActor () async throws -> Value?
@@ -79,9 +79,9 @@ struct SoakFailure: Error, CustomStringConvertible {
         _ = try await value(what, about: subject, every: pause) { try await holds() ? true : nil }
     }
 
-    /// Waits for a condition that the product doesn't promise.
+    /// Waits for a condition that Flotilla does not guarantee, so a timeout is not a failure.
     ///
-    /// - Returns: whether it has come true in time.
+    /// - Returns: whether the condition became true within `limit`.
     func hope(for limit: Duration, _ holds: @MainActor () async throws -> Bool) async throws -> Bool {
         let deadline = ContinuousClock.now + limit
         while ContinuousClock.now < deadline {

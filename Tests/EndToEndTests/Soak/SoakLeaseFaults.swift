@@ -1,15 +1,16 @@
 import Flotilla
 import Foundation
 
-/// Faults that aim at leases. Each hits the holder of a lock and a worker, or the node that leads their clusters.
+/// Injects faults that test session leases. Each fault affects a lock holder and a queue worker (the victims), or the
+/// node that hosts the leaders of their clusters.
 @MainActor final class SoakLeaseFaults {
     enum Kind: CaseIterable {
-        /// The leader's messages don't reach its peers, and the victims reach only the leader.
+        /// The leader's outgoing messages to its peers are dropped, and the victims can reach only that leader.
         case deposedLeader
-        /// The leader stands still until another is elected, and the victims reach only the first.
+        /// The leader is suspended until another leader is elected, and the victims can reach only the old leader.
         case suspendedLeader
         case killedLeader
-        /// One of the faults of the other soak tests.
+        /// A random node fault from `SoakFaults`.
         case anyNodes
         case cutOffHolder
         case suspendedHolder
@@ -17,8 +18,8 @@ import Foundation
         case stoppedHolder
     }
 
-    /// A lock must have its next holder within this time. It is much more than the chosen lease and an election, and
-    /// less than the lease of the nodes.
+    /// The time within which a lock must be granted to its next holder. It is much longer than the requested lease plus
+    /// an election, but shorter than the nodes' default lease.
     private static let takeoverLimit = Duration.seconds(40)
 
     private let applications: SoakApplications
@@ -32,12 +33,13 @@ import Foundation
         self.applications = applications
         random = applications.stage.makeRandom()
         nodeFaults = SoakFaults(on: applications.stage) { [client = applications.client] node, _ in
-            // A transfer may fail, and then nothing has changed.
+            // Ignore errors, because a failed leadership transfer changes nothing.
             try? await client.locks("locks").transferLeadership(to: NodeName(node.name))
         }
     }
 
-    /// Strikes in rounds that have each kind once. Even the shortest run has a whole round.
+    /// Injects faults in rounds that contain each kind once, in random order. Even the shortest run completes one
+    /// round.
     func run() async throws {
         for kind in Kind.allCases.shuffled(using: &random) { try await strike(kind) }
         while !stage.isTimeUp {
@@ -47,7 +49,7 @@ import Foundation
 
     private func strike(_ kind: Kind) async throws {
         try await applications.waitForProgress()
-        // Only `withLock` shows `LockLost`.
+        // For a suspended holder, use the lock that is held with `withLock`, because only `withLock` throws `LockLost`.
         let lock = SoakApplications.keptLocks[kind == .suspendedHolder ? 0 : Int.random(in: 0...1, using: &random)]
         let leader = try await commonLeader()
         let grant = try await journal.value("somebody holds lock \(lock)", about: lock) {
@@ -88,20 +90,23 @@ import Foundation
         }
     }
 
-    /// - Returns: whether the holder has lost its lock. It may keep it if the same node is elected again.
+    /// Suspends the leader until another leader is elected, while the victims can reach only the old leader.
+    ///
+    /// - Returns: whether the holder has lost its lock. The holder may keep the lock if the same node is elected again.
     private func suspend(
         _ leader: SoakNode, with victims: Victims, holding grant: SoakLockChecker.Grant
     ) async throws -> Bool {
         try await confine(victims, to: [leader]) {
             leader.signal(SIGSTOP)
             _ = try await self.leader(of: "locks", except: leader)
-            // It finds keep-alives that have waited, and doesn't know yet that it is deposed.
+            // The resumed leader finds queued keep-alives before it learns that it has been deposed.
             leader.signal(SIGCONT)
             return try await isTakenOver(grant)
         }
     }
 
-    /// The node that leads the locks. It is asked to lead the queue too, so that one fault hits both.
+    /// Returns the node that hosts the lock cluster's leader. Also tries to move the queue's leadership there, so that
+    /// one fault affects both clusters.
     private func commonLeader() async throws -> SoakNode {
         let node = try await leader(of: "locks")
         if try await leader(of: "jobs") !== node {
@@ -123,7 +128,7 @@ import Foundation
 
     // MARK: Applications
 
-    /// Lets applications reach only some nodes for a while.
+    /// Runs `work` while the victims can reach only the given nodes.
     private func confine<Value>(
         _ victims: Victims, to nodes: [SoakNode], during work: @MainActor () async throws -> Value
     ) async throws -> Value {
@@ -156,7 +161,7 @@ import Foundation
 
     /// Waits for a later grant of the same lock.
     ///
-    /// - Returns: whether it has come in time.
+    /// - Returns: whether the lock was granted again within `takeoverLimit`.
     private func isTakenOver(_ grant: SoakLockChecker.Grant) async throws -> Bool {
         try await journal.hope(for: Self.takeoverLimit) {
             try applications.check()

@@ -1,8 +1,9 @@
 import NIOCore
 
-/// One direction of a connection through a relay. It belongs to the event loop of that connection.
+/// Forwards one direction of a relayed connection, optionally with limited bandwidth and a delay. Must be used only on
+/// the connection's event loop.
 final class SoakLine {
-    /// How a link between two nodes differs from loopback.
+    /// The simulated bandwidth and one-way delay of a link between two nodes.
     struct Shape {
         var bytesPerSecond: Int
         var delay: TimeAmount
@@ -11,12 +12,15 @@ final class SoakLine {
     private let shape: Shape?
     private var busyUntil = NIODeadline.distantPast
 
-    /// - Parameter shape: `nil` to pass everything on at once.
+    /// Creates a line with the given bandwidth and delay.
+    ///
+    /// - Parameter shape: `nil` to forward all data immediately.
     init(_ shape: Shape?) { self.shape = shape }
 
     func send(_ bytes: ByteBuffer, from source: any Channel, to target: any Channel) {
         guard let shape else { return target.writeAndFlush(bytes, promise: nil) }
-        // The options fail only on a closed channel. A large buffer would hide the speed from the sender.
+        // Shrink the receive buffer on first use, because a large buffer would hide the bandwidth limit from the
+        // sender. Setting an option fails only on a closed channel, so the result is ignored.
         if busyUntil == .distantPast { _ = source.setOption(.socketOption(.so_rcvbuf), value: 128 << 10) }
         busyUntil =
             max(busyUntil, .now()) + .nanoseconds(Int64(bytes.readableBytes * 1_000_000_000 / shape.bytesPerSecond))

@@ -1,6 +1,7 @@
-/// Checks the events of lock holders: no two work at once, and tokens rise.
+/// Checks the events of lock holders: no two holders of a lock work at the same time, and fencing tokens increase.
 ///
-/// A suspended holder can't stop in time. It may work beside the next one, but it must be told that it has lost the lock.
+/// A suspended holder can't stop in time, so its work may overlap with the next holder's. It must then be notified that
+/// it has lost the lock.
 struct SoakLockChecker {
     struct Grant: Hashable, CustomStringConvertible {
         let lock: String
@@ -10,20 +11,21 @@ struct SoakLockChecker {
         var description: String { "\(process) with token \(token)" }
     }
 
-    /// The grants whose work runs, and whether their process was suspended meanwhile.
+    /// The grants whose holders are currently working, each with whether the holder has been suspended during the work.
     private var working: [Grant: Bool] = [:]
-    /// The grants that have overlapped with a later one, and whose loss is not reported yet.
+    /// The grants that have overlapped with a later grant, and whose holders have not reported the loss yet.
     private(set) var overtaken: Set<Grant> = []
     /// The grant with the highest token, by lock.
     private(set) var latest: [String: Grant] = [:]
     private var suspended: Set<String> = []
     private var killed: Set<String> = []
 
-    /// The latest grant of a lock, if its work runs.
+    /// Returns the latest grant of a lock, if its holder is still working.
     func holder(of lock: String) -> Grant? { latest[lock].flatMap { working[$0] == nil ? nil : $0 } }
 
     mutating func check(_ event: SoakEvent) throws {
-        // Some lines come between the test's note and the signal.
+        // Ignore further events of a killed process, which it may write between the test's `killed` event and the
+        // signal.
         guard !killed.contains(event.process) else { return }
         let grant = Grant(lock: event.subject, token: event.number, process: event.process)
         switch event.kind {
@@ -48,7 +50,8 @@ struct SoakLockChecker {
         let isSuspended = suspended.contains(grant.process)
         defer { working[grant] = isSuspended }
         if let last = latest[grant.lock], grant.token <= last.token {
-            // A process may be suspended between its grant and its work.
+            // An older token may start late only if its process was suspended between the grant and the start of its
+            // work.
             guard isSuspended, grant.token < last.token else { throw failure("\(grant) begins after \(last)", grant) }
             overtaken.insert(grant)
             return

@@ -3,20 +3,22 @@ import NIOCore
 import NIOPosix
 import Synchronization
 
-/// Relays on loopback, one in front of each node. A node advertises the port of its relay.
+/// Simulates network faults with one loopback TCP relay in front of each node. Each node advertises its relay's port.
 ///
-/// A relay reads the hello of each connection, which names the dialler. So a cut holds whoever has dialled.
+/// A relay reads the hello frame of each connection, which identifies the connecting node or client. A partition
+/// therefore applies regardless of which side opened the connection.
 final class SoakNetwork: Sendable {
-    /// Whom a node can't reach.
+    /// The kinds of network partition that can be applied to a node.
     enum Cut {
-        /// The other nodes. Its clients stay, and must not get old data.
+        /// The node is partitioned from the other nodes. Clients can still reach it, and must not get stale data.
         case fromNodes
         case fromAll
-        /// The other nodes, but it still hears them. So its leaders learn late that they are deposed.
+        /// The node's messages to other nodes are dropped, but it still receives their messages. Its leaders therefore
+        /// learn late that they are deposed.
         case outgoing
     }
 
-    /// Which way bytes go on a connection.
+    /// The direction of data on a connection, relative to the side that opened the connection.
     enum Direction {
         case fromDialler
         case toDialler
@@ -24,13 +26,14 @@ final class SoakNetwork: Sendable {
 
     private struct Connection {
         let dialler: any Channel
-        /// The relay that was dialled.
+        /// The port of the relay that accepted the connection.
         let relay: UInt16
-        /// The relay of the node that has dialled; `nil` for a client.
+        /// The relay port of the node that opened the connection; `nil` for a client.
         let origin: UInt16?
-        /// The number in a client's hello; `nil` for a node.
+        /// The client's number from its hello frame; `nil` for a node.
         let client: UInt64?
-        /// Where bytes were dropped. The connection carries no more that way, and is closed when the cut ends.
+        /// The directions in which bytes have been dropped. The connection forwards no more data in those directions,
+        /// and is closed when the partition ends.
         var broken: Set<Direction> = []
     }
 
@@ -39,9 +42,9 @@ final class SoakNetwork: Sendable {
         var cuts: [UInt16: Cut] = [:]
         var diversions: [UInt16: (port: UInt16, dials: Int)] = [:]
         var connections: [ObjectIdentifier: Connection] = [:]
-        /// The clients that have dialled a relay.
+        /// The numbers of the clients that have connected to any relay.
         var clients: Set<UInt64> = []
-        /// The only relays that some clients reach.
+        /// For each restricted client, the only relays that the client can reach.
         var confinements: [UInt64: Set<UInt16>] = [:]
         var shape: SoakLine.Shape?
         var bytesBetweenNodes = 0
@@ -74,13 +77,14 @@ final class SoakNetwork: Sendable {
         return UInt16(port)
     }
 
-    /// Makes the later connections between nodes slow.
+    /// Applies a bandwidth limit and a delay to all node-to-node connections that are opened from now on.
     func shapeLinks(_ shape: SoakLine.Shape) { state.withLock { $0.shape = shape } }
 
     /// How many bytes the nodes have received from each other.
     var bytesBetweenNodes: Int { state.withLock { $0.bytesBetweenNodes } }
 
-    /// Drops the bytes of a node, as a broken cable does. Nobody sees a connection close.
+    /// Partitions the node behind `relay` by silently dropping its data, as a broken cable would. No connection is
+    /// closed.
     func cut(_ relay: UInt16, _ cut: Cut) { state.withLock { $0.cuts[relay] = cut } }
 
     func reconnect(_ relay: UInt16) {
@@ -88,10 +92,10 @@ final class SoakNetwork: Sendable {
         closeBrokenConnections()
     }
 
-    /// The numbers of all clients that have dialled a relay.
+    /// The numbers of all clients that have connected to a relay.
     var clients: Set<UInt64> { state.withLock { $0.clients } }
 
-    /// Drops all bytes between a client and the other relays.
+    /// Drops all data between a client and every relay that is not in `relays`.
     func confine(_ client: UInt64, to relays: Set<UInt16>) { state.withLock { $0.confinements[client] = relays } }
 
     /// Lets all clients reach all relays again.
@@ -100,7 +104,7 @@ final class SoakNetwork: Sendable {
         closeBrokenConnections()
     }
 
-    /// Closes the connections that have lost bytes and are not cut any more.
+    /// Closes the connections that have dropped data and are no longer partitioned.
     private func closeBrokenConnections() {
         let broken = state.withLock { state in
             state.connections.values.filter { connection in connection.broken.contains { !state.isCut(connection, $0) }
@@ -109,7 +113,8 @@ final class SoakNetwork: Sendable {
         for connection in broken { connection.dialler.close(promise: nil) }
     }
 
-    /// Sends the nodes that dial a relay to another port, and turns clients away. `nil` ends that.
+    /// Redirects new connections from nodes at `relay` to `port`, and rejects clients there. Pass `nil` to end the
+    /// redirection.
     func divert(_ relay: UInt16, to port: UInt16?) {
         state.withLock { $0.diversions[relay] = port.map { ($0, 0) } }
     }
@@ -126,9 +131,9 @@ final class SoakNetwork: Sendable {
 
     // MARK: For the relays
 
-    /// Registers a connection.
+    /// Registers a new connection to a relay.
     ///
-    /// - Returns: the port that it leads to; `nil` if it is turned away.
+    /// - Returns: the port to which the connection must be forwarded; `nil` if the connection is rejected.
     func admit(_ dialler: any Channel, with hello: Hello, to target: UInt16) -> UInt16? {
         guard let relay = dialler.localAddress?.port.map(UInt16.init) else { return nil }
         let origin: UInt16? = if case .peer(let node, _, _) = hello.role { node.address.port } else { nil }
@@ -144,12 +149,14 @@ final class SoakNetwork: Sendable {
         }
     }
 
-    /// One direction of a registered connection.
+    /// Creates the forwarder for one direction of a registered connection. Only connections between nodes are slowed
+    /// down.
     func makeLine(for dialler: any Channel) -> SoakLine {
         SoakLine(state.withLock { $0.connections[ObjectIdentifier(dialler)]?.origin == nil ? nil : $0.shape })
     }
 
-    /// Whether the next bytes of a connection arrive.
+    /// Returns whether the next bytes in the given direction should be forwarded. If a partition drops them, that
+    /// direction stays broken.
     func carries(_ dialler: any Channel, _ direction: Direction, bytes: Int = 0) -> Bool {
         state.withLock { state in
             let key = ObjectIdentifier(dialler)

@@ -2,13 +2,13 @@ import FlotillaClient
 import FlotillaWire
 import Foundation
 
-/// A node of a soak test, over all its processes and disks.
+/// One node of a soak test, across all of its restarts and replaced data directories.
 @MainActor final class SoakNode {
     /// The two ports of a node.
     struct Ports {
-        /// Where its process listens.
+        /// The port on which the node's process listens.
         let own: UInt16
-        /// Where its relay listens. Nodes and clients dial this one.
+        /// The port of the node's relay, to which other nodes and clients connect.
         let relay: UInt16
 
         var listen: NodeAddress { NodeAddress(host: "127.0.0.1", port: own) }
@@ -18,17 +18,21 @@ import Foundation
     let name: String
     let ports: Ports
     let dataDirectory: URL
-    /// A client that reaches the node past its relay.
+    /// A client that connects to the node directly, bypassing the relay and its faults.
     let client: FlotillaClient
-    /// Whether a fault or an operator controls the process. Nobody else may signal it meanwhile.
+    /// Whether a fault or an operator has exclusive control of the process. No other task may signal the process during
+    /// that time.
     private(set) var isHeld = false
-    /// Whether an operator works on the node. The other operator leaves it alone, but faults don't.
+    /// Whether an operator is working on the node. The other operator then skips the node, but faults can still affect
+    /// it.
     var isReserved = false
-    /// Whether `node decommission` has said that the node has no members. It ends with `node forget`.
+    /// Whether `node decommission` has reported that the node has no members. The flag is cleared when the node is
+    /// stopped to be forgotten.
     var isDeclaredEmpty = false
-    /// Whether the node is stopped for good. Operators don't name it until it is back as a new node.
+    /// Whether the node has been stopped after its decommissioning. Operators don't use the node until it returns as a
+    /// new node.
     var isRetired = false
-    /// Whether the test has started the process, and has not ended it.
+    /// Whether the test has started the process and has not stopped it since.
     private(set) var isStarted = false
 
     private let program: String
@@ -38,7 +42,9 @@ import Foundation
     private var processes: [ProgramProcess] = []
     private var taken = (process: 0, lines: 0)
 
-    /// - Parameter arguments: makes the program's arguments from the path of the data directory.
+    /// Creates a node without starting its process.
+    ///
+    /// - Parameter arguments: builds the program's arguments from the path of the data directory.
     init(
         _ name: String, ports: Ports, program: String, in directory: URL, journal: SoakJournal,
         arguments: (String) -> [String]
@@ -60,7 +66,7 @@ import Foundation
 
     // MARK: The process
 
-    /// Waits until nobody else controls the process, and then controls it for a while.
+    /// Waits until no other task controls the process, and runs `work` with exclusive control.
     func hold<Value>(_ work: @MainActor () async throws -> Value) async throws -> Value {
         if isHeld { try await journal.wait(until: "the fault of \(name) ends", about: name) { !isHeld } }
         isHeld = true
@@ -74,7 +80,7 @@ import Foundation
         isStarted = true
     }
 
-    /// Starts the process, and waits until it answers.
+    /// Starts the process, and waits until the node responds.
     func start() async throws {
         try launch()
         _ = try await overview()
@@ -84,7 +90,7 @@ import Foundation
         if let process = processes.last, process.isRunning { process.signal(signal) }
     }
 
-    /// Ends the process with a signal, and returns its status.
+    /// Sends the process a signal, waits for it to exit, and returns its exit status.
     @discardableResult
     func stop(with signal: Int32 = SIGKILL) async throws -> Int32? {
         isStarted = false
@@ -92,7 +98,7 @@ import Foundation
         return try await processes.last?.ended()
     }
 
-    /// Throws if the process has ended by itself.
+    /// Throws if the process has exited although the test has not stopped it.
     func checkProcess() throws {
         guard isStarted, processes.last?.isRunning == false else { return }
         throw SoakFailure("the process of \(name) has ended by itself", about: name)
@@ -100,15 +106,15 @@ import Foundation
 
     func eraseDisk() throws { try FileManager.default.removeItem(at: dataDirectory) }
 
-    // MARK: What it says
+    // MARK: Status and output
 
-    /// The overview; `nil` if the node doesn't answer now.
+    /// Returns the node's overview, or `nil` if the node does not respond within two seconds.
     func overviewIfUp() async -> NodeOverview? {
         guard isStarted else { return nil }
         return try? await client.overview(at: ports.listen, timeout: .seconds(2))
     }
 
-    /// The overview, as soon as the node answers.
+    /// Waits until the node responds, and returns its overview.
     func overview() async throws -> NodeOverview {
         try await journal.value("\(name) answers", about: name) {
             try checkProcess()
@@ -116,7 +122,7 @@ import Foundation
         }
     }
 
-    /// What all its processes have printed.
+    /// The output lines of all processes that this node has run.
     var log: [Substring] { processes.flatMap { $0.printed.split(separator: "\n") } }
 
     /// Returns the complete lines that the node's processes have printed since the last call.

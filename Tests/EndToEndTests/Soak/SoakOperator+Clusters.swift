@@ -1,11 +1,12 @@
 import Flotilla
 
-/// The steps that make and delete clusters.
+/// The operator's steps that create, restore and delete clusters.
 extension SoakOperator {
     /// Starts a cluster, on named nodes or on nodes that the command chooses. Sometimes two commands race for the name.
     func startCluster() async throws {
         let isNamed = happens(onceIn: 3)
-        // A start on named nodes only reports silent nodes. So it gets a new name, and no rival.
+        // With `--members`, an unreachable node causes only a warning, so a duplicate name could go undetected. Such a
+        // start therefore uses a new name and has no competing command.
         let name = (isNamed || happens(onceIn: 2) ? nil : fleet.freeNames.popLast()) ?? fleet.newName()
         let place = isNamed ? ["--members", drawNodes().prefix(3).joined(separator: ",")] : ["--size", "3"]
         let rivals = !isNamed && happens(onceIn: 2) ? 2 : 1
@@ -18,7 +19,7 @@ extension SoakOperator {
         try adopt(name, identities)
     }
 
-    /// Has all applications call `create` for one new name at the same time.
+    /// Makes all clients call `create` concurrently with the same new name.
     func createCluster() async throws {
         let name = fleet.newName()
         let identities = try await together(fleet.clients) { try await self.create(name, with: $0) }.compactMap(\.self)
@@ -26,9 +27,11 @@ extension SoakOperator {
         try adopt(name, identities)
     }
 
-    /// Asks for a name that a cluster has. The command must fail, and `create` must find that cluster.
+    /// Tries to start a cluster with the name of an existing cluster. The command must fail, and `create` must return
+    /// the existing cluster.
     func startAgain(_ cluster: SoakCluster) async throws {
-        // Before its first write, a repeated start may name the leader.
+        // Wait for a write first, because repeating the start of a cluster that has had no write may succeed and return
+        // its leader.
         _ = try await fleet.members(of: cluster)
         let outcome = try await commands.flotilla("cluster", "start", cluster.name)
         guard !outcome.succeeded else {
@@ -46,7 +49,8 @@ extension SoakOperator {
         guard let source = sources.randomElement(using: &random) else { return }
         let name = fleet.newName()
         let members = drawNodes().prefix(3).joined(separator: ",")
-        // A restore waits ten minutes for a node that has lost its disk meanwhile.
+        // Kill the restore after 30 seconds, because it would wait ten minutes for a node that loses its data directory
+        // in the meantime.
         let outcome = try await commands.noted(
             "flotilla-archiver",
             ["restore", "--from", source.name, "--to-index", "latest", "--cluster", name, "--members", members],
@@ -62,7 +66,8 @@ extension SoakOperator {
         try await cluster.checkKeys(restoredFrom: source, through: try outcome.json(SoakViews.Restored.self).index)
     }
 
-    /// Repeats `cluster delete` until it says 0, or says that there is no such cluster after an unknown outcome.
+    /// Repeats `cluster delete` until it succeeds, or until it reports an unknown cluster after an attempt with an
+    /// unknown outcome.
     func delete(_ cluster: SoakCluster) async throws {
         let name = cluster.name
         try await cluster.checkKeys()
@@ -83,7 +88,9 @@ extension SoakOperator {
         if isDeleted { fleet.freeNames.append(name) } else { fleet.abandonedNames.insert(name) }
     }
 
-    /// - Returns: the identity of the cluster; `nil` if `create` has failed.
+    /// Calls the SDK's `create` for a key-value cluster.
+    ///
+    /// - Returns: the cluster ID; `nil` if `create` has failed.
     private func create(_ name: String, with client: FlotillaClient) async throws -> String? {
         let cluster: ClusterClient<KeyValue>
         journal.note("\(commands.user): calls create(\(name))")
@@ -102,7 +109,8 @@ extension SoakOperator {
         }
     }
 
-    /// Takes in the cluster that the successful calls have named. Without one, what they have left is deleted.
+    /// Adds the cluster that the successful calls have returned to the test's model, and throws if they returned
+    /// different IDs. If no call succeeded, marks the name so that any leftovers are deleted.
     private func adopt(_ name: String, _ identities: [String]) throws {
         guard Set(identities).count <= 1 else {
             throw SoakFailure("invariant 1: two clusters are named \(name): \(identities)", about: name)

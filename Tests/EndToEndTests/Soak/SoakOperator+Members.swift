@@ -10,7 +10,7 @@ extension SoakOperator {
         let outcome = try await commands.flotilla("member", "add", "\(cluster.name)@\(node)")
         count(.add, outcome)
         guard let after = try await fleet.members(of: cluster) else { return }
-        // The node may have been the target of a move. Then the command has added nothing.
+        // Check the size as well, because the command adds no member if the node was already the target of a move.
         if outcome.succeeded, after.size > 3 { cluster.leastSize = 4 }
         guard fleet.moves.wasIdle(since: mark) else { return }
         let isMember = after.member(on: node) != nil
@@ -19,7 +19,8 @@ extension SoakOperator {
         }
     }
 
-    /// Removes a member of a cluster that has four. A command with an unknown outcome may have made that cluster.
+    /// Removes a member from a cluster that has four members. The fourth member may come from a `member add` with an
+    /// unknown outcome.
     func removeMember() async throws {
         let hasGrown = fleet.clusters.contains { $0.leastSize > 3 }
         try await withCluster(where: { !hasGrown || $0.leastSize > 3 }) { cluster in
@@ -44,7 +45,7 @@ extension SoakOperator {
         count(.rebalance, try await move { try await commands.flotilla("rebalance", killedAfter: interruption) })
     }
 
-    /// The time after which a command that moves members is killed.
+    /// Returns a random delay after which a command that moves members is killed.
     func drawInterruption() -> Duration { .milliseconds(Int.random(in: 50...600, using: &random)) }
 
     /// Runs a command that moves members, and checks each of its lines `moved CLUSTER from NODE to NODE`.
@@ -56,7 +57,7 @@ extension SoakOperator {
         let outcome = try await fleet.moves.perform(command)
         for line in outcome.output.split(separator: "\n") {
             let words = line.split(separator: " ").map(String.init)
-            // Another move may have brought a member back, but that one has a new server.
+            // Compare UIDs, because another move may have placed a new member of the same cluster on the old node.
             guard words.count == 6, words[0] == "moved", words[2] == "from",
                 let old = servers.first(where: { "\($0.id)" == "\(words[1])@\(words[3])" && $0.state != "removed" }),
                 let cluster = fleet.cluster(named: words[1]), let list = try await fleet.members(of: cluster)
@@ -69,7 +70,7 @@ extension SoakOperator {
         return outcome
     }
 
-    /// Drains a node, checks that its leaders have left and that none is sent there, and undrains it.
+    /// Drains a node, checks that its leaders have moved and that it accepts no leadership transfer, and undrains it.
     func drain(_ node: SoakNode) async throws {
         let leaders = try await node.overview().servers.filter { $0.state == "leader" }
         let starts = node.starts
@@ -82,7 +83,8 @@ extension SoakOperator {
         try await commands.flotilla("node", "undrain", node.name)
     }
 
-    /// A drained node may win a later election. So only the same term proves that the leader has not moved.
+    /// Throws if the member is still the leader in the same term as before the drain. A later term is acceptable,
+    /// because a drained node may win a later election.
     private func checkSteppedDown(_ leader: NodeOverview.Server, _ outcome: SoakCommandLine.Outcome) async throws {
         guard let cluster = fleet.cluster(named: "\(leader.cluster)"), let list = try await fleet.members(of: cluster),
             list.leader == "\(leader.id)", list.members.contains(where: { $0.uid == "\(leader.uid)" }),
@@ -95,7 +97,7 @@ extension SoakOperator {
         let followers = try await node.overview().servers.filter { $0.state == "follower" }
         guard let name = followers.randomElement(using: &random)?.cluster.description else { return }
         let outcome = try await commands.flotilla("transfer-leadership", node.name, "--cluster", name)
-        // A restart ends the drain.
+        // A transfer to the node is legitimate if the node has restarted, because a restart ends the drain.
         guard outcome.succeeded, node.starts == starts else { return }
         throw SoakFailure("\(node.name) is drained, but \(outcome)", about: name)
     }

@@ -1,9 +1,10 @@
 import FlotillaWire
 import Foundation
 
-/// The steps that retire a node, and that replace its disk.
+/// The operator's steps that retire a node or replace its data directory.
 extension SoakOperator {
-    /// Decommissions a node, stops it, and has the fleet forget it. Then it comes back as a new node.
+    /// Decommissions a node, stops it, and removes it with `node forget`. Then starts it again as a new node with an
+    /// empty data directory.
     func retire(_ node: SoakNode) async throws {
         switch Int.random(in: 0..<4, using: &random) {
         case 0: try await decommissionAndChangeMind(node)
@@ -25,7 +26,8 @@ extension SoakOperator {
         }
     }
 
-    /// Gives a node an empty disk, has its members replaced, and has the fleet forget the old disk.
+    /// Restarts a node with an empty data directory, replaces its members with `node rebuild`, and removes the old
+    /// directory with `node forget`.
     func replaceDisk(of node: SoakNode) async throws {
         let isEmptied = try await node.hold {
             journal.note("fault: kill \(node.name), to erase its disk")
@@ -51,7 +53,8 @@ extension SoakOperator {
         _ = try await forget(node)
     }
 
-    /// Whether each cluster has committed a write without the node that was just killed. Then its disk can go.
+    /// Returns whether every cluster has committed a write without the node that was just killed, so that the node's
+    /// data can be erased safely.
     private func canLoseDisk() async throws -> Bool {
         let starts = fleet.starts.running
         guard try await journal.hope(for: .seconds(10), { fleet.starts.running.isDisjoint(with: starts) }) else {
@@ -80,7 +83,7 @@ extension SoakOperator {
             try await commands.flotilla("node", "decommission", node.name, killedAfter: interruption)
         }
         count(.decommission, outcome)
-        // A command that is killed may have printed the line already.
+        // Skip the check for a killed command, which has no exit status but may already have printed its success line.
         guard outcome.status == nil || outcome.succeeded == outcome.output.contains("\(node.name) has no members")
         else {
             throw SoakFailure("the output doesn't fit the status: \(outcome)", about: node.name)
@@ -91,7 +94,7 @@ extension SoakOperator {
     /// Kills the command while it moves members, and cancels the decommission.
     private func decommissionAndChangeMind(_ node: SoakNode) async throws {
         _ = try await decommission(node, killedAfter: drawInterruption())
-        // Release 0.2 has no marks, and nothing to cancel.
+        // Release 0.2 does not mark nodes as leaving, so there is nothing to cancel.
         guard try await mark(of: node) != nil else { return }
         let outcome = try await commands.flotilla("node", "decommission", node.name, "--cancel")
         journal.count("node decommission --cancel", succeeded: outcome.succeeded)
@@ -99,7 +102,8 @@ extension SoakOperator {
         try await repeatUntilDone("\(node.name) is active again", node) { try await mark(of: node) == "active" }
     }
 
-    /// Only the node itself can tell that it has no server.
+    /// Checks that `node decommission` fails while the node is down, because only the node itself can confirm that it
+    /// has no members.
     private func decommissionWhileDown(_ node: SoakNode) async throws {
         try await node.hold {
             journal.note("fault: kill \(node.name), before its decommission")
@@ -120,7 +124,8 @@ extension SoakOperator {
         return rows.first { $0.name == node.name }?.mark
     }
 
-    /// Invariant 4: after "has no members" the node has none, and gets none. The inspector goes on checking that.
+    /// Checks invariant 4: once `node decommission` has reported "has no members", the node has no members and accepts
+    /// none. `SoakInspector` continues this check afterwards.
     private func checkEmpty(_ node: SoakNode) async throws {
         node.isDeclaredEmpty = true
         try await withCluster { cluster in
@@ -138,9 +143,10 @@ extension SoakOperator {
 
     // MARK: Forget
 
-    /// Repeats `node forget` until the nodes that answer have forgotten the node, or its old disk.
+    /// Repeats `node forget` until the reachable nodes have forgotten the node, or its old data directory.
     ///
-    /// - Returns: whether a command has said so. If an answer was lost, a later one only says that the node is unknown.
+    /// - Returns: whether a command has confirmed the removal. If a response was lost, later commands only report an
+    ///   unknown node.
     private func forget(_ node: SoakNode) async throws -> Bool {
         var mayBeForgotten = false
         return try await journal.value("\(node.name) is forgotten", about: node.name, every: .milliseconds(500)) {
@@ -153,7 +159,8 @@ extension SoakOperator {
         }
     }
 
-    /// Invariant 5: a forgotten node that starts with its old disk learns of that, and then serves nothing.
+    /// Checks invariant 5: a forgotten node that starts with its old data directory learns that it was removed, and
+    /// then rejects all clients.
     private func checkRefusesClients(_ node: SoakNode) async throws {
         journal.note("fault: the forgotten \(node.name) starts with its old disk")
         try node.launch()

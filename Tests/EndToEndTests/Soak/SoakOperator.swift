@@ -1,8 +1,10 @@
-/// Runs random commands against the fleet, and checks that what they say is true. Two operators work at the same time.
+/// Simulates an operator who runs random commands against the fleet, and checks that their reported results are true.
+/// Two operators work concurrently.
 ///
-/// An operator repeats a command where its documentation says so. Otherwise a command may fail: faults go on.
+/// An operator retries a command if the command's documentation says to do so. Other commands are allowed to fail,
+/// because faults continue.
 @MainActor final class SoakOperator {
-    /// The commands whose successes a long run must count.
+    /// The kinds of commands that must each succeed a minimum number of times in a long run.
     enum Kind: String, CaseIterable {
         case start = "cluster start"
         case create = "create"
@@ -31,19 +33,21 @@
         case replaceDisk
     }
 
-    /// An operator takes these steps in random order, again and again. So every kind has its turn. It has as many
-    /// deletions as starts.
+    /// The steps of one round, which an operator repeats in random order so that every kind of step is performed. A
+    /// round deletes as many clusters as it creates.
     private static let round: [Step] = [
         .start, .start, .startAgain, .create, .restore, .delete, .delete, .delete, .delete, .add, .add, .remove,
         .remove, .drain, .rebalance, .retire, .replaceDisk,
     ]
 
-    /// With fewer clusters a node has little to move. More would be too much load for a small machine.
+    /// The range of the number of clusters. With fewer clusters, nodes have few members to move, and more clusters
+    /// would overload a small test host.
     private static let clusterCount = 5...10
 
     let fleet: SoakFleet
     let commands: SoakCommandLine
-    /// The generator of the current step. How much a step draws depends on the fleet, and must not change later steps.
+    /// The random number generator of the current step. Each step has its own generator, because the number of values
+    /// that a step draws depends on the fleet and must not affect later steps.
     var random: SeededRandom
     private var order: SeededRandom
 
@@ -87,13 +91,14 @@
         journal.count(kind.rawValue, succeeded: outcome.succeeded)
     }
 
-    /// Draws whether something happens that happens once in so many times.
+    /// Returns `true` with a probability of one in `times`.
     func happens(onceIn times: Int) -> Bool { Int.random(in: 0..<times, using: &random) == 0 }
 
     /// The names of the nodes in service, in random order. Some may be down or leaving.
     func drawNodes() -> [String] { fleet.nodes.shuffled(using: &random).filter { !$0.isRetired }.map(\.name) }
 
-    /// Works on a random cluster that the other operator doesn't work on, if there is one.
+    /// Reserves a random cluster that the other operator is not working on, and runs `work` with it. Does nothing if
+    /// there is no such cluster.
     func withCluster(
         where fits: (SoakCluster) -> Bool = { _ in true }, _ work: @MainActor (SoakCluster) async throws -> Void
     ) async throws {

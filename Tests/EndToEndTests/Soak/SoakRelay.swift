@@ -2,7 +2,8 @@ import FlotillaWire
 import NIOCore
 import NIOPosix
 
-/// One connection to a relay. It waits for the hello, dials the node, and passes on what the network carries.
+/// Handles one connection to a relay: waits for the hello frame, connects to the node, and forwards the data that
+/// `SoakNetwork` does not drop.
 final class SoakRelay: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
 
@@ -37,7 +38,7 @@ final class SoakRelay: ChannelInboundHandler {
         node?.close(promise: nil)
     }
 
-    /// The first frame; `nil` while a part of it is missing.
+    /// Decodes the connection's hello frame. Returns `nil` while the frame is incomplete.
     private func hello() throws -> Hello? {
         guard let header = try waiting.withUnsafeReadableBytes({ try FrameHeader.load(from: $0, limit: 65_536) }),
             let body = waiting.getSlice(at: FrameHeader.byteCount, length: header.bodyLength)
@@ -75,7 +76,7 @@ final class SoakRelay: ChannelInboundHandler {
         waiting = ByteBuffer()
     }
 
-    /// Passes on what the node sends.
+    /// Forwards the node's data back to the side that opened the connection.
     private final class WayBack: ChannelInboundHandler {
         typealias InboundIn = ByteBuffer
 

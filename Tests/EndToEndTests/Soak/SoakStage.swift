@@ -3,10 +3,11 @@ import FlotillaTestNode
 import FlotillaWire
 import Foundation
 
-/// What each soak test has: a directory, a network, processes, clients and a journal. All are gone when the test ends.
+/// The resources that every soak test uses: a directory, a simulated network, processes, clients and a journal. All are
+/// cleaned up when the test ends.
 @MainActor final class SoakStage {
     private static let environment = ProcessInfo.processInfo.environment
-    /// For how long operators and faults begin something new.
+    /// For how many seconds operators and fault injectors keep starting new actions.
     static let seconds = environment["FLOTILLA_SOAK_SECONDS"].flatMap { Int($0) } ?? 120
     static let seed = environment["FLOTILLA_SOAK_SEED"].flatMap { UInt64($0) } ?? .random(in: 1...1_000_000)
 
@@ -26,7 +27,8 @@ import Foundation
 
     private init(_ title: String) { self.title = title }
 
-    /// Runs a test. Prints the counts in the end, and the journal and the logs after a failure.
+    /// Runs a soak test, and prints the success counts at the end. After a failure, also prints excerpts from the
+    /// journal and the logs.
     static func with(_ title: String, _ body: @MainActor (SoakStage) async throws -> Void) async throws {
         print("\(title): FLOTILLA_SOAK_SEED=\(seed) FLOTILLA_SOAK_SECONDS=\(seconds)")
         let stage = SoakStage(title)
@@ -44,7 +46,8 @@ import Foundation
         if let failure { throw failure }
     }
 
-    /// A generator for one actor, so that its draws don't depend on the speed of the others.
+    /// Returns a separate random number generator for one participant, so that its random choices don't depend on the
+    /// timing of the others.
     func makeRandom() -> SeededRandom { SeededRandom(seed: random.next()) }
 
     func allocatePorts(_ count: Int) async throws -> [SoakNode.Ports] {
@@ -55,7 +58,7 @@ import Foundation
         return ports
     }
 
-    /// Starts nodes that know each other.
+    /// Starts `count` nodes that list each other as peers.
     func startNodes(_ count: Int, settings: [String] = SoakFleet.flags) async throws {
         let ports = try await allocatePorts(count)
         let peers = ports.indices.map { "n\($0 + 1)=\(ports[$0].address)" }
@@ -67,7 +70,7 @@ import Foundation
         try await run(nodes.map { node in { try await node.start() } })
     }
 
-    /// A client of all nodes, which prefers the node at a position.
+    /// Creates a client that has all nodes as endpoints, starting with the node at `position`.
     func makeClient(preferring position: Int) throws -> FlotillaClient {
         let addresses = nodes.map(\.ports.address)
         let client = try FlotillaClient(
@@ -76,7 +79,9 @@ import Foundation
         return client
     }
 
-    /// - Parameter name: the name of its log, if that is not the program's.
+    /// Starts a background program, which is killed when the test ends.
+    ///
+    /// - Parameter name: the name of its log in reports; `nil` for the program's name.
     func startProgram(_ program: String, _ arguments: [String], named name: String? = nil) throws -> ProgramProcess {
         let process = try ProgramProcess(program, arguments, directory: directory)
         programs.append((name ?? program, process))
@@ -92,12 +97,13 @@ import Foundation
 
     typealias Work = @MainActor @Sendable () async throws -> Void
 
-    /// Runs actors to their end, and repeats each check meanwhile. The first failure ends all of them.
+    /// Runs `actors` concurrently until all have finished, and repeats each of `checks` in the meantime. The first
+    /// failure cancels all of them.
     func run(_ actors: [Work], checking checks: [Work] = []) async throws {
         try await withThrowingTaskGroup(of: Void.self) { group in
             for actor in actors { group.addTask { try await actor() } }
             for check in checks { group.addTask { try await self.repeatForEver(check) } }
-            // A check ends only with an error.
+            // Wait for as many tasks as there are actors. A check never finishes unless it throws.
             for _ in actors { try await group.next() }
             group.cancelAll()
         }
@@ -113,7 +119,7 @@ import Foundation
         }
     }
 
-    // MARK: The end
+    // MARK: Reporting and cleanup
 
     private var logs: [(name: String, lines: [Substring])] {
         nodes.map { ($0.name, $0.log) } + programs.map { ($0.name, $0.process.printed.split(separator: "\n")) }
@@ -144,7 +150,7 @@ import Foundation
 
     private func close() async throws {
         isClosed = true
-        // The run of the tests fails where something is left behind.
+        // Always delete the directory, because the test run fails if temporary files remain.
         defer { try? FileManager.default.removeItem(at: directory) }
         for node in nodes { node.signal(SIGKILL) }
         for (_, process) in programs where process.isRunning { process.signal(SIGKILL) }

@@ -1,9 +1,10 @@
 import Flotilla
 import Foundation
 
-/// A key-value cluster whose keys are overwritten and deleted, and what it has acknowledged at which entry.
+/// A key-value cluster whose keys are overwritten and deleted, with a record of each write's log index for checking
+/// restores.
 @MainActor final class SoakStore {
-    /// How large the values of a store are, and how many it has.
+    /// The parameters of a store's load: its number of keys, the range of value sizes, and the number of writers.
     struct Load {
         let name: String
         let keys: Int
@@ -13,24 +14,25 @@ import Foundation
 
     /// A put or a deletion of one key.
     private struct Write {
-        /// Its number, and the size of the value; `nil` for a deletion.
+        /// The value's sequence number and size; `nil` for a deletion.
         let value: (number: Int, size: Int)?
         let sentAt: Date
-        /// `nil` while it is open, and if its outcome is unknown: it may be applied at any later time.
+        /// The write's log index and acknowledgement time. `nil` while the write is in flight or if its outcome is
+        /// unknown, in which case it may be applied at any later time.
         var answer: (index: UInt64, at: Date)?
     }
 
     let load: Load
     var name: String { load.name }
-    /// The index of each acknowledged write, and when the answer came, in that order.
+    /// The log index and acknowledgement time of each acknowledged write, in the order of the acknowledgements.
     private(set) var acknowledged: [(index: UInt64, at: Date)] = []
 
     private let stage: SoakStage
     private let client: FlotillaClient
-    /// The writes of each key, in their order. A key has one writer.
+    /// The writes of each key, in order. Each key has only one writer.
     private var writes: [[Write]]
     private var count = 0
-    /// Values are cut from these bytes, which can't be compressed.
+    /// Incompressible random bytes from which the values are taken.
     private let noise: [UInt8]
 
     init(_ load: Load, client: FlotillaClient, on stage: SoakStage) {
@@ -42,7 +44,7 @@ import Foundation
         noise = (0..<load.sizes.upperBound).map { _ in UInt8.random(in: 0...255, using: &random) }
     }
 
-    /// The bytes of the values that it has now.
+    /// The total size of the store's current values.
     var liveBytes: Int { writes.reduce(0) { $0 + ($1.last?.value?.size ?? 0) } }
 
     private func bytes(of value: (number: Int, size: Int)) -> ByteBuffer {
@@ -53,7 +55,7 @@ import Foundation
 
     // MARK: The load
 
-    /// The writers. Each works until the time is up.
+    /// The writer tasks, each of which runs until the test's time is up.
     var writers: [SoakStage.Work] {
         (0..<load.writers).map { writer in
             let random = stage.makeRandom()
@@ -66,7 +68,7 @@ import Foundation
         let keys = Array(stride(from: writer, to: load.keys, by: load.writers))
         let began = ContinuousClock.now
         while !stage.isTimeUp {
-            // In every third half minute most of the data is deleted.
+            // During every third 30-second period, delete most of the data.
             let deletions = Int((.now - began) / .seconds(30)) % 3 == 2 ? 0.95 : 0.15
             let isDeletion = Double.random(in: 0..<1, using: &random) < deletions
             let key = keys[Int.random(in: keys.indices, using: &random)]
@@ -96,7 +98,7 @@ import Foundation
 
     // MARK: Checks
 
-    /// Checks that a restored cluster has exactly the state of this one at an entry.
+    /// Checks that the cluster `restored` has exactly the state that this cluster had at the log index `index`.
     func compare(with restored: String, through index: UInt64) async throws {
         let found = try await stage.journal.value("\(restored) lists its keys", about: restored) {
             var pairs: [String: ByteBuffer] = [:]
@@ -113,8 +115,8 @@ import Foundation
         }
     }
 
-    /// Checks that an entry is the last one of a moment: all that was acknowledged by then is at or before it, and all that
-    /// was sent later is after it.
+    /// Checks that `index` is a valid restore point for `moment`: every write acknowledged by then is at or before
+    /// `index`, and every write sent later is after `index`.
     func check(that index: UInt64, endsAt moment: Date) throws {
         for write in writes.joined() {
             guard let answer = write.answer, answer.index > index ? answer.at <= moment : write.sentAt > moment else {
@@ -126,7 +128,8 @@ import Foundation
         }
     }
 
-    /// For how many seconds the first write after an entry has been acknowledged; zero if there is none.
+    /// Returns the age of a backup that ends at `index`: the seconds since the first later write was acknowledged, or
+    /// zero if there is no later write.
     func age(after index: UInt64, at now: Date) -> TimeInterval {
         acknowledged.first { $0.index > index }.map { max(0, now.timeIntervalSince($0.at)) } ?? 0
     }

@@ -2,13 +2,14 @@ import Flotilla
 import TestSupport
 import Testing
 
-/// The whole product under faults for a long time. `Tests/README.md` lists the checks and the variables.
+/// Long-running tests of the whole system under injected faults. `Tests/README.md` lists the checks and the environment
+/// variables.
 @Suite(.realProcesses, .requiresOptimisedBuild) @MainActor struct SoakTests {
-    /// A run of so many seconds must see each kind of command succeed `leastSuccesses` times.
+    /// In a run of at least `longRun` seconds, each kind of command must succeed at least `leastSuccesses` times.
     private static let longRun = 1_800
     private static let leastSuccesses = 20
 
-    @Test func `two operators change a fleet with faults, and every answer is true`() async throws {
+    @Test func `two operators change a fleet under faults, and every reported result is true`() async throws {
         try await SoakStage.with("fleet") { stage in
             let fleet = try await SoakFleet(on: stage)
             let inspector = SoakInspector(of: fleet)
@@ -40,10 +41,11 @@ import Testing
         }
     }
 
-    @Test func `backups are fresh and without gaps under faults, and restore what was acknowledged`() async throws {
+    @Test func `under faults, backups stay recent, have no gaps and restore acknowledged writes`() async throws {
         try await SoakStage.with("backups") { stage in
             let backups = try await SoakBackups(on: stage)
-            // The node is alive, and reaches nobody. It still hears the others, and the archiver still reaches it.
+            // Drop only the node's outgoing messages to its peers. The node still receives their messages, and the
+            // archiver can still reach it.
             let faults = SoakFaults(on: stage) { node, duration in
                 stage.journal.note("fault: \(node.name) is not heard")
                 stage.network.cut(node.ports.relay, .outgoing)
@@ -68,12 +70,12 @@ import Testing
         }
     }
 
-    @Test func `a tree keeps its sums, its watches miss nothing, and no lease ends under its work`() async throws {
+    @Test func `under faults, a tree's transactions, watches and leases keep their guarantees`() async throws {
         try await SoakStage.with("tree") { stage in
             let tree = try await SoakTree(on: stage)
             let client = try stage.makeClient(preferring: 0)
             let faults = SoakFaults(on: stage) { node, _ in
-                // A transfer may fail, and then nothing has changed.
+                // Ignore errors, because a failed leadership transfer changes nothing.
                 try? await client.tree("tree").transferLeadership(to: NodeName(node.name))
             }
             stage.startClock()
@@ -81,13 +83,13 @@ import Testing
                 try await stage.run([{ try await faults.run() }] + tree.writers)
                 try await tree.checkEnd()
             }
-            // The empty check has the stage look at its nodes and its journal.
+            // The empty check makes the stage periodically look for exited nodes and for failures in the journal.
             try await stage.run([work], checking: tree.readers + [{}])
             #expect(stage.journal.successes(of: "transfer") >= 50 && stage.journal.successes(of: "lease") > 0)
         }
     }
 
-    @Test func `a lock has one holder, and no job is done twice without a failure`() async throws {
+    @Test func `a lock has one holder at a time, and no job is processed twice without a failure`() async throws {
         try await SoakStage.with("leases") { stage in
             let applications = try await SoakApplications(on: stage)
             let faults = SoakLeaseFaults(of: applications)

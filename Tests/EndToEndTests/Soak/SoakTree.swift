@@ -1,13 +1,15 @@
 import Flotilla
 import Foundation
 
-/// Three nodes with a tree, and a client at each that transfers, watches, holds leases and runs a trigger.
+/// The fixture of the tree soak test: three nodes with a tree, and one client per node that runs bank transfers,
+/// watches, leases and a trigger.
 @MainActor final class SoakTree {
     private static let leaseSeconds = 3
 
     private let stage: SoakStage
     private let trees: [ClusterClient<Tree>]
-    /// The number of the last transfer that each watch has seen, that the trigger has handled, and that was acknowledged.
+    /// The number of the last transfer that each watch has seen (`watched`), that the trigger has handled
+    /// (`triggered`), and that the tree has acknowledged (`acknowledged`).
     private var watched = [0, 0, 0]
     private var triggered: Int?
     private var acknowledged = 0
@@ -35,14 +37,15 @@ import Foundation
         }
     }
 
-    /// They run until they are cancelled.
+    /// The watches, triggers and projection that check the transfers. They run until they are cancelled.
     var readers: [SoakStage.Work] {
         trees.indices.flatMap { number -> [SoakStage.Work] in
             [{ try await self.watch(number) }, { try await self.runTrigger(in: self.trees[number]) }]
         } + [{ try await self.project() }]
     }
 
-    /// Waits until all readers have the last transfer, and all leases have ended.
+    /// Waits until all watches and the trigger have seen the last transfer, and all keys with a lease have been
+    /// deleted.
     func checkEnd() async throws {
         try await journal.wait(until: "all readers are up to date", about: "tree") {
             let last = try await trees[0].get("/bank/transfers")?.json(Int.self) ?? 0
@@ -81,7 +84,8 @@ import Foundation
         acknowledged = max(acknowledged, number)
     }
 
-    /// The key must be there for as long as the work is not cancelled.
+    /// Holds a lease for five seconds, and checks that its key exists for as long as `withLease` has not cancelled the
+    /// work.
     private func holdLease(in tree: ClusterClient<Tree>) async throws {
         try await tree.withLease(.seconds(Self.leaseSeconds)) { [journal] lease in
             try await tree.put("/held/\(lease.id)", "", lifetime: .lease(lease))

@@ -1,16 +1,17 @@
 import Foundation
 
-/// What each node takes of disk and memory over time, beside the live data of its clusters.
+/// Samples each node's disk and memory use over time, and checks them against bounds derived from the live data of its
+/// clusters.
 @MainActor final class SoakUsage {
-    /// One node at one moment. All sizes are in bytes.
+    /// The resource use of one node at one moment. All sizes are in bytes.
     struct Sample {
         let node: String
         let at: Duration
-        /// The keys and values that its clusters have.
+        /// The size of the live data in the node's clusters.
         let live: Int
-        /// Its data directory, without `discarded`.
+        /// The size of the node's data directory, excluding `discarded`.
         let disk: Int
-        /// Zero while its process is down.
+        /// The node's resident memory; zero while its process is down.
         let memory: Int
     }
 
@@ -22,14 +23,16 @@ import Foundation
     private let began = ContinuousClock.now
     private(set) var samples: [Sample] = []
 
-    /// - Parameter liveBytes: the size of all keys and values. Each node has all of them.
+    /// Creates a sampler for `nodes`.
+    ///
+    /// - Parameter liveBytes: returns the size of the live data, all of which is replicated on every node.
     init(of nodes: [SoakNode], liveBytes: @escaping () -> Int) {
         self.nodes = nodes
         self.liveBytes = liveBytes
     }
 
-    /// The bound of docs/reference/limits.md, for two busy clusters. `servers` has its share of the fixed part: two
-    /// rounds, and what is kept for readers.
+    /// Checks a node's disk use against the bound in `docs/reference/limits.md` for two busy clusters, and its memory
+    /// against 2 GiB. The `servers` subdirectory is checked separately against its share of the bound's fixed part.
     private func checkBound(of node: SoakNode, _ sample: Sample) throws {
         let servers = Self.size(of: node.dataDirectory.appending(path: "servers"))
         for (what, bytes, fixedMiB) in [("data directory", sample.disk, 2_560), ("servers", servers, 768)] {
@@ -42,7 +45,7 @@ import Foundation
         throw SoakFailure("\(node.name) takes \(sample.memory) bytes of memory", about: node.name)
     }
 
-    /// Samples each node and checks its bounds, unless that was done a moment ago.
+    /// Samples each node and checks its bounds, unless the last sample is less than `interval` old.
     func sampleIfDue() throws {
         let at = ContinuousClock.now - began
         guard samples.last.map({ at - $0.at >= Self.interval }) ?? true else { return }
@@ -71,14 +74,14 @@ import Foundation
         let names = (try? FileManager.default.contentsOfDirectory(atPath: directory.path())) ?? []
         return names.filter { $0 != "discarded" }.reduce(0) { sum, name in
             let path = directory.appending(path: name)
-            // The node removes files meanwhile.
+            // Skip files that the running node has deleted since the listing.
             guard let file = try? FileManager.default.attributesOfItem(atPath: path.path()) else { return sum }
             return sum
                 + (file[.type] as? FileAttributeType == .typeDirectory ? size(of: path) : file[.size] as? Int ?? 0)
         }
     }
 
-    /// A row for each part of the time, with the highest values in it.
+    /// The lines of a table that shows the peak values for each period of the run.
     var table: [String] {
         guard let end = samples.last?.at else { return [] }
         let step = max(Self.interval, end / Self.rowsMax + .milliseconds(1))

@@ -2,7 +2,7 @@
 enum SoakViews {
     /// What `cluster start` prints.
     struct Started: Decodable {
-        /// The identity of the cluster.
+        /// The cluster ID.
         let cluster: String
     }
 
@@ -20,7 +20,7 @@ enum SoakViews {
             let node: String
             let uid: String
             let role: String
-            /// The member that this one is to replace.
+            /// The member that this member replaces in an ongoing move.
             let replaces: String?
         }
 
@@ -28,10 +28,10 @@ enum SoakViews {
         let term: UInt64
         let members: [Member]
 
-        /// How many moves are open. A move is open while both its members are there.
+        /// The number of moves in progress, which are those whose old and new members are both listed.
         var openMoves: Int { members.count { new in members.contains { $0.id == new.replaces } } }
         var size: Int { members.count - openMoves }
-        /// Whether no change is under way.
+        /// Whether no membership change is in progress.
         var isSettled: Bool { openMoves == 0 && members.allSatisfy { $0.role == "voter" } }
 
         func member(on node: String) -> Member? { members.first { $0.node == node } }
@@ -47,13 +47,13 @@ enum SoakViews {
         let name: String
         let up: Bool
         let missing: Int
-        /// `nil` from release 0.2.
+        /// The node's decommissioning state; `nil` if the programs are from release 0.2.
         let mark: String?
     }
 
     /// What `flotilla-archiver restore` prints.
     struct Restored: Decodable {
-        /// The last entry of the source that the new cluster has.
+        /// The index of the last entry that was restored from the source cluster.
         let index: UInt64
     }
 
@@ -62,7 +62,7 @@ enum SoakViews {
         let cluster: String
         let index: UInt64
         let reachesIndex: UInt64
-        /// `nil` from release 0.2.
+        /// The time until which the backup is complete; `nil` if the programs are from release 0.2.
         let coversUntil: String?
     }
 }
