@@ -19,8 +19,6 @@ final class Workload: Sendable {
         var acknowledged = 0
         var unknown = 0
         var unexpected: [String] = []
-        /// The time at which each put was acknowledged.
-        var acknowledgedAt: [ContinuousClock.Instant] = []
     }
 
     private let outcome = Mutex(Outcome())
@@ -44,7 +42,6 @@ final class Workload: Sendable {
             do {
                 _ = try await store.process(.put(Self.key(writer), ByteBuffer(string: "\(value)"), ifIndex: nil))
                 note { $0.acknowledged += 1 }
-                note { $0.acknowledgedAt.append(.now) }
                 let acknowledged = value
                 note { outcome in
                     outcome.records[writer, default: Record()].acknowledged = acknowledged
