@@ -64,8 +64,8 @@ extension HealingRequest {
         }
     }
 
-    /// The frame type whose required permission also applies to this request. The node's log output also uses this
-    /// type's name when it records a change.
+    /// The frame type of the most similar `ClientRequest`. This healing request needs the same permission as that frame
+    /// type, and the node's log output records the healing request under that frame type's name.
     package var counterpart: FrameType {
         switch action {
         case .awaitReadiness: .overview
