@@ -67,8 +67,9 @@ extension CertificatePath {
         return nameConstraint
     }
 
-    /// Blames the name constraints of a CA, if any CA has them. This must be the last diagnosis, because it does not
-    /// check whether the certificate's hosts actually violate the constraints.
+    /// A problem that names the CA with name constraints as the cause of the rejection, or `nil` if no CA in the path
+    /// has name constraints. Use this diagnosis last, because it does not check whether the certificate's hosts
+    /// actually violate the constraints.
     private var nameConstraint: CertificateProblem? {
         let limited = authorities.filter { $0.extensions[oid: .X509ExtensionID.nameConstraints] != nil }
         if let authority = limited.first(where: { !$0.limitsOnlyHosts }) {

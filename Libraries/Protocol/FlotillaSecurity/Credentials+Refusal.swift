@@ -28,7 +28,8 @@ extension Credentials {
         }
         let reasons = [
             ("ALERT_UNKNOWN_CA", "it does not know its authority"),
-            // TLS uses this alert both for an expired certificate or CA and for one that is not valid yet.
+            // TLS sends the `certificate_expired` alert both if a certificate or CA has expired and if it is not valid
+            // yet.
             (
                 "ALERT_CERTIFICATE_EXPIRED",
                 "it is valid here, but not there: its authority has expired in ca.crt there, or one of the two clocks is wrong"

@@ -37,8 +37,8 @@ package struct WatchedFiles<Files: Equatable & Sendable, Value: Sendable>: Senda
     private var inUse: (files: Files, value: Value, nextCheck: Date?)
     /// The last stable contents of the files, or the error from reading them, whether they were accepted or rejected.
     private var known: Result<Files, SecurityFileError>
-    /// Whether `known` was rejected. Rejected files are validated again on every poll, because a certificate may only
-    /// be not yet valid.
+    /// Whether the file contents in `known` were rejected. Rejected files are validated again on every poll, because a
+    /// certificate that is not valid yet becomes valid without any change to its file.
     private var isRefused = false
     private var last: Result<Files, SecurityFileError>
 

@@ -77,8 +77,8 @@ package final class ConnectionGate: ChannelInboundHandler, RemovableChannelHandl
     }
 
     package func channelActive(context: ChannelHandlerContext) {
-        // Do not forward the event yet. The later handlers are added and activated once the connection's protocol is
-        // known.
+        // Do not forward `channelActive` yet. The later handlers are added and activated once the first bytes show
+        // whether the connection uses TLS or plaintext.
     }
 
     // MARK: Reading

@@ -6,8 +6,8 @@ import NIOCore
 /// so legitimate clients that all reconnect together are served at full speed.
 struct HandshakeBudget {
     private static let factor = 4
-    /// The maximum credit that accumulates while idle or from refunds, which lets a short burst of steps run without
-    /// delay.
+    /// The maximum time credit that the budget accumulates while no handshake runs, or from the refunds for successful
+    /// handshakes. The credit lets a short burst of handshake steps run without delay.
     static let savings = TimeAmount.milliseconds(20)
 
     /// The earliest time at which the next handshake step may start.

@@ -28,8 +28,8 @@ package final class HandshakeQueue {
     private let pause: (Bool) -> Void
     /// All unauthenticated connections, in the order in which they were accepted.
     private var gates: [ConnectionGate] = []
-    /// The connections that are ready for their next handshake step. Handshakes in `begun` run before those in `new`,
-    /// because completing a handshake refunds time to the budget.
+    /// The connections that are ready for the next step of a handshake that has already begun. These connections are
+    /// served before the connections in `new`, because a completed handshake refunds its time to the `HandshakeBudget`.
     private var begun: Deque<ConnectionGate> = []
     private var new: Deque<ConnectionGate> = []
     private var budget: HandshakeBudget

@@ -35,8 +35,8 @@ package struct PortCredentials: Sendable {
         clients = Clients(trust: credentials.trust, authoritiesPath: credentials.authoritiesPath, areOfFleet: true)
     }
 
-    /// Creates port credentials from a certificate that need not belong to the fleet. Every CA in the file is trusted
-    /// as a root, so an intermediate CA can be trusted without trusting its siblings.
+    /// Creates port credentials from a certificate that need not belong to the fleet. Every CA in `files.authorities`
+    /// is trusted as a root, so an intermediate CA can be trusted without trusting other CAs under the same root.
     fileprivate init(_ files: Files) throws(SecurityFileError) {
         chain = try Credentials.certificates(files.certificate)
         let (leaf, path, privateKey) = (chain[0], files.certificate.path, try Credentials.key(files.key))
