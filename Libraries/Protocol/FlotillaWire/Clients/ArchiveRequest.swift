@@ -6,8 +6,9 @@ import NIOCore
 /// `restoreServer`, and uploads the data with `restorePart` and `restoreEntries`.
 @_documentation(visibility: internal)
 public enum ArchiveRequest: Equatable, Sendable {
-    /// Polls for the snapshots that the node's members have taken since the given announcement number. The node
-    /// responds with `announced` as soon as a new snapshot exists, or with an empty list at the timeout.
+    /// Polls for new snapshots of the node's members. The node numbers its announcements of new snapshots, and `after`
+    /// is the number from the previous response. The node responds with `announced` as soon as a later snapshot exists,
+    /// or with an empty list at the timeout.
     case watch(after: UInt64, timeoutMilliseconds: UInt32)
     /// Reads a chunk of a member's snapshot, or of the newest snapshot if the name is `nil`. The response is
     /// `snapshot`.

@@ -65,8 +65,8 @@ public struct SnapshotAnnouncements: Equatable, Sendable, WireCodable {
 
     /// The announcement number to pass to the next `watch` request.
     public var number: UInt64
-    /// Whether announcements may be missing because the node no longer remembers them. The archiver must then check
-    /// every cluster.
+    /// Whether the list may omit snapshots that were taken since the archiver's previous `watch` request, because the
+    /// node remembers only recent snapshots. The archiver must then check every cluster for a new snapshot.
     public var isIncomplete: Bool
     /// The snapshots, oldest first.
     public var snapshots: [Snapshot]

@@ -45,8 +45,8 @@ public enum ClientRequest: Equatable, Sendable {
     case keepSessions(ServerUID, [UInt64])
     /// Asks the leader to close these sessions. The response is `done` once the entry that closes them is appended.
     case endSessions(ServerUID, [UInt64])
-    /// Sends a command to the auxiliary part of a member's state machine. The response is `auxReply`, or `done` for
-    /// `AuxCall.tell`.
+    /// Sends a command to a member's `Aux` value, the unreplicated state that the member keeps beside its state
+    /// machine. The response is `auxReply`, or `done` for `AuxCall.tell`.
     case auxCommand(ServerUID, ByteBuffer, AuxCall)
     /// Asks the leader to delete the cluster and its data. The response is `done` once the deletion is committed and
     /// applied. After a `timeout` error, the cluster may still be deleted. If a deletion is already in progress, the

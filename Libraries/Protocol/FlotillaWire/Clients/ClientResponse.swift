@@ -14,7 +14,8 @@ public enum ClientResponse: Equatable, Sendable {
     case nodeOverview(NodeOverview)
     case memberChanged(MemberChanged)
     case sessionOpened(SessionOpened)
-    /// The reply of the auxiliary part of a member's state machine.
+    /// The reply to `auxCommand` from a member's `Aux` value, the unreplicated state that the member keeps beside its
+    /// state machine.
     case auxReply(ByteBuffer)
     /// An entry of a member's log; `nil` if the member does not have it, or a snapshot has replaced it.
     case entryRead(LogEntry?)

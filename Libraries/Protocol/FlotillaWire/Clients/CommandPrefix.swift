@@ -51,8 +51,8 @@ public struct CommandPrefix: Equatable, Sendable {
             body.storeBytes(of: lowestOpenSerial.littleEndian, toByteOffset: shortByteCount + 16, as: UInt64.self)
         }
 
-        /// Whether the fields are valid: IDs and serials start at 1, and the serial must be within the session's
-        /// window.
+        /// Whether the session fields are valid. Session IDs and serial numbers start at 1, and `serial` must be within
+        /// the window of `Limits.openCommandsPerSession` numbers that starts at `lowestOpenSerial`.
         public var isInOrder: Bool {
             id > 0 && lowestOpenSerial > 0 && serial >= lowestOpenSerial
                 && serial - lowestOpenSerial < Limits.openCommandsPerSession

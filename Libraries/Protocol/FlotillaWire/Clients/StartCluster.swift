@@ -30,7 +30,8 @@ extension ClientRequest {
         /// How strictly the name is checked. Older clients send no mode, which means `private` for a single member and
         /// `named` otherwise.
         public var mode: Mode?
-        /// In `chosen` mode, the size to which the cluster should grow if the fleet does not have enough nodes yet.
+        /// The number of voters to which the cluster should grow later if the fleet does not have enough nodes yet.
+        /// Used only if the fleet chose the nodes (`Mode.chosen`).
         package var intent: Intent?
 
         public init(

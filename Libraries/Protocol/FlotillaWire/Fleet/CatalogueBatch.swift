@@ -36,13 +36,15 @@ package struct CatalogueBatch: Equatable, Sendable, WireCodable {
         /// Registers a restored cluster, and removes other clusters with the same name. Does not replace any cluster if
         /// the restored cluster is already registered.
         case replace(Registration)
-        /// Withdraws a claim that was made by the node that sent the batch.
+        /// Removes the registration of a cluster whose creation was abandoned, if the node that sent the batch had
+        /// registered the cluster with `claim`.
         case withdraw(ClusterID)
         /// Removes a deleted cluster.
         case release(ClusterID)
     }
 
-    /// Orders the batches of one node. The catalogue ignores a batch that arrives after a batch with a later stamp.
+    /// The sequence number that orders the `CatalogueBatch` commands of one node. The catalogue ignores a batch that
+    /// arrives after a batch with a later stamp from the same node.
     package struct Stamp: Comparable, Sendable, WireCodable {
         package var incarnation: UInt64
         package var number: UInt64

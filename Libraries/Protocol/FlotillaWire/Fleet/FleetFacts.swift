@@ -44,17 +44,18 @@ package struct Ballot: Hashable, Comparable, Sendable, WireCodable {
 package struct FleetFacts: Equatable, Sendable, WireCodable {
     /// The ID of the fleet that the node has founded or joined, if any.
     package var fleet: FleetID?
-    /// Orders the data directories that have had the node's name. The generation is 0 until no other directory with the
-    /// name may host members.
+    /// A counter that ranks the data directories that have been used under this node's name, where the higher
+    /// generation takes precedence. A directory stays at generation 0 while any other directory with the name may still
+    /// host members.
     package var generation: UInt64 = 0
-    /// The ballot of the last census in which the node has taken part. A census collects the cluster names from all
-    /// nodes to create the catalogue.
+    /// The ID (ballot) of the last census in which the node has taken part. A census collects the cluster names from
+    /// all nodes to create the catalogue.
     package var promised = Ballot.zero
-    /// The ballot of the last census, the collection of all cluster names for a new catalogue, that this node completed
-    /// as the coordinator.
+    /// The ID (ballot) of the last census that this node completed as the coordinator. A census collects the cluster
+    /// names from all nodes to create the catalogue.
     package var finished = Ballot.zero
-    /// The number of fleet IDs that the fleet had when the catalogue of the ballot `finished` was created. A fleet has
-    /// several IDs after a merge.
+    /// The number of fleet IDs that the fleet had when this node last coordinated the creation of a catalogue, which
+    /// `finished` identifies. A fleet has several IDs after it has merged with another fleet.
     package var fleetsCovered: UInt32 = 0
 
     package init() {}

@@ -35,7 +35,8 @@ public struct ServerSummary: Equatable, Sendable {
     public var machine: String
     /// The member's operating state.
     public var state: State
-    /// The cluster's membership as known to this member, without the format level, move and intent.
+    /// The cluster's membership as known to this member. The configuration's `formatLevel`, `move` and `intent` are
+    /// omitted.
     public var configuration: ClusterConfiguration
     /// Whether the cluster's creation has progressed so far that it can no longer be abandoned.
     public var isEstablished = true

@@ -2,8 +2,8 @@ import NIOCore
 
 /// Writes consecutive little-endian fields into reserved memory.
 ///
-/// A message has ten or more fields, and the overhead of a separate `ByteBuffer` write would exceed the cost of storing
-/// each field.
+/// This writer is faster than one `ByteBuffer` write per field. A message has ten or more fields, and the overhead of
+/// each `ByteBuffer` write exceeds the cost of storing the field.
 struct FieldWriter {
     private let bytes: UnsafeMutableRawBufferPointer
     /// How many bytes were written.

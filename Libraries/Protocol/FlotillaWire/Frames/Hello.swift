@@ -96,8 +96,8 @@ public struct Hello: Equatable, Sendable {
     package static let healingFeature: UInt64 = 8
     /// The feature bit of clients that understand the error `noRoom`. Other clients receive `busy` instead.
     package static let noRoomFeature: UInt64 = 16
-    /// The feature bit of nodes that, while still unused, join a fleet with a fleet ID when a node of that fleet
-    /// connects to them.
+    /// The feature bit of nodes that let an established fleet adopt them. While no node that such a node knows has ever
+    /// hosted a member, the node joins a fleet that has a fleet ID, knows the node's name and connects to the node.
     package static let claimsFeature: UInt64 = 32
     /// The features that a client of this release announces.
     package static let clientFeatures = separateQueriesFeature | noRoomFeature

@@ -8,11 +8,14 @@ package struct FreeCapacity: Equatable, Sendable {
     package struct Space: Equatable, Sendable {
         /// The bytes that any cluster may add.
         package var freeBytes: Int
-        /// The bytes that may be added including the reserve, which is for small clusters and new members.
+        /// The number of bytes that may be added if the node's reserve is used too. The reserve is capacity that the
+        /// node sets aside for new members and for clusters of at most `smallBytes`.
         package var bytesWithReserve: Int
-        /// The size in bytes up to which a cluster is considered small, and may therefore use the node's reserve.
+        /// The maximum size in bytes of a cluster that may use the node's reserve, the memory or disk space that the
+        /// node withholds from larger clusters.
         package var smallBytes: Int
-        /// The history size above which a cluster should compact its history, or 0 if no cluster needs to compact.
+        /// The size in bytes of retained old revisions above which a cluster should compact those revisions to free
+        /// capacity on the node, or 0 if no cluster needs to compact.
         package var historyBytes = 0
         /// Whether the node expects to free capacity soon, so that clients should retry.
         package var isFreeing = false

@@ -38,8 +38,8 @@ package struct Stray: Equatable, Sendable, WireCodable {
     package var cluster: ClusterID
     package var server: ServerUID
     package var term: Term
-    /// The ID that distinguishes the member's log after a recovery from quorum loss, if any. Encoded separately, after
-    /// the list of `Stray` values.
+    /// The random ID that the member's cluster received at its latest recovery from quorum loss, if any. The ID
+    /// distinguishes logs that were recovered separately. It is encoded after the whole list of `Stray` values.
     package var history: HistoryID?
 
     package init(cluster: ClusterID, server: ServerUID, term: Term, history: HistoryID? = nil) {
@@ -90,9 +90,10 @@ package struct Duty: Hashable, Sendable, WireCodable {
 package struct CensusPage: Equatable, Sendable, WireCodable {
     package var number: UInt32 = 0
     package var isLast = false
-    /// The catalogue whose local replica contains the rows, or `nil` if the rows describe the node's own members.
+    /// The cluster ID of the catalogue if `rows` come from the sender's member of that catalogue, or `nil` if `rows`
+    /// list the clusters that the sender hosts.
     package var catalogue: ClusterID?
-    /// The term and index of the last log entry of the catalogue replica.
+    /// The term of the last log entry of the sender's catalogue member. `lastIndex` is the index of that entry.
     package var lastTerm = Term.zero
     package var lastIndex = LogIndex.zero
     package var rows: [Registration]

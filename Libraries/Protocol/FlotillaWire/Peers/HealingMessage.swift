@@ -15,8 +15,8 @@ package enum HealingMessage: Equatable, Sendable {
     /// Asks which clusters expect a member on a node with the sender's name.
     case dutyQuery(round: UInt64)
     case duties([Duty], round: UInt64)
-    /// Asks for a page of the receiver's cluster names, from which the sender creates a new catalogue. The receiver
-    /// also records the ballot as promised.
+    /// Asks for a page of the receiver's cluster names, from which the sender creates a new catalogue. The `Ballot`
+    /// identifies this attempt to create the catalogue, and the receiver records the ballot in `FleetFacts.promised`.
     case censusQuery(Ballot, electorate: UInt64, page: UInt32)
     case censusPage(Ballot, CensusPage)
     /// Asks the catalogue's leader to commit a batch of changes, and then to look up the given cluster names.

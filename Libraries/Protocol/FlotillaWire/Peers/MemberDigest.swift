@@ -8,9 +8,9 @@ import NIOCore
 @_documentation(visibility: internal)
 public struct MemberDigest: Equatable, Sendable {
     public enum Subject: UInt8, Sendable {
-        /// The state machine's replies to the commands of the range.
+        /// The checksum covers the state machine's replies to the commands from index `first` through `last`.
         case replies = 0
-        /// The state after the last entry.
+        /// The checksum covers the state machine's state after the log entry at index `last`.
         case state = 1
     }
 

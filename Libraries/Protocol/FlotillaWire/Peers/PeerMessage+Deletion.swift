@@ -8,8 +8,9 @@ extension PeerMessage {
         public var index: LogIndex
         /// The term of the log entry that deleted the cluster.
         public var term: Term
-        /// The ID of the log that contains the deletion entry, if the cluster was recovered from quorum loss. Only
-        /// `clustersDeleted` transmits this field.
+        /// The random ID that the cluster received at its latest recovery from quorum loss, if any. The ID tells which
+        /// of several separately recovered logs contains the deletion entry. Only `clustersDeleted` transmits this
+        /// field.
         package var history: HistoryID?
 
         public init(cluster: ClusterID, index: LogIndex, term: Term) {

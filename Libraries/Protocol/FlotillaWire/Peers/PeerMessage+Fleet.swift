@@ -30,7 +30,8 @@ extension PeerMessage {
         }
     }
 
-    /// The information that two unfamiliar nodes use, in addition to their rosters, to decide whether to connect.
+    /// The information that two nodes exchange on a new connection, in addition to their tables of known nodes
+    /// (`Roster`), to decide whether to accept each other as peers.
     public struct Introduction: Equatable, Sendable {
         /// How the connection was opened, from the sender's point of view.
         public enum Reason: UInt8, Sendable, CaseIterable {

@@ -1,7 +1,8 @@
 import NIOCore
 
 extension PeerMessage {
-    /// A page of the clusters that have members on both nodes, with each cluster's leader as known to the sender.
+    /// A page of the clusters that have a member on both the sending and the receiving node, with each cluster's leader
+    /// as known to the sender.
     public struct Leaderships: Equatable, Sendable {
         public struct Cluster: Equatable, Sendable {
             public var cluster: ClusterID

@@ -12,8 +12,9 @@ extension PeerMessage {
             /// If the receiver already hosts a member of the cluster, the new member replaces the existing member only
             /// if the existing member has no later term, or knows that it was removed.
             public var term: Term
-            /// The ID that distinguishes the sender's log after a recovery from quorum loss, if any. This field and the
-            /// following fields are sent only together with `createdAt`.
+            /// The random ID that the cluster received at its latest recovery from quorum loss, if any. The ID
+            /// distinguishes logs that were recovered separately. This field and the following fields are sent only
+            /// together with `createdAt`.
             package var history: HistoryID?
             /// The memory and disk space that the member will need once it has caught up.
             package var size = MemberSize.zero

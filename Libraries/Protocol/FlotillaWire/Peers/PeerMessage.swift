@@ -29,8 +29,9 @@ public enum PeerMessage: Equatable, Sendable {
     case deletionsHeard([ClusterID])
     /// The state machines that are registered on the sender, and the approved versions that the sender knows.
     case machines([Machine], approved: [Approval] = [])
-    /// A command that the auxiliary state of a member on the sender wants to append. The member ID identifies the
-    /// receiver's member, which the sender believes to be the leader. There is no response.
+    /// Forwards to the leader a command that the `Aux` value (the unreplicated local state) of a member on the sender
+    /// wants to append to the Raft log. The member ID identifies the receiver's member, which the sender believes to be
+    /// the leader. There is no response.
     case forwardedCommand(ServerUID, ClusterID, ByteBuffer)
     /// These members on the sender have corrupted files. They never vote or acknowledge entries again.
     case serversLost([ServerUID])

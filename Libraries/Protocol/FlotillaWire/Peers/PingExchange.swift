@@ -9,7 +9,8 @@ package struct PingExchange {
     private var lastSent: UInt64 = 0
     private var lastAnswered: UInt64 = 0
     private var lastReceived: UInt64 = 0
-    /// Whether a ping, and whether bulk data, has arrived from the peer since this node sent its last ping.
+    /// Whether a ping has arrived from the peer since this node sent its own last ping. `hasBulk` records the same for
+    /// bulk data.
     private var hasPing = false
     private var hasBulk = false
 

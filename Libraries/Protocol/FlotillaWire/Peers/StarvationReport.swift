@@ -4,13 +4,13 @@ import NIOCore
 package struct StarvationReport: Equatable, Sendable, WireCodable {
     /// The member that sends the report, which may not know yet that it was removed from its cluster.
     package let member: Stray
-    /// The index of the last entry that the member has applied. Zero if the member cannot reclaim disk space, so that
-    /// applying further entries would not help.
+    /// The index of the last entry that the member has applied. The value is zero if the member cannot reclaim disk
+    /// space, because applying further entries would then not help the member.
     package let applied: LogIndex
     /// The size of the largest new member that would fit on the node in place of the sender.
     package let capacity: MemberSize
-    /// If the leader's data is smaller than this size, the data fits beside the sender's existing files, so replacing
-    /// the sender would not help.
+    /// The disk space in bytes that the reporting member can still use beside its existing files, or 0 if the member
+    /// lacks memory. The leader does not replace the member if the cluster's data is smaller than this size.
     package let spareDiskBytes: UInt64
 
     package init(member: Stray, applied: LogIndex, capacity: MemberSize, spareDiskBytes: UInt64) {

@@ -73,8 +73,9 @@ public struct ClusterConfiguration: Hashable, Sendable {
     /// The value is `nil` below ``FormatLevel/healing``, and for the private store of a single node. A cluster without
     /// an intent is treated as pinned to its nodes.
     public var intent: Intent?
-    /// The ID of the history that the latest `server shrink` started. The value is `nil` below `FormatLevel.histories`,
-    /// and if the cluster was never shrunk.
+    /// The random ID that the cluster received at its latest recovery from quorum loss with `server shrink`. The ID
+    /// distinguishes logs that were recovered separately. The value is `nil` below `FormatLevel.histories`, and if the
+    /// cluster was never recovered.
     package var history: HistoryID?
 
     /// Creates a configuration with the original format level, no move in progress and no target size.
@@ -166,7 +167,8 @@ extension ClusterConfiguration {
         encodeAdditions(into: &buffer)
     }
 
-    /// Writes the format level, move, intent and history ID. Writes nothing at the original format level.
+    /// Writes the optional fields `formatLevel`, `move`, `intent` and `history`. Writes nothing at the original format
+    /// level.
     package func encodeAdditions(into buffer: inout ByteBuffer) {
         guard formatLevel > .original else { return }
         buffer.writeBool(true)
@@ -180,7 +182,7 @@ extension ClusterConfiguration {
         buffer.writeHistories([history])
     }
 
-    /// Reads the format level, move, intent and history ID, if they are present.
+    /// Reads the optional fields `formatLevel`, `move`, `intent` and `history`, if they are present.
     package mutating func readAdditions(from reader: inout WireReader) throws(WireError) {
         guard reader.hasAddedFields() else { return }
         formatLevel = FormatLevel(try reader.integer())

@@ -3,8 +3,9 @@
 public enum EntryKind: UInt8, Sendable, CaseIterable {
     /// A command for the state machine, after a `CommandPrefix`.
     case command = 1
-    /// The first entry of a leader's term, an upgrade of the state machine, or a probe before a membership change. The
-    /// body contains the state machine version that applies from this entry.
+    /// An entry without a command. A leader appends a no-op at the start of its term, to upgrade the state machine
+    /// version, or as a probe before a membership change. The body contains the state machine version that applies from
+    /// this entry.
     case noop = 2
     /// A new membership of the cluster, which applies from this entry.
     case configuration = 3
@@ -71,7 +72,8 @@ public struct EntryHeader: Equatable, Sendable {
         set { body = UInt64(newValue) << 32 | UInt64(bodyLength) }
     }
 
-    /// Returns the mark for a command that the leader decoded with the given state machine version.
+    /// Returns the value of the header field `mark`, which records that the leader successfully decoded a command with
+    /// the given state machine version.
     @inlinable
     public static func mark(checkedAt version: MachineVersion) -> UInt16 {
         UInt16(truncatingIfNeeded: version.rawValue % UInt32(UInt16.max)) + 1

@@ -6,7 +6,7 @@ public struct Intent: Hashable, Sendable {
     public var voters: Int
     /// Whether the fleet adds, moves and removes members automatically.
     ///
-    /// A cluster that is not managed is *pinned*: its set of nodes changes only on request.
+    /// A cluster that is not managed is *pinned*: its set of nodes changes only when an operator changes it.
     public var isManaged: Bool
 
     package init(voters: Int, isManaged: Bool) {
@@ -38,8 +38,9 @@ extension ClusterConfiguration {
 
     package var isManaged: Bool { intent?.isManaged ?? false }
 
-    /// Whether promotions wait until two non-voters have caught up. A cluster with two voters needs both for a
-    /// majority, and so fails twice as often as a cluster with one voter.
+    /// Whether the leader waits until two non-voters have caught up before it promotes either, so that the cluster does
+    /// not stay at two voters while it grows from one voter. A cluster with two voters needs both for a majority, and
+    /// so fails twice as often as a cluster with one voter.
     package var promotesInPairs: Bool { isManaged && wantedVoters >= 3 && seats == 1 }
 
     /// Makes the cluster pinned (unmanaged) at its current size. Does nothing below `FormatLevel.healing`, which cannot
