@@ -107,11 +107,11 @@ enum CodedValue {
         )
     }
 
-    /// Returns the error for a command with fields or elements that its type has not decoded.
+    /// Returns the error for a command whose encoding has fields or elements that the command's type has not decoded.
     ///
-    /// Unlike a query, a command is rejected even if those fields are constants, which the type encodes but never
-    /// decodes. Members that run release 0.4 would halt at such a command. A log replay must also keep skipping such
-    /// commands in entries that no leader validated, as earlier releases did.
+    /// A constant field, which the type encodes but never decodes, is allowed in a query but is an error in a command.
+    /// Members that run release 0.4 would halt at a command with such a field. Earlier releases also skipped such a
+    /// command if no leader had validated its log entry, and a log replay must give the same result.
     @inline(never)
     private static func refusal<Value: Codable>(ofCommand value: Value, in source: ValueSource) -> WireError {
         let unknown = unknownParts(in: source, of: value, except: [])

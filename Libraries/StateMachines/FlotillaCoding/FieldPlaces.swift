@@ -102,7 +102,8 @@ extension ValueSource {
     /// Returns the UTF-8 bytes of the name of the field at offset `place`.
     @inline(__always)
     func name(at place: Int) -> UnsafeBufferPointer<UInt8> {
-        // Return an empty name if the source is closed, which happens if a type keeps its container after decoding.
+        // Return an empty name if the encoded bytes are no longer available, which happens if a `Decodable` type keeps
+        // its decoding container and uses it after decoding has finished.
         (try? content(of: .text, at: place)) ?? UnsafeBufferPointer(start: nil, count: 0)
     }
 

@@ -64,7 +64,8 @@ struct StateDecoder<State: CodableMachine> {
     }
 
     private mutating func addInitialValues(for missing: MissingField) throws(WireError) {
-        // Report the field as missing also if the initial state cannot be encoded as a map of fields.
+        // The field is also reported as missing if the initial state cannot supply a value because that state cannot be
+        // encoded as a map of fields.
         guard let defaults = try? EncodedFields(CodedValue.write(initial) { [UInt8]($0) }),
             let stored = try? EncodedFields(bytes), defaults.names.subtracting(stored.names).contains(missing.name)
         else {
@@ -73,8 +74,9 @@ struct StateDecoder<State: CodableMachine> {
                 "\(State.self) can't be read: the field '\(missing.name)' is missing, and the initial state does not "
                     + "encode a value for it. Make the field optional, or run the code that wrote the snapshot")
         }
-        // Decoding reports one missing field at a time. The snapshot can be large, so find the other missing fields by
-        // decoding the initial state, reduced to the fields that the snapshot has.
+        // Decoding reports only one missing field at a time, and decoding a large snapshot repeatedly would be slow.
+        // Find the other missing fields by decoding the small initial state instead, without the fields that the
+        // snapshot lacks.
         var names: Set = [missing.name]
         while let next = Self.firstMissingField(in: defaults.encode(only: stored.names.union(names))) {
             guard defaults.names.contains(next.name), !stored.names.contains(next.name),

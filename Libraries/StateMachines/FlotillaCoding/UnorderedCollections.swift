@@ -24,8 +24,8 @@ extension Set: Unordered {
 }
 
 extension Set where Element: Encodable {
-    /// Encodes the set as the standard library does. If a wrapper calls this for Flotilla's encoder, the elements are
-    /// sorted, so that every process writes the same bytes.
+    /// Encodes the set as the standard library does, except that Flotilla's encoder sorts the elements. A type that
+    /// forwards its own `encode(to:)` to a set therefore writes the same bytes in every process.
     @_documentation(visibility: internal)
     public func encode(to encoder: any Encoder) throws { try encodeInPlace(to: encoder) }
 }
@@ -37,8 +37,8 @@ extension Dictionary: Unordered {
 }
 
 extension Dictionary where Key: Encodable, Value: Encodable {
-    /// Encodes the dictionary as the standard library does. If a wrapper calls this for Flotilla's encoder, the pairs
-    /// are sorted, so that every process writes the same bytes.
+    /// Encodes the dictionary as the standard library does, except that Flotilla's encoder sorts the pairs. A type that
+    /// forwards its own `encode(to:)` to a dictionary therefore writes the same bytes in every process.
     @_documentation(visibility: internal)
     public func encode(to encoder: any Encoder) throws { try encodeInPlace(to: encoder) }
 }

@@ -47,8 +47,9 @@ extension ValueWriter {
         add(Element(start: start, end: bytes.count), to: place)
     }
 
-    /// Returns whether the value at offset `start` can be merged into the element `last`. The bytes must be adjacent,
-    /// and sorting must never separate them, as in an ordered list or for a key and its value.
+    /// Returns whether the value at offset `start` can be merged into the container's last element, `last`. Their bytes
+    /// must be adjacent, and sorting must never separate them. Sorting keeps together the values of an ordered list,
+    /// and a dictionary key and its value.
     private func joins(_ last: Int, _ start: Int, in container: OpenContainer) -> Bool {
         guard elements[last].end == start, elements[last].inner == OpenContainer.none, !elements[last].isRaw else {
             return false

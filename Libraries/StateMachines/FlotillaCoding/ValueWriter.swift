@@ -111,8 +111,8 @@ final class ValueWriter: @unchecked Sendable {
         bytes.remove(from: start)
         bytes.append(contentsOf: UnsafeBufferPointer(ordered.values))
         ordered.remove(from: 0)
-        // Free a large sorting buffer now. The caller copies `bytes`, and a large state must not be in memory three
-        // times.
+        // Free a large sorting buffer now. The caller copies `bytes`, so a large encoded state would otherwise be in
+        // memory three times: in `ordered`, in `bytes` and in the copy.
         if depth == 0, ordered.reservedBytes > Self.spareBytesMax { ordered = ScratchList() }
     }
 
