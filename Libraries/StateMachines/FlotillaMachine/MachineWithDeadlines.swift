@@ -49,7 +49,8 @@ struct DeadlineTimers {
         }
     }
 
-    /// Records that the state may have changed, and records the timer effects from position `start` of `effects` on.
+    /// Records that the state machine's deadlines may have changed, and remembers the timers that are set or cancelled
+    /// in `effects.list[start...]`.
     @usableFromInline
     mutating func note(_ effects: Effects, from start: Int) {
         isChanged = true

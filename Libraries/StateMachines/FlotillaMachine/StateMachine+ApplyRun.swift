@@ -140,8 +140,8 @@ extension StateMachine {
         return try apply(command, at: context, effects: &effects)
     }
 
-    /// Calls `raiseNumbers(to:at:)` if the no-op entry contains a minimum value for the state machine's counters after
-    /// the version.
+    /// Calls `raiseNumbers(to:at:)` if the no-op entry contains a minimum value for the state machine's counters. In
+    /// the entry's body, this optional value follows the 4-byte state machine version.
     @usableFromInline
     mutating func applyFloor(inNoop entries: ByteBuffer, at body: Int, _ header: EntryHeader, version: MachineVersion) {
         guard header.bodyLength >= 12, let floor: UInt64 = entries.getInteger(at: body + 4, endianness: .little) else {

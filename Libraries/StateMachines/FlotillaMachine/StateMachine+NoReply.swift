@@ -27,7 +27,7 @@ extension StateMachine {
 }
 
 extension StateMachine where Reply == NoReply {
-    /// Calls the `apply` that returns nothing.
+    /// Applies a command with the state machine's own `apply` method, which has no return value, and returns `NoReply`.
     @inlinable @_disfavoredOverload
     public mutating func apply(_ command: Command, at context: ApplyContext, effects: inout Effects) throws -> NoReply {
         try applyWithoutReply(command, at: context, effects: &effects)
