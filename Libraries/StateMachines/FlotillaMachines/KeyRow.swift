@@ -45,7 +45,8 @@ struct KeyRow: Sendable {
     /// Returns the position of `key`, or `nil` if the row does not contain the key.
     func exactPosition(of key: UnsafeRawBufferPointer) -> Int? {
         if areKeysShort { return isShort(key) && prefix == prefix(of: key) ? position(ofHeadOf: key) : nil }
-        // Do not check the shared prefix, because a key without that prefix cannot equal any key in the row.
+        // Skip comparing `key` with the prefix that all keys of the row share. A key without that prefix equals no key
+        // in the row, so the search does not find it anyway.
         let (position, found) = search(key)
         return found ? position : nil
     }
@@ -60,8 +61,9 @@ struct KeyRow: Sendable {
         return low < slots.count && slots[low].head == head ? low : nil
     }
 
-    /// Returns whether `prefix` and a slot's eight inline bytes can represent `key` completely. The inline bytes cannot
-    /// represent a trailing zero byte, which is indistinguishable from padding.
+    /// Returns whether `key` can be represented completely by the row's shared `prefix` and the eight key bytes that a
+    /// slot stores inline. The inline bytes cannot represent a trailing zero byte, which is indistinguishable from
+    /// padding.
     private func isShort(_ key: UnsafeRawBufferPointer) -> Bool {
         shared <= 16 && (key.count == shared || key.count > shared && key.count <= shared + 8 && key.last != 0)
     }
@@ -83,8 +85,8 @@ struct KeyRow: Sendable {
         return search(key)
     }
 
-    /// Searches like `position(of:)`, but assumes that `key` has the shared prefix. For any other key, only `found` is
-    /// meaningful.
+    /// Searches like `position(of:)`, but assumes that `key` begins with the prefix that all keys of the row share. For
+    /// any other key, only `found` is meaningful.
     private func search(_ key: UnsafeRawBufferPointer) -> (position: Int, found: Bool) {
         let head = ByteOrder.head(of: key, from: shared)
         var low = 0

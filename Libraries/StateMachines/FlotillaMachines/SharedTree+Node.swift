@@ -63,8 +63,8 @@ extension SharedTree {
 
         /// Prefetches the memory of the elements that satisfy `isWanted`.
         ///
-        /// Elements only provide their addresses, because the compiler would retain an element around a prefetch in the
-        /// element's own method. That retain would stall on the memory that is being prefetched.
+        /// The prefetch is issued here instead of in a method of the element, because the compiler would retain the
+        /// element for such a method call. The retain would wait for the same memory that is being prefetched.
         private func prefetch(_ elements: ArraySlice<Element>, _ isWanted: (SharedTreeSummary) -> Bool) {
             for position in elements.indices where isWanted(elements[position].summary) {
                 elements[position].memory.prefetch()

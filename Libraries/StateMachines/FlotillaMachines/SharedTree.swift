@@ -38,7 +38,7 @@ struct SharedTree<Element: SharedTreeElement>: Sendable {
 
     private var root = Node()
 
-    /// The sum of the elements' counts.
+    /// The sum of `summary.count` over all elements, which omits any element whose `summary.count` is 0.
     var count: Int { root.summary.count }
 
     var first: Element? {

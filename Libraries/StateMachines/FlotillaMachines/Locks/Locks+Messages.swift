@@ -36,7 +36,8 @@ extension Locks {
     ///
     /// Commands must be sent in a client session. Encoding truncates a lock name to 255 bytes.
     public enum Command: WireCodable, Equatable {
-        /// Requests a lock. Equivalent to `claim` with ticket 0 and an empty name, but available in every version.
+        /// Requests the named lock. Equivalent to `claim` with ticket 0 and an empty requester name, but available in
+        /// every version of the state machine.
         case acquire(String)
         /// Releases a lock. Equivalent to `withdraw` with ticket 0, but available in every version.
         case release(String)
@@ -99,11 +100,11 @@ extension Locks {
         ///
         /// The session receives a ``Locks/Granted`` message when the claim acquires the lock.
         case waiting(ahead: Int)
-        /// The claim was removed, whether it held the lock or was waiting.
+        /// The session's request for the lock was removed, whether the request held the lock or was waiting.
         case released
-        /// The session has no claim on the lock with the given ticket.
+        /// The session neither holds nor waits for the lock with the given ticket number.
         case notHeld
-        /// The claim was rejected because the cluster has reached its limit of 10,000 claims.
+        /// The request was rejected because the cluster has reached its limit of 10,000 held and waiting lock requests.
         case full
         /// The command was rejected because it was not sent in a client session.
         case noSession

@@ -19,7 +19,7 @@ import NIOCore
 public struct Locks: StateMachine {
     /// The maximum number of held and waiting lock requests in a cluster. The limit keeps snapshots small.
     package static let claimsMax = 10_000
-    /// The maximum length of a claim's name in bytes.
+    /// The maximum length in bytes of the name that describes the requester of a lock.
     package static let holderBytes = 128
 
     /// A session's request for a lock, which either holds the lock or waits for it.
@@ -39,7 +39,7 @@ public struct Locks: StateMachine {
     }
 
     var locks: [String: Lock] = [:]
-    /// The number of claims that each session has on each lock. Derived from `locks`.
+    /// The number of held and waiting requests (claims) that each session has for each lock. Derived from `locks`.
     private var claimed: [SessionID: [String: Int]] = [:]
     private(set) var claimCount = 0
     /// A lower bound that every new fencing token must exceed. Holds the last token that was higher than the log index
@@ -180,10 +180,10 @@ public struct Locks: StateMachine {
     /// The estimated memory use in bytes, assuming that every claim has lock and holder names of the maximum length.
     public var estimatedMemoryBytes: Int? { claimCount * 1_024 }
 
-    /// Returns `true` only for a claim on a free lock.
+    /// Returns `true` only for a request for a free lock.
     ///
-    /// Holders and waiters repeat their claims, so claims on a held lock must be accepted even when a node is low on
-    /// memory or disk space.
+    /// Clients that hold or wait for a lock repeat their requests, so requests for a held lock must be accepted even
+    /// when a node is low on memory or disk space.
     public func mayGrow(_ command: Command) -> Bool {
         switch command {
         case .acquire(let lock), .claim(let lock, _, _): locks[lock] == nil

@@ -34,7 +34,8 @@ extension Queue {
         delayed.insert(inOrder: Delayed(due: due, id: id))
     }
 
-    /// Delays a batch of messages, without shifting the list of delayed messages once for each.
+    /// Adds a batch of messages to the sorted list of delayed messages. One merge is faster than inserting each message
+    /// separately.
     mutating func delay(_ messages: [Delayed]) {
         for message in messages { dueTimes[message.id] = message.due }
         delayed.merge(messages.sorted())

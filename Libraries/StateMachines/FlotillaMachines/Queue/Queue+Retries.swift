@@ -78,7 +78,8 @@ extension Queue {
     ) -> Reply? {
         guard context.machineVersion >= Retry.firstVersion, Retry.hasTag(command.first) else { return nil }
         var reader = WireReader(ByteBuffer(bytes: command))
-        // The caller passes a malformed command to `readCommand`, which reports the error.
+        // Return `nil` for a malformed command. The caller then passes the command to `readCommand`, which reports the
+        // error.
         guard let retry = try? Retry(from: &reader) else { return nil }
         let firstDelayed = delayed.first
         let count = giveBack(retry.ids, after: retry.delay, at: context)

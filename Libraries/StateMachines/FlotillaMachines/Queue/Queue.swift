@@ -131,7 +131,8 @@ public struct Queue: StateMachine {
         return reply
     }
 
-    /// Delivers ready messages, and resets the timer if the command has changed the first delayed message.
+    /// Completes a command by delivering the ready messages. Also resets the timer for delayed messages if the earliest
+    /// delayed message is no longer `firstDelayedBefore`.
     mutating func finishCommand(firstDelayedBefore: Delayed?, at context: ApplyContext, _ effects: inout Effects) {
         deliverReady(at: context, &effects)
         if delayed.first != firstDelayedBefore { setTimer(&effects) }

@@ -8,8 +8,8 @@ extension Tree {
 
     var byteCount: Int { liveBytes + records.historyBytes }
 
-    /// The size that is compared with `max-bytes`. In version 1, the minimum retained history is excluded, because
-    /// otherwise deleting keys would free no capacity.
+    /// The size in bytes that is compared with `max-bytes`. In state machine version 1, the size excludes the history
+    /// that is always retained (`leastHistoryBytes`), because otherwise deleting keys would free no capacity.
     var usedBytes: Int { version == 0 ? byteCount : liveBytes + max(0, droppableBytes - leastHistoryBytes) }
 
     /// Whether the tree exceeds `max-bytes`. The history of the newest revision alone never makes a tree full, because

@@ -17,9 +17,10 @@ extension Tree {
 
         /// The oldest revision that can be read; -1 before the first compaction.
         var compacted: Int64
-        /// The oldest revision that must remain in memory. Follows `compacted`, but never exceeds `settled`.
+        /// The oldest revision that must remain in memory. The value advances towards `compacted`, but never past
+        /// `settled`, so that lagging watches can still read the changes of the last few seconds.
         var kept: Int64
-        /// The newest revision that is known to be older than `grace`.
+        /// The newest revision that is known to be older than the minimum retention time, `grace`.
         var settled: Int64
         /// The next value of `settled`, and the time at which that value takes effect.
         var release: Mark?
@@ -139,8 +140,9 @@ extension Tree {
                 records.sweep(event, for: history.kept)
                 budget.spend(bytes: event.record.keyByteCount)
             } else if history.kept < lastToDrop {
-                // Advance by up to 32 revisions at a time. The events of the oldest retained revision are processed
-                // twice, so advancing by single revisions would double the work.
+                // Advance the oldest retained revision by up to 32 revisions at a time. Compaction processes the
+                // changes of that revision twice, first to release the records that they replaced and later to remove
+                // them, so advancing by single revisions would double the work.
                 history.kept += min(32, 1 + (lastToDrop - history.kept) / 64)
                 history.compacted = max(history.compacted, history.kept)
                 budget.spend(bytes: 0)

@@ -157,8 +157,9 @@ extension Tree {
 }
 
 extension SharedTree {
-    /// Writes elements, starting at `next`, until the chunk is full, and updates `next`. `next` is `nil` before the
-    /// first element and after the last element.
+    /// Appends elements to the snapshot chunk `piece`, starting at the key `next`, until the chunk is full. Pass `nil`
+    /// in `next` to start at the first element. On return, `next` is the key of the first unwritten element, or `nil`
+    /// if all elements have been written.
     fileprivate func fill(
         _ piece: inout ByteBuffer, from next: inout Key?, _ write: (Element, inout ByteBuffer) -> Void
     ) {

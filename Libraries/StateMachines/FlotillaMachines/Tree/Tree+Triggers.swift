@@ -40,8 +40,8 @@ extension Tree {
         triggers.put(trigger)
     }
 
-    /// Moves every trigger that has handled all changes to the revision after `raised`. Called before the tree advances
-    /// to `raised` and discards its history.
+    /// Sets the position of every trigger that has no unhandled changes to revision `raised + 1`, so that these
+    /// triggers stay valid. Called before the tree advances to revision `raised` and discards its history.
     mutating func carryTriggers(over raised: Int64) {
         let all = triggers
         all.visit(from: nil) { trigger in

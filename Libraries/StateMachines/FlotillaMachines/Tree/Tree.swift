@@ -27,8 +27,9 @@ public struct Tree: StateMachine, MachineWithScans {
     var revision: Int64
     /// The number of changes in the revision in progress. Always 0 between commands.
     var changeCount: UInt32 = 0
-    /// The round number that the next `tidy` command must carry to take effect. A `tidy` command with work left appends
-    /// another one, and the number prevents the leader's ticks from starting a second chain of such commands.
+    /// The round number that the next `tidy` command, which performs expiry and compaction, must carry to take effect.
+    /// A `tidy` command that leaves work undone appends another `tidy` command. The number prevents the leader's
+    /// periodic tick from starting a second chain of such commands.
     var tidyRound: Int64 = 0
     var restoration = Restoration.notBegun
 

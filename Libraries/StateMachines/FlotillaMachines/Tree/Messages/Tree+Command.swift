@@ -26,7 +26,8 @@ extension Tree {
         case deleteTrigger(String)
         /// Performs one round of expiry and compaction. The leader appends this command automatically.
         case tidy(round: Int64)
-        /// Sets the `Announcement` of the client's session.
+        /// Publishes data that describes the client, such as an etcd gateway, for the duration of the client's session.
+        /// See `Announcement`.
         case announce([UInt8])
     }
 

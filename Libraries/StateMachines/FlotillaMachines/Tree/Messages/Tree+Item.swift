@@ -87,7 +87,8 @@ extension Tree.Item: WireCodable {
     }
 
     public init(from reader: inout WireReader) throws(WireError) {
-        // Copy the value. A slice would keep the whole page in memory for as long as a projection retains the value.
+        // Copy the value. A slice would keep the buffer of the whole reply in memory for as long as the client retains
+        // the item, for example in a projection.
         try self.init(sharing: &reader)
         value = value.withUnsafeReadableBytes { ByteBuffer(bytes: $0) }
     }

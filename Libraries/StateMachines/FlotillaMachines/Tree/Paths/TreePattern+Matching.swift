@@ -32,7 +32,8 @@ extension TreePattern {
             let fixed = TreeInterpolation.bytes(of: part.prefix { $0 != TreeInterpolation.wildcard })
             let lowest = Tree.Key(key.bytes[..<text.startIndex] + fixed)
             if key < lowest { return lowest }
-            // Once the scan has passed the component's literal prefix, no later sibling can match.
+            // Skip the subtree of the mismatched path component. If the component sorts after the pattern's literal
+            // text before the wildcard, no later sibling can match either, so skip the parent's whole subtree.
             return key.endOfSubtree(at: text.starts(with: fixed) ? text.startIndex : max(0, text.startIndex - 1))
         }
         return texts.count > parts.count ? key.endOfSubtree(at: texts[parts.count - 1].startIndex) : nil

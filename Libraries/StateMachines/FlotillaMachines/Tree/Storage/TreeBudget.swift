@@ -3,7 +3,8 @@
 struct TreeBudget {
     var records = Tree.Limits.readRecords
     var bytes = Tree.Limits.readBytes
-    /// The remaining number of result keys that are exempt from the per-record charge of `TreeRecord.overheadBytes`.
+    /// The number of further keys that the result may include without the budget being charged
+    /// `TreeRecord.overheadBytes` for each key.
     var keysWithoutOverhead = 0
 
     /// The budget for one page of a large result. It allows 1,000 keys with 1 MiB of data in a single round trip.
@@ -18,8 +19,8 @@ struct TreeBudget {
         bytes -= count
     }
 
-    /// Refunds the overhead of an already charged record that is included in the result, until `keysWithoutOverhead` is
-    /// used up.
+    /// Notes that a scanned key is included in the result, and adds `TreeRecord.overheadBytes` back to the byte budget.
+    /// Does nothing once `keysWithoutOverhead` has reached zero.
     mutating func noteListedKey() {
         guard keysWithoutOverhead > 0 else { return }
         keysWithoutOverhead -= 1

@@ -18,7 +18,8 @@ struct TreeRecord: @unchecked Sendable {
         var revision: Int64
         var createRevision: Int64 = 0
         var version: Int64 = 0
-        /// For a leased key, the lease ID. For an expiring key, its deadline on the lease clock, which counts seconds.
+        /// For a leased key, the lease ID. For a key with a time to live, the value of `Leases.clock`, a counter of
+        /// seconds, at which the key expires.
         var holder: Int64 = 0
         /// Together with `skipPlace`, the history position of an earlier record of the same key, or 0 for none. Reads
         /// at an old revision follow this pointer to skip many records in one step.

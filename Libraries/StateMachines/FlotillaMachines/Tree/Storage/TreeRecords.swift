@@ -7,7 +7,8 @@ import FlotillaWire
 /// updates only one index that is sorted by key, and removing the oldest event frees the record that is no longer
 /// readable.
 struct TreeRecords: Sendable {
-    /// The newest record of a key. A deletion remains as a tombstone until its event is removed.
+    /// The newest record of a key. If the key was deleted, the record remains as a tombstone until compaction removes
+    /// the deletion from the history.
     struct Newest: SharedTreeElement {
         let record: TreeRecord
         /// The record's revision, negated for a deletion. Lets a scan skip keys without reading their records.
@@ -31,7 +32,7 @@ struct TreeRecords: Sendable {
 
         var memory: MemoryRange { record.memory }
 
-        /// The number of bytes of memory that removing the event frees.
+        /// The number of bytes of memory that are freed when compaction removes this change from the history.
         var byteCount: Int {
             40 + (record.isPut ? 0 : record.byteCount) + (replaced.map { $0.isPut ? $0.byteCount : 0 } ?? 0)
         }
@@ -56,7 +57,8 @@ struct TreeRecords: Sendable {
             Key(kind: record.header.kind, holder: record.header.holder, owner: record.owner, key: record.key)
         }
 
-        /// Compares only the kind, holder and owner, which identify a group of keys with the same lifetime.
+        /// Compares the record's lifetime (its kind, its lease ID or expiry time, and its owner key) with the lifetime
+        /// in `key`, ignoring the key's bytes. Keys with the same lifetime form one group in the index.
         func compareGroup(to key: Key) -> Int {
             if record.header.kind != key.kind { return record.header.kind < key.kind ? -1 : 1 }
             if record.header.holder != key.holder { return record.header.holder < key.holder ? -1 : 1 }
@@ -72,15 +74,15 @@ struct TreeRecords: Sendable {
     private(set) var keys = SharedTree<Newest>()
     private(set) var events = SharedTree<Event>()
     private(set) var dependents = SharedTree<Dependent>()
-    /// How far compaction has progressed. Events before this position have been removed, or no longer refer to the
-    /// records that they replaced.
+    /// The history position up to which compaction has freed memory. Each change (`Event`) before this position has
+    /// been removed, or has released the older record that it replaced.
     private(set) var swept: Tree.Position
     private(set) var liveBytes = 0
     private(set) var historyBytes = 0
     /// `liveBytes` without the sizes of the values.
     private(set) var keyBytes = 0
-    /// The part of `historyBytes` that compaction cannot free. It belongs to the events before `swept`, which are the
-    /// events of the oldest retained revision.
+    /// The part of `historyBytes` that compaction cannot free. These bytes belong to the changes of the oldest retained
+    /// revision that compaction has already processed, and that watches may still need.
     private(set) var sweptBytes = 0
     /// The number of keys with a `whileExists` lifetime, which are deleted together with another key.
     private(set) var ownedCount = 0
@@ -182,8 +184,8 @@ struct TreeRecords: Sendable {
         return events.first(from: swept).flatMap { $0.key.revision == revision ? $0 : nil }
     }
 
-    /// Frees an event that `nextToSweep` returned. An event of `revision` itself is retained for watches, and only
-    /// releases the record that it replaced.
+    /// Frees the memory of a change (`Event`) that `nextToSweep` returned. A change before `revision` is removed. A
+    /// change in `revision` itself is retained for watches, and only releases the older record that it replaced.
     mutating func sweep(_ event: Event, for revision: Int64) {
         historyBytes -= event.byteCount
         if event.key < swept { sweptBytes -= event.byteCount }
@@ -202,8 +204,9 @@ struct TreeRecords: Sendable {
 }
 
 extension TreeRecord.Header {
-    /// Sets the skip pointer from `old`, the key's previous record. A hash of the revision selects about one record in
-    /// 512 as a skip target. If `old` is not a target, its pointer is inherited.
+    /// Sets this record's skip pointer, which lets a read at an old revision jump over many versions of the key. `old`
+    /// is the key's previous record. A hash of the revision selects about one record in 512 as a skip target. The
+    /// pointer refers to `old` if `old` is a target, and is otherwise copied from `old`.
     mutating func follow(_ old: TreeRecord?) {
         guard let old = old?.header else { return }
         var hash = UInt64(old.revision) &* 0x9e37_79b9_7f4a_7c15

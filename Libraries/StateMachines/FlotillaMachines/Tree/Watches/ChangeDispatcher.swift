@@ -12,9 +12,11 @@ package struct ChangeDispatcher: Sendable {
     package enum Next: Equatable {
         /// Deliver these changes. The watch's cursor has already advanced past them.
         case page(Tree.ChangePage)
-        /// Send this request as a consistent query, and pass the resulting page's `next` position to `move`.
+        /// The watch must send this request as its own consistent query, and then pass the `next` position of the
+        /// resulting page to `move(_:to:)`.
         case fetch(Tree.ChangeRequest)
-        /// Wait until `receive` returns the watch in `woken`.
+        /// The watch has no changes to deliver, and must wait until `receive(_:)` lists the watch in its `woken`
+        /// result.
         case wait
     }
 
@@ -24,8 +26,8 @@ package struct ChangeDispatcher: Sendable {
         var given: Tree.Position
         /// The position from which to look for changes. No matching change exists between `given` and this position.
         var cursor: Tree.Position
-        /// The position from which the shared query has included the watch's ranges, or `nil` before the first such
-        /// query.
+        /// The history position from which the dispatcher's query for all watches has included this watch's key ranges,
+        /// or `nil` if no such query has included them yet.
         var coveredFrom: Tree.Position?
     }
 
@@ -157,7 +159,7 @@ package struct ChangeDispatcher: Sendable {
         return request
     }
 
-    /// Whether the owner should cancel the outstanding long-polling request and send a new request. Otherwise, a new
+    /// Whether the caller should cancel the outstanding long-polling request and send a new request. Otherwise, a new
     /// watch, or a watch that needs immediate progress notifications, would wait for up to a second.
     package var needsNewRequest: Bool { isWaitingForNews && !(uncovered.isEmpty && hurrying.isEmpty) }
 
@@ -165,8 +167,9 @@ package struct ChangeDispatcher: Sendable {
     ///
     /// - Returns: The watches for which to call `next(for:)`, and the two flags to pass to `WatchPace.answered`.
     package mutating func receive(_ reply: Tree.Reply) -> (woken: [Int], hasNews: Bool, hasMore: Bool) {
-        // Each watch that was added after the request would need a separate query. With many such watches, it is
-        // cheaper to discard this response and repeat the shared query, but never twice in a row.
+        // The response does not cover the watches that were added after the request was sent, so each of them would
+        // need a separate query. With many such watches, it is cheaper to discard this response and repeat the query
+        // for all watches. Never discard two responses in a row.
         hasDroppedAnswer = uncovered.count > 8 && !hasDroppedAnswer
         if hasDroppedAnswer { return ([], true, true) }
         if behind.isEmpty { dropBuffer() }
@@ -179,7 +182,8 @@ package struct ChangeDispatcher: Sendable {
             position = page.next
             trimBuffer()
         } else {
-            // The position has been compacted. Each watch uses a separate query to determine whether it missed changes.
+            // The tree has compacted the history at `position`. Each watch must send its own query to determine whether
+            // it has missed changes.
             for number in Array(watches.keys) { fallBehind(number, at: position) }
             position = max(position, Tree.Position(revision: reply.revision + 1))
             dropBuffer()

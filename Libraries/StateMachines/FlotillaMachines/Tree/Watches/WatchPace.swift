@@ -21,8 +21,8 @@ package struct WatchPace: Sendable {
     /// the Raft log.
     private var index = LogIndex.zero
     private var nextCheck = Duration.zero
-    /// Whether the last response followed a failed query and revealed new entries, which suggests that a member is
-    /// lagging.
+    /// Whether the last response followed a failed query and had a higher log index than the responses before it. This
+    /// suggests that the failed query waited on a lagging member.
     package private(set) var hasFoundLag = false
     private var lastAnswer = Duration.zero
     private var hasFailed = false

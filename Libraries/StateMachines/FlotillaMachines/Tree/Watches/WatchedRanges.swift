@@ -9,9 +9,10 @@ struct WatchedRanges: Sendable {
     /// The key ranges for the shared query, which together contain all watched keys. Their number and the length of
     /// their bounds are limited, so the ranges may also contain unwatched keys.
     private(set) var cover: [Tree.KeyRange] = []
-    /// Whether `cover` may be wider than it has to be.
+    /// Whether `cover` may contain more unwatched keys than it would after the indexes are rebuilt.
     private var isLoose = false
-    /// The number of removed watches and of unwatched changes received since `isLoose` became true.
+    /// A measure of the work that outdated ranges have wasted since the last rebuild: the number of removed watches,
+    /// plus the number of received changes that matched no watch while `isLoose` was true.
     private var waste = 0
 
     mutating func add(_ new: [RangeIndex.Entry]) {
