@@ -30,8 +30,8 @@ final class DeterminismCheck: @unchecked Sendable {
     }
 
     private static let causes = "Look for a clock, a random number, a UUID, or the order of a Set or a Dictionary"
-    /// The average number of state bytes that may be encoded per entry. Without this budget, encoding the state after
-    /// every entry would make long tests take quadratic time.
+    /// The average number of state bytes that the check may encode per applied log entry. Without this budget, encoding
+    /// the state after every entry would make long tests take quadratic time.
     private static let bytesPerEntry = 128
 
     var isEnabled = true
@@ -100,8 +100,8 @@ final class DeterminismCheck: @unchecked Sendable {
     /// - Parameter isRollback: Whether the cluster has run `code` before. States are then compared only at the active
     ///   version, because `old` may have dropped a field that only earlier versions use.
     func checkReplay(by code: MachineCode, after old: MachineCode, isRollback: Bool) throws(FlotillaError) {
-        // Prefer the replay's error to an earlier difference between members, because the replay identifies the cause
-        // more precisely.
+        // If the replay fails, report its error instead of a difference between members that was recorded before the
+        // replay, because the replay identifies the cause more precisely.
         let earlier = mistake.take()
         look { try replay(by: code, after: old, comparingStatesFrom: isRollback ? old.versions.upperBound : 0) }
         mistake = mistake ?? earlier
@@ -189,8 +189,9 @@ final class DeterminismCheck: @unchecked Sendable {
     {
         var running: HostedMachine? = try code.make()
         for (position, (entry, before, sessions)) in log.enumerated() {
-            // New code may drop support for old versions and commands that snapshots have replaced. After an entry that
-            // the new code cannot apply, resume the replay from a later recorded state.
+            // The new code may have dropped support for old versions and for commands that snapshots have replaced.
+            // After an entry that the new code cannot apply, resume the replay from a state that the old code recorded
+            // at a later index.
             if running == nil, code.versions.contains(before), let sessions {
                 running = outcomes[old.id]?[LogIndex(UInt64(position))]?.state.flatMap {
                     try? code.restore($0, sessions: sessions)
@@ -204,8 +205,8 @@ final class DeterminismCheck: @unchecked Sendable {
             else { continue }
             running = machine
             guard let earlier = outcomes[old.id]?[last.index] else { continue }
-            // Convert the old state and the new reply through the other code's decoder, so that the comparison ignores
-            // fields that only one code has.
+            // Load the old code's state with the new code, and decode the new code's reply with the old code, so that
+            // the comparison ignores fields that exist in only the old or only the new code.
             let converted = try earlier.state.flatMap { try? code.restore($0) }.flatMap(StoredState.init(of:))
             let own = Outcome(
                 member: "a replay", reply: reply, state: converted == nil ? nil : try StoredState(of: machine))

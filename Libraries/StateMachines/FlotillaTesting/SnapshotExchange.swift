@@ -23,7 +23,8 @@ struct SnapshotExchange {
         do { lost = try new.restore(state).lostFields } catch {
             throw FlotillaError(.halted, "\(new.name) would halt at a snapshot of the old code: \(error)")
         }
-        // In a rollback, accept the unknown fields if converting the state back reproduces the original state.
+        // In a rollback, the installed code may discard unknown fields if no data is lost, which means that the
+        // previous code recovers the original state from the installed code's snapshot.
         if lost.isEmpty || isRollback && (try? old.rewrite(new.rewrite(state))) == state { return }
         throw FlotillaError(
             .malformed,
@@ -33,11 +34,13 @@ struct SnapshotExchange {
 
     /// Checks that the old code recovers the same state from a snapshot that the new code has written.
     func checkRollback(of state: StoredState) throws(FlotillaError) {
-        // The new code writes no snapshot of a state that it cannot load. `checkUpgrade` covers that direction.
+        // Skip the check if the new code cannot load the state, because the new code then never writes a snapshot of
+        // that state. `checkUpgrade` reports the failure to load.
         guard let upgraded = try? new.rewrite(state) else { return }
         let found: ValueDifference?
         do {
-            // An optional field in `droppedFields` comes back as `nil`, which the old code has to handle anyway.
+            // Ignore absent values. If the new code has dropped an optional field, the old code loads that field as
+            // `nil`, which the old code has to handle anyway.
             found = try old.difference(between: state, and: old.rewrite(upgraded), ignoresAbsent: true)
         } catch {
             throw FlotillaError(
@@ -66,12 +69,13 @@ struct SnapshotExchange {
 }
 
 extension MachineCode {
-    /// Loads a snapshot, and returns the snapshot that this code writes of the loaded state.
+    /// Loads a snapshot with this state machine code, and returns a new snapshot of the loaded state.
     fileprivate func rewrite(_ state: StoredState) throws -> StoredState {
         try StoredState(of: restore(state)) ?? state
     }
 
-    /// Compares two snapshots of this code. Returns `nil` if the state machine's snapshots are not comparable.
+    /// Compares two snapshots that this state machine code has written. Returns `nil` if the state machine's snapshots
+    /// are not comparable.
     fileprivate func difference(
         between left: StoredState, and right: StoredState, ignoresAbsent: Bool = false
     ) throws -> ValueDifference? {

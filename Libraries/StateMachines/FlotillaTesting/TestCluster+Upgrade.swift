@@ -83,7 +83,8 @@ extension TestCluster {
         let isRollback = stage.determinism.hasRun(code)
         let old = stage.compareStates()
         try stage.determinism.throwIfMistaken()
-        // Clear any recorded difference on return, because the test may catch the error and continue with the old code.
+        // On return, clear any difference that the determinism check has recorded, because the test may catch the error
+        // and continue with the old code.
         defer { stage.determinism.forgetMistake() }
         for member in members { try upgrade(member: member, to: machine) }
         try stage.caller.wait("run version \(Next.versions.upperBound)") {
