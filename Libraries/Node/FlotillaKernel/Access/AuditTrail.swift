@@ -47,7 +47,7 @@ struct AuditTrail {
     /// Starts to track `request` until its response is sent.
     ///
     /// - Returns: a record whose outcome can no longer be tracked: `record` itself if too many requests are tracked, or
-    ///   the record of an earlier request with the same key. Otherwise `nil`.
+    ///   the record of an earlier request with the same connection and correlation ID. Otherwise `nil`.
     mutating func begin(_ request: Request, _ record: AuditRecord, at now: Instant) -> AuditRecord? {
         var dropped: AuditRecord? = record
         if open.count < Self.recordsMax {

@@ -36,11 +36,13 @@ extension Kernel {
         for server in servers {
             for (session, id) in server.sessions.links where refusalToWrite(to: server, over: id) != nil {
                 server.sessions.links[session] = nil
-                // Record the gap, so that the client learns that it missed messages if it regains the permission.
+                // Record that the session misses messages, so that its client is told about the missed messages if the
+                // client regains write permission.
                 server.sessions.missed.insert(session)
             }
-            // Also drop keep-alives that are waiting for their session to be applied. They were allowed on arrival, and
-            // would later attach their connections to the session.
+            // Also drop the forbidden clients' keep-alives that are waiting until the entry that opens their session is
+            // applied. These keep-alives were permitted when they arrived, and would later route the session's messages
+            // to those clients.
             for (session, early) in server.sessions.earlyKeepAlives
             where refusalToWrite(to: server, over: early.link) != nil {
                 server.sessions.earlyKeepAlives[session] = nil
@@ -136,8 +138,8 @@ extension Kernel {
     func refusal(of request: HealingRequest, on link: Link) -> FlotillaError? {
         guard case .clients(let right) = request.counterpart.admission else { return nil }
         let name = cluster(of: request.place)
-        // Let a request for an unknown member pass. It fails later with a different error, which makes the client look
-        // for the leader.
+        // Do not reject a request for an unknown member as forbidden. The request fails later with a different error,
+        // which makes the client look for the leader.
         guard name != nil || request.place == .node, let reason = link.grants?.refusal(of: right, to: name),
             isForbidden(reason, to: link)
         else { return nil }

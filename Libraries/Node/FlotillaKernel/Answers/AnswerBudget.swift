@@ -10,7 +10,8 @@ import FlotillaWire
 final class AnswerBudget {
     /// When a connection has this many unsent bytes, its queries wait until the client has read more.
     static let connectionBytes = 1 << 20
-    /// The memory that one read from segments reserves. A read returns more data only if a single query needs more.
+    /// The memory reserved for one read of log entries from segment files. A read returns more data only if a single
+    /// query needs more.
     static let readBytes = 1 << 20
     /// A connection's unsent output is charged to the budget only if the output exceeds this size.
     static let freeBytes = 16 << 10
@@ -19,7 +20,8 @@ final class AnswerBudget {
     private static let readsPerNode = 16
     private static let readsPerFlow = 8
 
-    /// Records how many of a connection's unsent bytes are charged to each flow, oldest bytes first.
+    /// Records how many of a connection's unsent bytes are charged to each flow (a member, or the node itself), oldest
+    /// bytes first.
     struct Account {
         fileprivate var parts = Deque<(flow: Int, bytes: Int)>()
         fileprivate var bytes = 0
@@ -44,8 +46,8 @@ final class AnswerBudget {
 
     // MARK: Waiting requests
 
-    /// Returns the key under which a request's memory is charged. The watches of a flow have a separate key, so that
-    /// they cannot use up the share of the flow's other queries.
+    /// Returns the key under which a request's memory is charged. Each flow (a member, or the node itself) has a
+    /// separate key for its watches, so that watches cannot use up the memory share of the flow's other queries.
     private func holder(_ flow: Int, _ isWatch: Bool) -> Int { 2 * flow + (isWatch ? 1 : 0) }
 
     func admitsRequest(of bytes: Int, flow: Int, isWatch: Bool = false) -> Bool {
@@ -62,22 +64,26 @@ final class AnswerBudget {
 
     // MARK: Output
 
-    /// Returns whether the budget has memory for another query result of `flow`.
+    /// Returns whether the budget has memory for another query result of `flow` (a member, or the node itself).
     ///
-    /// The result's size is not known in advance, so it is assumed to equal the flow's unsent output. Queries therefore
-    /// pause well before the applying of entries does, and leave the reserve to other flows.
+    /// The result's size is not known in advance, so it is assumed to equal the flow's unsent output. A flow with much
+    /// unsent output therefore pauses its queries well before it must stop applying entries, and leaves the remaining
+    /// memory to other flows.
     func admitsAnswer(of flow: Int) -> Bool { output.admits(min(output[flow], Limits.frameBytes), for: flow) }
 
-    /// Returns whether the budget allows the member with this flow to apply entries, which produces replies and events.
+    /// Returns whether the member identified by `flow` may apply entries. Applying entries needs memory from this
+    /// budget, because it produces replies and events for clients.
     @inline(__always)
     func admitsReplies(of flow: Int) -> Bool {
         output.used == 0 || output[flow] <= Self.connectionBytes || output.admits(0, for: flow)
     }
 
-    /// Whether so little memory for output is free that some flows may be blocked.
+    /// Whether so little memory for unsent responses is free that some members may have to wait before they can respond
+    /// to clients.
     var isShort: Bool { output.used + Limits.frameBytes > halfBytes - halfBytes / 32 }
 
-    /// Charges `flow` for the output that was just written to the client connection `link`.
+    /// Charges the output that was just written to the client connection `link` to `flow`, which identifies the member
+    /// or the node that produced the output.
     @inline(__always)
     func chargeOutput(on link: Link, to flow: Int) {
         if link.unsentBytes > Self.freeBytes { chargeLongOutput(on: link, to: flow) }

@@ -5,15 +5,16 @@ import FlotillaWire
 /// only when the event loop has time and there is memory for the response, so a client that sends too many requests
 /// delays only itself.
 extension Kernel {
-    /// The maximum number of blocked flows that one event loop turn wakes. The number is small, because the first flows
-    /// usually consume all of the freed memory.
+    /// The maximum number of flows (members, or the node itself) that one event loop turn resumes after they have
+    /// waited for response memory. The number is small, because the first flows usually consume all of the freed
+    /// memory.
     private static let flowsWokenPerTurn = 32
-    /// How long work may wait before it is rejected. By then the client may have timed out and retried, and obsolete
-    /// responses would fill the connection.
+    /// How long a queued client request may wait before it is rejected. By then the client may have timed out and
+    /// retried, and obsolete responses would fill the connection.
     private static let workPatience = Duration.seconds(4)
 
-    /// Returns whether work can run immediately: the event loop has time, the memory for `need` is available, and no
-    /// earlier work would be overtaken.
+    /// Returns whether work for a client can run immediately: the event loop has time, the memory for `need` is
+    /// available, and no queued work would be overtaken.
     func mayRun(needing need: WaitingWork.Need, in flow: Int, on link: Link?) -> Bool {
         budget.allowsStep(of: flow) && link?.hasCapacity(for: flow) != false && answerBudget.meets(need, of: flow)
             && !waitingWork.hasWork(before: need, of: flow, on: link)
@@ -61,16 +62,16 @@ extension Kernel {
         endStep(of: server, since: began)
     }
 
-    /// Schedules `flow` for time on the event loop if its queued work can run, and otherwise marks the flow as waiting
-    /// for memory.
+    /// Schedules `flow` (a member, or the node itself) for time on the event loop if its queued work can run, and
+    /// otherwise marks the flow as waiting for memory.
     func wakeOrBlock(_ flow: Int) {
         if canWork(flow) { budget.wake(flow) } else if waitingWork.hasWork(flow) { waitingWork.block(flow) }
     }
 
     private func canWork(_ flow: Int) -> Bool { waitingWork.hasWork(flow) { answerBudget.meets($0, of: flow) } }
 
-    /// Runs one step of the queued work of `flow`. Work that has expired or whose connection has closed is rejected
-    /// instead.
+    /// Runs one step of the queued client work of `flow` (a member, or the node itself). Work that has expired or whose
+    /// connection has closed is rejected instead.
     ///
     /// - Returns: `false` if the flow has no work that can run.
     func runWaitingWork(of flow: Int) -> Bool {
@@ -101,7 +102,8 @@ extension Kernel {
         }
     }
 
-    /// Wakes the blocked flows for which enough response memory has become available.
+    /// Resumes the flows (members, or the node itself) that were waiting for memory for their responses, if enough
+    /// memory has become available.
     func resumeWaitingWork() {
         guard answerBudget.settle() || waitingWork.mayUnblockMore else { return }
         waitingWork.resumeLanes()

@@ -24,7 +24,8 @@ struct WaitingWork {
         var refuse: (FlotillaError) -> Void
     }
 
-    /// A first-in, first-out queue of the work items that have the same flow, connection and `Need`.
+    /// A first-in, first-out queue of the work items that belong to the same flow (a member, or the node itself), come
+    /// from the same connection, and need the same resource.
     final class Lane {
         fileprivate let key: Key
         let link: Link?
@@ -32,8 +33,8 @@ struct WaitingWork {
 
         fileprivate init(_ key: Key, link: Link?) { (self.key, self.link) = (key, link) }
 
-        /// Whether the lane must wait because its connection's send buffer is full. The lane of a closed connection is
-        /// never stalled, so that its work is dequeued and discarded.
+        /// Whether this queue of work (lane) must wait because its connection's send buffer is full. The lane of a
+        /// closed connection is never stalled, so that its work is dequeued and discarded.
         fileprivate var isStalled: Bool { link.map { $0.isOpen && !$0.hasCapacity(for: key.flow) } ?? false }
     }
 
@@ -44,11 +45,13 @@ struct WaitingWork {
     }
 
     private var lanes: [Key: Lane] = [:]
-    /// The round-robin queues of lanes that are not stalled, indexed by `place(_:_:)`.
+    /// The per-connection work queues (lanes) that are not waiting for send buffer space, in round-robin order.
+    /// `place(_:_:)` returns the index for a member and a needed resource.
     private var ready: [Deque<Lane>] = []
-    /// The lanes that wait because their connection's send buffer is full.
+    /// The per-connection work queues (lanes) that wait because their connection's send buffer is full.
     private var stalled: [Lane] = []
-    /// The flows that wait for memory in the node's `AnswerBudget`, longest-waiting first.
+    /// The flows (members, or the node itself) that wait for memory in the node's `AnswerBudget`, longest-waiting
+    /// first.
     private var blocked = Deque<Int>()
     private var blockedSet: Set<Int> = []
 
@@ -59,7 +62,8 @@ struct WaitingWork {
     var isEmpty: Bool { lanes.isEmpty }
     var waitsForCapacity: Bool { !stalled.isEmpty || !blocked.isEmpty }
 
-    /// Returns whether queued work must run before new work with the given need, flow and connection.
+    /// Returns whether queued work must run before new work that needs the resource `need`, belongs to `flow` (a
+    /// member, or the node itself) and comes from the connection `link`.
     func hasWork(before need: Need, of flow: Int, on link: Link?) -> Bool {
         guard !lanes.isEmpty else { return false }
         return need == .read && !blocked.isEmpty || hasWork(flow, need)
@@ -70,7 +74,8 @@ struct WaitingWork {
         place(flow, need) < ready.count && !ready[place(flow, need)].isEmpty
     }
 
-    /// Returns whether `flow` has a lane that is not stalled and whose need satisfies `isMet`.
+    /// Returns whether `flow` (a member, or the node itself) has queued work that can run: the work's connection has
+    /// send buffer space, and `isMet` returns `true` for the resource that the work needs.
     func hasWork(_ flow: Int, where isMet: (Need) -> Bool = { _ in true }) -> Bool {
         !lanes.isEmpty && Self.needs.contains { hasWork(flow, $0) && isMet($0) }
     }
@@ -84,8 +89,8 @@ struct WaitingWork {
         putBack(lane)
     }
 
-    /// Removes and returns the next runnable lane of `flow`, in round-robin order. The caller must return the lane with
-    /// `putBack(_:)`.
+    /// Removes and returns the next runnable per-connection work queue (lane) of `flow`, which is a member or the node
+    /// itself. Lanes are selected in round-robin order. The caller must return the lane with `putBack(_:)`.
     ///
     /// - Parameter stall: called for each connection that is skipped because its send buffer is full.
     mutating func dequeueLane(of flow: Int, where isMet: (Need) -> Bool, stall: (Link) -> Void) -> Lane? {
@@ -106,7 +111,7 @@ struct WaitingWork {
         ready[place].append(lane)
     }
 
-    /// Removes and returns all work of a flow.
+    /// Removes and returns all queued work of `flow` (a member, or the node itself).
     mutating func drain(of flow: Int) -> [Item] {
         var taken = stalled.filter { $0.key.flow == flow }
         stalled.removeAll { $0.key.flow == flow }
@@ -119,8 +124,9 @@ struct WaitingWork {
 
     mutating func block(_ flow: Int) { if blockedSet.insert(flow).inserted { blocked.append(flow) } }
 
-    /// Requeues the stalled lanes whose connections have send buffer space again. Their flows are marked as blocked
-    /// until `unblock(_:areAll:)` is called.
+    /// Requeues the work that was waiting for space in a connection's send buffer, if the buffer has space again. The
+    /// flows (members, or the node itself) that own this work are marked as waiting for memory until
+    /// `unblock(_:areAll:)` is called.
     mutating func resumeLanes() {
         for lane in stalled where !lane.isStalled {
             putBack(lane)
@@ -129,14 +135,16 @@ struct WaitingWork {
         stalled.removeAll { !$0.isStalled }
     }
 
-    /// Returns up to `limit` blocked flows that satisfy `canGoOn`, longest-waiting first.
+    /// Returns up to `limit` flows (members, or the node itself) that are waiting for memory and satisfy `canGoOn`,
+    /// longest-waiting first.
     func blockedFlows(atMost limit: Int, where canGoOn: (Int) -> Bool) -> [Int] {
         var flows: [Int] = []
         for flow in blocked where flows.count < limit && canGoOn(flow) { flows.append(flow) }
         return flows
     }
 
-    /// Whether the last call of `unblock(_:areAll:)` may have left some flows blocked that are able to continue.
+    /// Whether some flows (members, or the node itself) may be able to continue but are still marked as waiting for
+    /// memory, because the last call of `unblock(_:areAll:)` resumed only a limited number.
     private(set) var mayUnblockMore = false
 
     mutating func unblock(_ flows: [Int], areAll: Bool) {

@@ -38,8 +38,8 @@ extension Kernel {
 
     // MARK: Announcements
 
-    /// Responds with the snapshots that this node has taken since the announcement `number`. If there are none, the
-    /// request waits for the next snapshot.
+    /// Responds with the snapshots that this node has taken after the snapshot with the sequence number `number` in
+    /// `RecentSnapshots`. If there are none, the request waits for the next snapshot.
     private func announceSnapshots(since number: UInt64, _ ticket: RequestTicket) {
         let news = recentSnapshots.since(number)
         guard recentSnapshots.waiters.count < Limits.announcedSnapshots else {

@@ -72,8 +72,8 @@ extension Kernel {
     ) {
         if let refusal = refusal(of: server) { return respond(.error(refusal), to: ticket) }
         if server.core.commitIndex >= name.index {
-            // The member already has this index. Report success for a last chunk that is resent after a lost response,
-            // but reject a delayed chunk of a different snapshot.
+            // The member has already committed the snapshot's index. Report success if the client is resending the last
+            // chunk after a lost response, but reject a delayed chunk of a different snapshot.
             guard server.core.logTerms.term(at: name.index) == name.term else {
                 let reason = "\(server.creation.id) has been restored from another snapshot than \(name)"
                 return respond(.error(FlotillaError(.invalidArgument, reason)), to: ticket)
@@ -115,7 +115,8 @@ extension Kernel {
         logs.writeChunk(content, for: server)
     }
 
-    /// Responds to the client that has sent the latest chunk, if that client still waits.
+    /// Responds to the client that is uploading a snapshot to `server`, if the client is still waiting for the response
+    /// to its latest chunk.
     func answerUploader(of server: HostedServer, _ response: ClientResponse) {
         if let ticket = server.uploader.take() { respond(response, to: ticket) }
     }

@@ -10,7 +10,10 @@ struct RecentSnapshots {
     /// The clients that wait for the next snapshot.
     var waiters = WaitList<Void>()
 
-    /// - Parameter start: a random number, so that numbers from before a restart are recognised as unknown.
+    /// Creates an empty list of snapshots.
+    ///
+    /// - Parameter start: a random number from which the first sequence number is derived, so that sequence numbers
+    ///   from before the node's restart are recognised as unknown.
     init(start: UInt64) { number = start >> 1 }
 
     mutating func add(_ snapshot: SnapshotAnnouncements.Snapshot) {

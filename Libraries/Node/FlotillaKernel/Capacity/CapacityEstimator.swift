@@ -123,17 +123,18 @@ struct CapacityEstimator {
         diskShortSince = space.freeBytes < diskReserve / 16 ? diskShortSince ?? now : nil
         lacksDisk = diskShortSince.map { lacksDisk || now - $0 >= Self.diskPatience } ?? false
         if diskShortSince != nil { space.limitHistory(of: states, to: diskReserve / 16, isUsedUp: true) }
-        // If most of the reserve is used, expect the space to be freed again. Cluster growth never uses that much, so
-        // the cause is a compaction or another process.
+        // If most of the disk reserve is used, expect the disk space to be freed again. Growing clusters never use that
+        // much of the reserve, so the cause is a compaction or another process.
         space.isFreeing = diskShortSince.map { now - $0 < Self.diskPatience || free < diskReserve / 4 } ?? false
         return space
     }
 }
 
 extension FreeCapacity.Space {
-    /// Sets `historyBytes`, the size above which trees must drop their history. The largest histories are dropped
-    /// first, until all histories fit into `total`. If the space is still used up, the limit becomes so low that a tree
-    /// with few keys is considered a small cluster.
+    /// Sets `historyBytes`, the history size above which a tree must drop its history. The largest histories are
+    /// dropped first, until all histories together fit into `total`. If the node is still out of memory or disk space
+    /// (`isUsedUp`), the limit drops to half of `smallBytes`. A tree with few keys then stays below `smallBytes`, the
+    /// size up to which a cluster may use the node's reserve.
     fileprivate mutating func limitHistory(of states: StateLedger, to total: Int, isUsedUp: Bool) {
         if states.historyBytes > total {
             historyBytes = states.largeHistory

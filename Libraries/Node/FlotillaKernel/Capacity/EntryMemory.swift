@@ -59,7 +59,7 @@ struct EntryMemory {
 
     // MARK: Limits
 
-    /// The last part of the limit, which is reserved for members that use little memory.
+    /// The part of the memory limit for log entries that is reserved for members that use little memory.
     private var reserve: Int { limit / 32 }
 
     /// The number of bytes that flushes to segments should free. Flushing starts when half of the limit is in use.
@@ -69,7 +69,8 @@ struct EntryMemory {
     /// far below the limit after large commands were rejected.
     var isExhausted: Bool { bytes > limit - max(limit / 16, refusedBytes) }
 
-    /// Whether the usage exceeds twice the limit, which is the most that followers may use.
+    /// Whether the memory used by log entries exceeds twice the limit. Followers may exceed the limit, but only up to
+    /// that amount.
     var isFarOverLimit: Bool { bytes / 2 > limit }
 
     func fits(_ more: Int = 0) -> Bool { bytes + more <= limit }
@@ -78,9 +79,9 @@ struct EntryMemory {
 
     /// Returns the node-wide memory usage up to which the member that owns `table` accepts commands.
     ///
-    /// Only members that use far less than the largest member may use the reserve. If every member below the average
-    /// could use the reserve, those members would consume all memory that flushes free, and the other members would
-    /// wait for their own flush.
+    /// The last 1/32 of the memory limit is reserved for members that use far less memory than the largest member. If
+    /// every member with below-average usage could use this reserve, those members would consume all memory that
+    /// flushes free, and the other members would have to wait for their own flush.
     func limit(for table: MemoryTable, amongServers count: Int) -> Int {
         limit - (table.byteCount > largestTableBytes / 8 && count > 1 ? reserve : 0)
     }
@@ -93,8 +94,9 @@ struct EntryMemory {
     ///
     /// - Parameter serverLimit: the result of `limit(for:amongServers:)` for the member that rejected the commands.
     mutating func recordRefusal(of commandBytes: Int, serverLimit: Int) {
-        // Ignore commands above half of the limit. Flushes free only the upper half, so transferring leadership to
-        // another node is unlikely to help.
+        // Ignore commands that are larger than half of the memory limit. Recording them could make this node count as
+        // full and transfer leadership, which is unlikely to help, because on every node flushes free only the upper
+        // half of the limit.
         if commandBytes <= limit / 2 { refusedBytes = commandBytes + limit - serverLimit }
     }
 

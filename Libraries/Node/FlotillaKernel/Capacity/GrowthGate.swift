@@ -39,8 +39,9 @@ struct GrowthGate {
     /// grow the state by up to four times its length.
     func mayBeExceeded(byEntries bytes: Int) -> Bool { recentBytes > 0 && 4 * bytes * weight > leastFreeBytes }
 
-    /// Begins a new accounting period, and halves the amount charged for commands that are already applied. Call
-    /// `note(_:)` for each running node afterwards.
+    /// Begins a new period of accounting for recently accepted commands. Halves the bytes that are subtracted from the
+    /// nodes' reported capacity for those commands, but not below `unapplied`. Call `note(_:)` for each running node
+    /// afterwards.
     ///
     /// - Parameter data: the memory of this node's state machines, without their history.
     mutating func beginPeriod(unapplied: Int, data: Int, at now: Instant) {
@@ -52,7 +53,8 @@ struct GrowthGate {
     }
 
     mutating func note(_ freeCapacity: FreeCapacity) {
-        // Cap the multiplier, because in a larger fleet the commands of one node are spread over more followers.
+        // `weight` counts the running nodes, and multiplies the size of accepted commands to allow for leaders on other
+        // nodes. Cap it at five, because in a larger fleet the commands of one node are spread over more followers.
         weight = min(weight + 1, 5)
         leastFreeBytes = min(
             leastFreeBytes, min(freeCapacity.memory?.freeBytes ?? .max, freeCapacity.disk?.freeBytes ?? .max))

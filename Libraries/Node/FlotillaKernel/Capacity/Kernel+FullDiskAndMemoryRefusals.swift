@@ -106,10 +106,11 @@ extension Kernel {
         return isAnyPeerFull ? refusalForFullMembers(of: server) : nil
     }
 
-    /// Returns an error if the leader needs members on full nodes to commit commands, and otherwise `nil`.
+    /// Returns an error if the leader cannot commit commands without members whose nodes are out of memory or disk
+    /// space, and otherwise `nil`.
     func refusalForFullMembers(of server: HostedServer) -> FlotillaError? {
-        // Skip the check if this node is full too. The node then rejects commands by its own limits, which reserve the
-        // last memory for small clusters, and the followers' nodes do the same.
+        // Skip the check if this node is also out of memory or disk space. This node and the followers' nodes then each
+        // apply their own limits, which reserve the last memory for small clusters.
         guard !isFull else { return nil }
         let voters = server.core.peerOverview.filter { $0.isVoter && $0.isUp }
         let full = voters.filter { isFull($0.uid, of: server) }.compactMap { server.name(of: $0.uid)?.node.description }

@@ -41,8 +41,8 @@ extension Kernel {
     func reportStarvedServers() {
         capacity.spaceFailures.expire(at: now)
         guard isOutOfDiskSpace || capacity.halted.leastBytes > 0, capacity.nextStarvationReport <= now else { return }
-        // Report slightly more often than a snapshot transfer is retried, so that a report is sent during each pause
-        // between two attempts.
+        // Report a lack of memory or disk space slightly more often than a snapshot transfer to a full disk is retried.
+        // No report is sent during a transfer, so a report must fall into each pause between two attempts.
         capacity.nextStarvationReport = now + (IncomingTransfer.fullDiskPause - .seconds(1))
         for server in servers where server.core.role == .leader && cannotWriteFiles(server) {
             handOverForDiskSpace(server)
@@ -59,7 +59,7 @@ extension Kernel {
     }
 
     /// Transfers leadership to a member with free disk space, because a leader must write a snapshot before it can
-    /// replace a starved member.
+    /// replace a starved member, which lacks the memory or disk space to catch up.
     private func handOverForDiskSpace(_ server: HostedServer) {
         handOver(server, because: .noRoom) { candidates in
             selfSufficient(candidates, in: server).filter {
@@ -92,8 +92,9 @@ extension Kernel {
     func receive(_ report: StarvationReport, from peer: Peer) {
         guard let server = servers[report.member.cluster], server.core.role == .leader else { return }
         guard let member = server.core.configuration.member(report.member.server) else {
-            // The sender was removed from the cluster, but has no space to store the entry that says so. Handle the
-            // report as an inquiry from a removed member.
+            // The sender was removed from the cluster, but lacks the space to store the configuration entry that
+            // removes it. Treat the report as a question whether the sender is still a member, so that the sender
+            // learns of its removal.
             return receive([report.member], from: peer)
         }
         guard member.nodeID == peer.id, !server.cannotServe else { return }
@@ -105,7 +106,8 @@ extension Kernel {
         case .wait, nil: break
         case .takeSnapshot: if !server.log.work.isWritingSnapshot { logs.reclaim(server, through: server.applied) }
         case .replace:
-            // While an archiver holds the whole log, a new member would receive that log instead of the snapshot.
+            // Replace the member only after the start of the leader's log has been compacted, which an archiver can
+            // delay. Otherwise the new member would receive the whole log instead of the snapshot.
             if server.core.logTerms.baseIndex > .zero { scheduleReplacement(of: member.uid, in: server) }
             if !wasLogged { output.healing.append(.memberStarved(member.id)) }
         }

@@ -12,7 +12,8 @@ package struct Catalogue: StateMachine {
     /// is still starting has one registration for each node that has claimed the name.
     private var rows: [ClusterName: [Registration]] = [:]
     private var names: [ClusterID: ClusterName] = [:]
-    /// The stamp of the last applied batch from each node, used to ignore duplicate and delayed batches.
+    /// The stamp that identifies the last applied batch of changes from each node, used to ignore duplicate and delayed
+    /// batches.
     private var stamps: [NodeID: CatalogueBatch.Stamp] = [:]
 
     init() {}

@@ -21,8 +21,8 @@ struct Census {
     /// The number of the page expected next from each node that has not sent its last page.
     private var nextPages: [NodeID: UInt32]
     private var hosted: Set<Registration> = []
-    /// The most up-to-date copy of each earlier catalogue. Older copies are ignored, because they would restore names
-    /// that have been released.
+    /// The most up-to-date copy of each earlier catalogue that the nodes have sent. Less recent copies are ignored,
+    /// because they would restore cluster names that have been released.
     private var copies: [ClusterID: (end: (Term, LogIndex), rows: Set<Registration>)] = [:]
 
     init(_ ballot: Ballot, electorate: [NodeID], fleets: [FleetID], now: Instant) {

@@ -11,7 +11,8 @@ import NIOCore
 /// replace a catalogue that has lost its majority. Every node that may host members must take part, so that no name is
 /// missed.
 extension Kernel {
-    /// How long a census may make no progress before it fails.
+    /// How long a census, which collects the cluster names from all nodes for a new catalogue, may make no progress
+    /// before it fails.
     private static let patience = Duration.seconds(30)
 
     func checkCensus() {
@@ -42,15 +43,17 @@ extension Kernel {
             return registrar.timeWithoutLeader(at: now) >= cataloguePatience * 3 ? "the catalogue has no leader" : nil
         }
         if founding.usesCatalogue { return "two fleets have met, or the last census was interrupted" }
-        // A single node that hosts only a private store does not create a catalogue. The node can then still join
-        // another fleet while a node of that fleet is down.
+        // A single node that hosts only a private store (a single-node cluster whose name need not be unique) does not
+        // create a catalogue. Without its own catalogue, the node can still join another fleet while a node of that
+        // fleet is down.
         let isInUse =
             rosterBook.summary.electorate.count > 1
             ? roster.nodes.contains(where: \.isUsed) : servers.contains { $0.core.configuration.intent != nil }
         return isInUse ? "the fleet has no catalogue yet" : nil
     }
 
-    /// The reason why some node cannot take part in a census now, or `nil` if all nodes can.
+    /// The reason why some node cannot take part in a census, which collects the cluster names for a new catalogue, or
+    /// `nil` if all nodes can take part now.
     var obstacleToCensus: String? {
         let rows = rosterBook.summary.electorate.compactMap { roster[$0] }
         let silent = rows.filter { !deadNodeDetector.isUp($0.id) }

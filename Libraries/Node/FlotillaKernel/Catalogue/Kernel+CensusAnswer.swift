@@ -7,8 +7,9 @@ import NIOCore
 
 /// Responds to a census, which collects the cluster names from all nodes to create a new catalogue.
 ///
-/// The node first promises the census's ballot, and from then on ignores replies from earlier catalogues. Every name
-/// that an earlier catalogue granted to this node therefore belongs to a member that the node reports.
+/// As in Paxos, each census has a ballot. The node first records a promise for that ballot, and from then on ignores
+/// replies from earlier catalogues. Every name that an earlier catalogue granted to this node therefore belongs to a
+/// member that the node reports.
 extension Kernel {
     func participate(in ballot: Ballot, of electorate: UInt64, page: UInt32, for coordinator: NodeID) {
         guard ballot >= rosterBook.summary.latest, electorate == rosterBook.summary.electorateHash,
@@ -19,8 +20,9 @@ extension Kernel {
         censusAnswer = CensusAnswer(ballot, to: coordinator)
     }
 
-    /// Sends the first page of names to the census coordinator, once this node's promise is durable and its members of
-    /// earlier catalogues have applied their committed entries.
+    /// Sends the first page of this node's cluster names to the node that is collecting names for a new catalogue (the
+    /// census coordinator). Waits until this node's promise to ignore earlier catalogues is durable, and its members of
+    /// those catalogues have applied their committed entries.
     func answerCensus() {
         guard let answer = censusAnswer else { return }
         guard answer.ballot == rosterBook.summary.latest else { return censusAnswer = nil }
@@ -38,8 +40,9 @@ extension Kernel {
         if page.isLast { censusAnswer = nil }
     }
 
-    /// The registrations for the clusters of this node's members. A member that has committed nothing is reported as a
-    /// claim, because an earlier catalogue may already have granted its name.
+    /// The catalogue registrations for the clusters of this node's members. A member that has committed nothing is
+    /// reported as claiming the name for a cluster that is still starting, because an earlier catalogue may already
+    /// have granted the name.
     private var hostedRegistrations: [Registration] {
         let holders = servers.filter { !$0.core.isRemoved && $0.core.committedEnd == nil }
         let damaged = lost.values.compactMap(\.creation).sorted { $0.uid < $1.uid }

@@ -43,7 +43,8 @@ extension Kernel {
         registrar.add(.init(change: server.isRestored ? .replace(row) : .add(row)))
     }
 
-    /// Points the registrar at the catalogue's current leader, and fails the lookups that have timed out.
+    /// Makes the `registrar`, which queues this node's requests to the catalogue, send to the catalogue's current
+    /// leader. Also fails the name lookups that have timed out.
     func checkRegistrar() {
         guard founding.usesCatalogue else { return registrar.expectLeader(at: now) }
         aimRegistrar()
@@ -88,8 +89,8 @@ extension Kernel {
     }
 
     func receiveFromCatalogue(_ rows: [[ClusterID]]?, for stamp: CatalogueBatch.Stamp) {
-        // Update the target first. If this node has promised a census in the meantime, it must ignore the reply of the
-        // old catalogue.
+        // First update which catalogue the `registrar` uses. If this node has joined the creation of a new catalogue (a
+        // census) since it sent the batch, the node must ignore the reply of the old catalogue.
         aimRegistrar()
         for (question, clusters) in registrar.receive(rows, for: stamp) { answer(question, clusters) }
     }

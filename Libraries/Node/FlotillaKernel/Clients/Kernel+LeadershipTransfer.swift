@@ -8,8 +8,8 @@ extension Kernel {
         guard server.core.role == .leader else { return respond(.error(notLeader(server)), to: ticket) }
         guard let member = server.core.configuration.members.first(where: { $0.id.node == node }) else {
             let error = FlotillaError(.unknownMember, "\(server.creation.clusterName) has no member on \(node)")
-            // Confirm leadership with a majority before returning the error, because a newer leader may have added the
-            // member.
+            // Confirm leadership with a majority before reporting that the target is not a member, because a newer
+            // leader may have added the target.
             return respondOnceConfirmed(server, to: ticket.link, correlation: ticket.correlation, needsMachine: false) {
                 _ in
                 .error(error)

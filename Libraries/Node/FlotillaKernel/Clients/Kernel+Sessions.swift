@@ -81,8 +81,9 @@ extension Kernel {
     func renew(_ sessions: [UInt64], _ correlation: UInt64, of server: HostedServer, over link: Link) {
         attach(sessions, of: server, to: link)
         for id in sessions where !server.machine.sessions.contains(id) && !knowsAllSessions(server) {
-            // Remember the keep-alive until the session is applied. Followers do so too, because they may lag, and they
-            // send local messages to the clients on their node.
+            // Remember the keep-alive until this member has applied the entry that opens the session. Followers also
+            // remember keep-alives, because a follower may lag, and it sends some of the state machine's messages to
+            // the clients on its own node.
             guard server.sessions.earlyKeepAlives.count < configuration.sessionsPerCluster else { break }
             server.sessions.earlyKeepAlives[id] = EarlyKeepAlive(link: link.id, at: now)
         }

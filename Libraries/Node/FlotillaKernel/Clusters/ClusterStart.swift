@@ -17,7 +17,8 @@ struct ClusterStart {
     var majoritySince: Instant?
     /// Whether the first election was triggered.
     var isElecting = false
-    /// Whether the cluster already existed when this request arrived, so that the request resumes an earlier start.
+    /// Whether the cluster already existed on this node when the client's request arrived. The request then resumes an
+    /// earlier attempt to create the same cluster.
     var isResumed = false
     /// The nodes that did not respond when asked whether they host a cluster with the same name.
     var silent: [NodeName] = []
@@ -33,11 +34,12 @@ struct ClusterStart {
     /// is retried.
     func mayHost(_ node: NodeID) -> Bool { refusals[node].map { $0.code == .busy } ?? true }
 
-    /// Whether the members of this attempt may still elect a leader after the deadline.
+    /// Whether the members of this attempt to create the cluster may still elect a leader after the request's deadline.
     ///
-    /// In a resumed start, most rejections prove nothing, because the cluster's membership may have changed. However,
-    /// two kinds of node have certainly not voted in this attempt: a node that hosts a member of another attempt, and a
-    /// stand-in (a placeholder ID for a node that has never connected).
+    /// If the request resumes an earlier attempt (`isResumed`), a node's rejection usually does not prove that its
+    /// member is absent, because the cluster's membership may have changed. However, two kinds of node have certainly
+    /// not voted in this attempt: a node that hosts a member of another attempt, and a stand-in (a placeholder ID for a
+    /// node that has never connected).
     var mayElectLeader: Bool {
         guard isResumed else { return hasMajority }
         let refusal = Self.refusalForOtherAttempt(at: request.cluster)

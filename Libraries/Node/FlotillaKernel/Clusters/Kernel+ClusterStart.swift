@@ -130,8 +130,8 @@ extension Kernel {
                 "node \(identity.name) is not in the member list: ask one of \(names) to start the cluster")
         }
         if let namesake = servers[request.name] ?? stopped[request.name] { throw nameIsTaken(by: namesake) }
-        // Skip the check for a private store, because `Store.join` needs such a store even on a node whose data
-        // directory was replaced.
+        // Do not check whether the fleet has accepted the node's data directory for a private (single-node) store,
+        // because `Store.join` needs such a store even on a node whose data directory was replaced.
         if mode != .private { try checkDisks(of: request) }
         var nodes: [(name: NodeName, id: NodeID, address: NodeAddress)] = []
         for name in request.nodes {
@@ -208,7 +208,8 @@ extension Kernel {
             setStartMode(mode, of: server)
             if durableStarts[server.uid] == nil { startSucceeded(start.request.cluster, on: identity.id) }
         } catch {
-            // No other node was asked yet, so there is nothing to undo.
+            // This node could not create its own member. No other node has been asked to start a member yet, so there
+            // is nothing to undo.
             starts[start.request.cluster] = nil
             for ticket in start.tickets { respond(.error(error), to: ticket) }
             return
@@ -253,8 +254,8 @@ extension Kernel {
         if refusal.code != .busy { logRefusal(of: server, on: peer, reason: refusal.message) }
         for member in server.members where member.peer === peer {
             memberWasRefused(member.uid, of: server, refusal)
-            // Only `refused` counts against the copy to the new member. Other errors may be temporary, for example
-            // until an old member on that node learns of its removal.
+            // Report only the error `refused` to healing as a failed attempt to add the new member. Other errors may be
+            // temporary, for example until an old member on the peer learns of its removal.
             if refusal.code == .refused {
                 copyWasRefused(to: member.uid, of: server, reason: refusal.message, hasBegun: false)
             }
@@ -340,7 +341,8 @@ extension Kernel {
         start.mayElectLeader || isSuperseded(start) ? timeOut(start) : abandon(start, noMajority(for: start))
     }
 
-    /// Whether another attempt has created the cluster, and has removed or replaced this node's member.
+    /// Returns whether a competing attempt to start the same cluster has succeeded, and has removed or replaced the
+    /// member that `start` placed on this node.
     private func isSuperseded(_ start: ClusterStart) -> Bool {
         guard let server = servers[start.request.cluster] else { return false }
         return server.core.isRemoved || start.request.initial.member(server.uid) == nil

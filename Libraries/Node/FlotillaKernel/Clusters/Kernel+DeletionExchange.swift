@@ -88,9 +88,10 @@ extension Kernel {
         for end in clusters {
             if let server = servers[end.cluster] ?? stoppedServers[end.cluster] {
                 guard History(of: server.core).accepts(end) else {
-                    // The deletion does not apply to this member, but acknowledge it so that the peer stops resending
-                    // it. Don't call `exclude`: the peer may have to host a new member, and is invited only after its
-                    // list of clusters shows that the member is missing.
+                    // The deletion may refer to a copy of the cluster that has diverged from this member through
+                    // `server shrink`. Keep the member, but acknowledge the deletion so that the peer stops resending
+                    // it. Don't call `exclude`: the peer may have to host a new member, and is asked to do so only
+                    // after its list of clusters shows that the member is missing.
                     confirmed.append(end.cluster)
                     reportRefusedEnd(of: server, from: peer)
                     continue
@@ -108,9 +109,9 @@ extension Kernel {
                 clusterEnded(end, server)
                 continue
             }
-            // Don't acknowledge the deletion while the member's log is unreadable, because only the log shows whether
-            // the member survived through `server shrink`. The peer resends the deletion, and the log may be readable
-            // by then.
+            // Don't acknowledge the cluster's deletion while the local member's log is unreadable, because only the log
+            // shows whether the member continued alone through `server shrink` and so survives the deletion. The peer
+            // resends the deletion, and the log may be readable by then.
             if unreadClusters.contains(end.cluster) { continue }
             if lostClusters.contains(end.cluster) { deleteLostServers(of: end.cluster, end) }
             // If only a member's deletion is recorded here, record the cluster's deletion too, so that nodes that still

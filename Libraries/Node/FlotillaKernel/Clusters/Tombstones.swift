@@ -185,8 +185,8 @@ struct Tombstones {
 
     // MARK: Discarding tombstones
 
-    /// Returns the clusters that the next `advance` will discard to stay within the limit, omitting those with a
-    /// sequence number below `number`.
+    /// Returns the deleted clusters whose tombstones the next call of `advance` will discard to stay within
+    /// `limits.all`. Omits the clusters with a sequence number below `number`.
     func excess(from number: UInt64) -> some Sequence<ClusterID> {
         order.prefix(max(0, order.count - limits.all)).dropFirst(Int(clamping: number - min(number, firstNumber)))
     }
@@ -213,8 +213,9 @@ struct Tombstones {
                 continue
             }
             let hasEnd = record.tombstone.index > .zero
-            // Check each deletion after `heard` individually, so that one unacknowledged deletion does not delay later
-            // deletions of the same age.
+            // Not all nodes have acknowledged the deletions from sequence number `heard` on. Check each of these
+            // deletions individually, so that one unacknowledged deletion does not keep the tombstones of later
+            // deletions from being discarded.
             let isHeard = hasEnd && (firstNumber < heard || firstNumber < told && !isAwaited(first))
             if order.count > limits.all {
                 if !isHeard { dropped = now - record.since }
@@ -224,9 +225,10 @@ struct Tombstones {
             } else if isHeard, record.stage == .clean {
                 forget(first)
             } else if firstNumber < told || !hasEnd {
-                // The tombstone must be kept: a node has not acknowledged it, the files are not removed, or it records
-                // an abandoned start. Move it to the back so that it blocks no others. Its new sequence number causes
-                // it to be resent to all nodes.
+                // The tombstone must be kept: a node has not acknowledged the deletion, the member's files are not
+                // removed yet, or the tombstone records an abandoned cluster creation. Move the tombstone to the back
+                // of the queue, so that later tombstones can be discarded. Its new sequence number causes the deletion
+                // to be resent to all nodes.
                 records[server]?.since = now
                 removeFirst()
                 gone[first] = (server, nextNumber)

@@ -20,8 +20,8 @@ extension Kernel {
             return false
         }
         let first = server.applied.next
-        // Stop the batch at the last entry that may have been applied before the restart. The effects of such entries
-        // are skipped, and that decision is made per batch.
+        // Stop the batch at the last entry that this member may already have applied before it restarted. The effects
+        // of such entries must not run again, and effects can be skipped only for a whole batch.
         let effectsSkippedThrough = server.effectsSkippedThrough
         var end = first <= effectsSkippedThrough ? min(target, effectsSkippedThrough) : target
         let isCompared = isCompared(server)
@@ -30,8 +30,8 @@ extension Kernel {
             readForReplay(of: server, through: end)
             return false
         }
-        // Stop the batch at the entry that adds this member, because effects that earlier entries address to this node
-        // are not meant for this member.
+        // Stop the batch at the entry that adds this member to the cluster. Effects that earlier entries address to
+        // this node were meant for a previous member on the node.
         let joined = server.isPlain ? nil : entryOfJoining(server, in: slices(of: server, from: first, through: last))
         if let joined { last = min(last, joined) }
         var effects = Effects()

@@ -26,8 +26,8 @@ extension Kernel {
         if let refusal = refusalOfCommands(by: server)
             ?? refusalForBackpressure(by: server, on: link, count: count, bytes: items.readableBytes)
         {
-            // Reject the earlier, delayed commands first, because the client retries commands in the order in which
-            // they were rejected.
+            // Reject the member's queued commands before this frame, because they arrived earlier and the client
+            // retries commands in the order in which they were rejected.
             if refusal.code != .busy { reject(entryMemory.drain(&server.delayed), by: server, refusal) }
             server.counters.rejectedCommands += UInt64(count)
             if refusal.code == .busy { server.counters.busyRejections += UInt64(count) }

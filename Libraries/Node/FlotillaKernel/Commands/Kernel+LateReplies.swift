@@ -17,9 +17,9 @@ extension Kernel {
         }
         var waiter = waiter
         if isOfSession {
-            // Don't count the command against the connection's limit, because the session has its own limit. A client
-            // abandons a deferred reply by sending another command, which must not be blocked by the connection's
-            // limit.
+            // Don't count the command against the connection's limit on outstanding commands, because the session
+            // limits its deferred replies itself. To stop waiting for a deferred reply, a client sends another command,
+            // and the connection's limit must not block that command.
             stopCounting(waiter)
             waiter.isCounted = false
         }

@@ -251,8 +251,8 @@ extension Kernel {
             || server.members.contains { member in !range.has(member.uid) && member.peer.map(isComparable) ?? false }
     }
 
-    /// Records a divergence and logs it. The log message is skipped within `logPause` of the previous message, unless
-    /// only the new divergence has a majority.
+    /// Records a divergence between members and logs it. The log message is skipped within `logPause` of the previous
+    /// message, unless a majority now agrees on one result and no majority agreed in the previous divergence.
     private func report(_ difference: MemberDifference, others: [ServerUID], of server: HostedServer) {
         var found = FoundDifference(difference: difference, others: others, toldAt: now)
         if let last = server.difference, now < last.toldAt + Self.logPause,

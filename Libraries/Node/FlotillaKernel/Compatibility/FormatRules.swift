@@ -15,7 +15,8 @@ struct FormatRules {
 
     /// Whether the cluster's configuration can record the move of a member.
     var allowsMoves: Bool { level >= .moves }
-    /// Whether the leader sets a mark in each command's entry to record that it has successfully decoded the command.
+    /// Whether the leader sets a mark in each command's log entry to record that the leader has successfully decoded
+    /// the command.
     @inline(__always)
     var marksCheckedCommands: Bool { level >= .checkedCommands }
     /// Whether the entry that opens a session contains the session's lease.
@@ -55,10 +56,10 @@ struct FormatRules {
     /// Whether the level must rise to reach `target`.
     func needsUpgrade(to target: FormatLevel) -> Bool { level < target }
 
-    /// The level that a node adopts without an operator's approval.
+    /// Returns the format level that a node is willing to adopt without an operator's approval.
     ///
-    /// An upgraded node keeps its level so that a rollback remains possible, unless `upgrade` is `all`. A new node has
-    /// no earlier release to roll back to.
+    /// A node that was upgraded to a new release keeps its format level so that a rollback remains possible, unless
+    /// `upgrade` is `all`. A new node offers the highest level, because it has no earlier release to roll back to.
     static func levelToOffer(by node: NodeID, recovered: RecoveredNode, upgrade: MachineUpgrade) -> FormatLevel {
         if upgrade == .all || recovered.isFresh && recovered.roster == nil { return .highest }
         return max(recovered.formatLevel, recovered.roster?[node]?.offeredLevel ?? .original)

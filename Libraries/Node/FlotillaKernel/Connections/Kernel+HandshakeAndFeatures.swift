@@ -98,8 +98,9 @@ extension Kernel {
                     + "its data directory is an old copy")
         }
         guard let sign = known.signOfOldCopy(node.incarnation, start) else { return nil }
-        // Log the event only once per start of the rejected node, which keeps reconnecting. Never add an accepted start
-        // number to `refusedStarts`, because an impostor could then lock out the real node by claiming its number.
+        // The rejected node keeps reconnecting, so log the event only once for each run of its process, which
+        // `start.number` identifies. Never add the number of an accepted run to `refusedStarts`, because an impostor
+        // could then lock out the real node by claiming that number.
         if start.number == known.start?.number || known.refusedStarts.insert(start.number).inserted {
             output.events.append(.peerHasForgotten(node.name, sign: sign))
         }
@@ -120,8 +121,8 @@ extension Kernel {
     ) {
         updateRoster(with: Roster.Node(node))
         let peer = findOrAddPeer(node.id, named: node.name, at: node.address)
-        // The data directory evidently still exists, so clear its `replaced` mark. A node that keeps a roster manages
-        // its own mark.
+        // The node has connected, so its data directory still exists. Clear the directory's `replaced` state in the
+        // roster, unless the node's release keeps a roster itself and so manages its own state.
         if !link.features.keepsRoster, let row = roster[node.id], row.mark == .replaced { setMark(.active, of: row) }
         // If a different node responded at the address, record the attempt as failed, so that the intended node is not
         // redialled immediately.

@@ -207,8 +207,9 @@ public final class Link {
     /// The total number of output bytes that have not been written to the socket yet.
     var unsentBytes: Int { backlog + completeBytes + tail.readableBytes }
 
-    /// Returns whether the send buffer has space for another response of `flow`. Requests about the node have a higher
-    /// limit, so that they are not blocked by the same client's bulk reads.
+    /// Returns whether the send buffer has space for another response from `flow` (a member, or the node itself).
+    /// Responses from the node itself have a higher limit, so that they are not blocked by the same client's bulk
+    /// reads.
     func hasCapacity(for flow: Int) -> Bool {
         flow == TurnBudget.nodeFlow ? unsentBytes < 8 * AnswerBudget.connectionBytes : !isChoked
     }

@@ -22,8 +22,9 @@ struct HeldBack {
 /// entries. If it is needed for a majority, it also accepts the commands before those entries. There are few such
 /// commands, because a leader rejects new commands while no majority has free capacity.
 extension Kernel {
-    /// Whether the node is so low on memory or disk space that followers may have to decline commands. The open batch
-    /// is included, because many messages can accumulate there in one event loop turn.
+    /// Whether the node is so low on memory or disk space that followers may have to decline commands. The memory
+    /// includes the entries that were appended in this event loop turn and are not in a memory table yet (`open`),
+    /// because many messages can arrive in one turn.
     var needsBackpressure: Bool {
         entryMemory.needsReserve(for: open.bytes.readableBytes) || walStatus.limitReached || walStatus.diskFull
             || capacity.backlog.isFull
@@ -69,8 +70,9 @@ extension Kernel {
         // Accept the entries during a brief memory shortage, because a flush may soon free memory and the leader would
         // otherwise have to resend them.
         guard isFull || isDataDiskFull else { return true }
-        // If this member has flushed all of its committed entries, the memory is used by other members, perhaps of a
-        // cluster that cannot commit. Let this member proceed, one flush at a time.
+        // If this member has flushed all of its committed entries to segments, the memory is held by other members,
+        // perhaps of a cluster that cannot commit. Let this member accept more entries each time its flushes have
+        // caught up.
         return server.log.covered >= server.core.commitIndex
     }
 

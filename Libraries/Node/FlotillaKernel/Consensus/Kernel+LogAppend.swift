@@ -70,8 +70,9 @@ extension Kernel {
         open.lastTerm = server.core.term
     }
 
-    /// Prepares the open batch for an entry of `server` at `index`. Seals the current batch first if it belongs to
-    /// another member, or has no space for `bytes` more bytes.
+    /// Prepares the open batch, the buffer that collects newly appended entries, for an entry of `server` at `index`.
+    /// First stores (seals) the batch's current entries if they belong to another member, or if the batch has no space
+    /// for `bytes` more bytes.
     func openBatch(of server: HostedServer, at index: LogIndex, reserving bytes: Int) {
         if open.server !== server || open.bytes.readableBytes + bytes > Limits.appendBytes { sealOpenBatch() }
         if open.count == 0 {
@@ -84,8 +85,8 @@ extension Kernel {
             open.first + open.count == index, "an entry for \(index) comes behind \(open.count) from \(open.first) on")
     }
 
-    /// Seals the open batch if it belongs to `server`, so that all of the member's entries are in its memory table and
-    /// queued for the write-ahead log.
+    /// Seals the buffer of newly appended entries (the open batch) if it belongs to `server`, so that all of the
+    /// member's entries are in its memory table and queued for the write-ahead log.
     func seal(_ server: HostedServer) { if open.server === server { sealOpenBatch() } }
 
     /// Adds the entries of the open batch to their member's memory table, and queues them for the write-ahead log.
@@ -122,8 +123,8 @@ extension Kernel {
         guard skip < received.count else { return }
         let bytes = received.bytes(skipping: skip)
         let (first, count) = (received.first + skip, received.count - skip)
-        // Bypass the open batch if the entries are small, and so are copied anyway, or if they fill at least half of
-        // their receive buffer, which can then be retained without much waste.
+        // Store the entries directly, without collecting them in the `open` buffer, if they are small and so are copied
+        // anyway, or if they fill at least half of their receive buffer, which can then be retained without much waste.
         let isSmall = bytes.readableBytes < MemoryTable.smallBatchBytes
         if open.server !== server, isSmall || 2 * bytes.readableBytes >= bytes.storageCapacity {
             store(bytes, first: first, count: count, lastTerm: received.lastTerm, server.core.logEpoch, of: server)

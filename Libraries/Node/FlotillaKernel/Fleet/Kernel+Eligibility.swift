@@ -27,8 +27,9 @@ extension Kernel {
         node.isCandidate = isCandidate(id)
         node.mark = row?.mark ?? .active
         node.level = row?.level ?? .original
-        // Evaluate `fleetLevel`, which scans the whole roster, only if the result can matter. No local cluster has a
-        // higher format level than this node.
+        // Evaluate `fleetLevel`, which scans the whole roster, only for this node and for nodes with a lower format
+        // level. Any other node already has a sufficient level, because no local cluster has a higher level than this
+        // node.
         if row?.zone != nil, id == identity.id || FormatRules(node.level).needsUpgrade(to: ownRow.level) {
             node.comingLevel = fleetLevel
         }

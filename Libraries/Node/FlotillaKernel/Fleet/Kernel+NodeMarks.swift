@@ -8,8 +8,8 @@ extension Kernel {
     /// Handles an operator's request to set the administrative state (mark) of a node. Responds once the roster is
     /// saved.
     ///
-    /// - Parameter count: the change count of a mark that was already set through another node, or 0 to supersede the
-    ///   mark that this node knows.
+    /// - Parameter count: if the client has already set this mark through another node, the mark's change counter on
+    ///   that node. With 0, the request makes a new change that supersedes the mark in this node's roster.
     func markNode(_ id: NodeID, _ mark: NodeMark, count: UInt64, _ ticket: RequestTicket) {
         guard var row = roster[id] else {
             return respond(

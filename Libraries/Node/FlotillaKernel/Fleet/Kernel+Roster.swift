@@ -105,8 +105,9 @@ extension Kernel {
         merge(update.roster)
     }
 
-    /// Merges another node's roster into this node's roster. From this node's own row, only the mark and the `facts`
-    /// are merged. The facts restore changes that a crash prevented this node from saving.
+    /// Merges another node's roster into this node's roster. From the row that describes this node, only the
+    /// administrative state (mark) and the `facts`, such as the fleet ID, are merged. The `facts` may contain changes
+    /// that this node sent to others but could not save before a crash.
     func merge(_ other: Roster) {
         if let fleet = other[identity.id]?.facts.fleet ?? other.fleets.min() {
             if founding.mayAdoptFleet, ownRow.facts.promised == .zero { readiness.block("it has just joined a fleet") }
@@ -116,8 +117,8 @@ extension Kernel {
             updateOwnRow { $0.facts.merge(told.facts) }
             updateOwnRow { ($0.mark, $0.markCount) = (told.mark, told.markCount) }
         }
-        // If the other roster marks this node as forgotten, ignore its remaining rows. They may come from a part of the
-        // fleet that has diverged from this node's part.
+        // If the other roster says that this node was removed with `node forget`, ignore the roster's remaining rows.
+        // The fleet may have split, and the rows would then describe the other part.
         guard !isForgotten else { return }
         for row in other.nodes where row.id != identity.id { updateRoster(with: row) }
         rosterBook.approve(other.approvedLevel)

@@ -18,7 +18,8 @@ extension Kernel {
     ///
     /// Delivery waits until the member has replayed all entries that it applied before its last restart, so that the
     /// resulting effects are based on the current state. A leader also waits until it has applied all entries whose
-    /// effects are skipped, because its state machine must set the timers that those entries would have set.
+    /// effects are skipped because they may have run before the restart. The notification must follow those entries, so
+    /// that the state machine can set the timers that their effects would have set.
     func notifyRoles(of server: HostedServer) {
         guard !server.monitors.roles.isEmpty, server.failure == nil, server.hasMachine,
             server.applied >= server.restart.applied,

@@ -35,8 +35,8 @@ struct MachineMonitors {
     /// The log reads that the state machine has requested for this member only. Each read waits until the entry that
     /// requested it is durable on this node, so that the read is not repeated after a restart.
     var memberReadings = Deque<(index: LogIndex, reading: Effect.LogReading)>()
-    /// Whether the member had applied the entry that added it to the cluster when that was last checked. Log reads that
-    /// earlier entries request for this node were meant for a previous member on the node.
+    /// Whether the member is known to have applied the entry that added it to the cluster. If an earlier entry requests
+    /// a log read on this node, the read was meant for a previous member on the node.
     var isMember = false
 
     /// Whether any command or event waits to be appended to the Raft log by the leader.

@@ -87,20 +87,23 @@ extension Kernel {
 
     // MARK: Replacement
 
-    /// Returns whether to stop waiting for the old data directory of an empty node, and mark the directory as replaced.
+    /// Returns whether to stop waiting for the old data directory of a node that restarted with an empty directory, and
+    /// mark the old directory as replaced.
     ///
-    /// - Parameter names: The empty nodes on which any node is missing members.
+    /// - Parameter names: The nodes that restarted with an empty data directory and lack members as a result, according
+    ///   to the reports of all nodes.
     private func isGone(_ node: EmptyNode, amongEmpty names: [NodeName]) -> Bool {
-        // The old ID is the unused one if the node ran on an empty directory for a while and now has its original data
-        // directory again.
+        // Check whether the data directory that is now offline never hosted a member. That happens if the node ran on
+        // an empty directory for a while, and now has its original data directory again.
         let isUnused = node.old.id.flatMap { roster[$0] }.map { !$0.isUsed && $0.zone != nil } ?? false
         guard mark(of: node.old.id).mayHaveServers,
             founding.tracksDiskGenerations || node.old.hasEmptySuccessor || isUnused,
             let since = node.old.missedSince,
             let patience = configuration.rebuildAfter, now >= since + patience
         else { return false }
-        // If this node has no members in common with the old ID, leave the decision to the nodes that are missing
-        // members. After a rebuild has begun, an unused data directory must not block the rebuild.
+        // If no cluster on this node had a member in the old data directory, leave the decision to the nodes whose
+        // clusters are missing members. However, once a rebuild of the node has begun, an old directory that never
+        // hosted a member must not block the rebuild.
         guard node.old.hasServers else {
             return names.isEmpty || isUnused && nodesToRebuild.contains { $0.new === node.new }
         }

@@ -87,8 +87,8 @@ extension Kernel {
         guard server.isShrinkPending else { return }
         server.isShrinkPending = false
         for record in server.leftBehind where hosted(record.uid) == nil {
-            // Replace any tombstone from an earlier shrink on this node, because the excluded member may not accept a
-            // tombstone that names the earlier survivor.
+            // If this node already has a tombstone for the excluded member from an earlier shrink, replace that
+            // tombstone. It names the earlier shrink's surviving member, which the excluded member may not recognize.
             if !replaceLeftBehind(by: record), !wasHosted(record.uid) { addTombstone(record) }
         }
         for peer in peers where peer.isUp { sendLeftBehind(to: peer) }
@@ -151,8 +151,9 @@ extension Kernel {
     /// excluded that member, the cluster of `server` has continued without it.
     private func hasMember(_ survivor: UInt64, _ server: HostedServer) -> Bool {
         let latest = server.core.configuration.members
-        // Also check the committed configuration, because a removal may be uncommitted. However, after a restart a
-        // member may not know yet that its own shrink is committed, so first rule out the members that it has excluded.
+        // Also look for the surviving member in the committed configuration, because its removal may be uncommitted.
+        // First rule out the members that a shrink to `server` has excluded: after a restart, `server` may not know yet
+        // that this shrink is committed, so its committed configuration may still list them.
         guard latest.count > 1, !server.leftBehind.contains(where: { Tombstone.survivor($0.uid.low) == survivor })
         else { return false }
         return (latest + server.core.committedConfiguration.members).contains {

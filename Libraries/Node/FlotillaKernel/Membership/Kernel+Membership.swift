@@ -74,8 +74,9 @@ extension Kernel {
         guard role != .voter || nodeID == identity.id || peersByID[nodeID]?.isUp == true else {
             throw FlotillaError(.unreachable, "node \(node) is not connected, so no voter is added there")
         }
-        // Healing may already have added this member as a non-voter. In that case only pin the cluster, so that the
-        // member's promotion no longer waits for a second non-voter.
+        // Healing may already have added this member as a non-voter that awaits promotion. In that case only pin the
+        // cluster. A managed cluster may promote members only in pairs, whereas a pinned cluster promotes this member
+        // without waiting for a second non-voter.
         if let known, known.isPromotable, role != .nonVoter, leader.core.configuration.isManaged {
             return (known.uid, try change(nil, by: leader, amend: amend))
         }
@@ -239,8 +240,8 @@ extension Kernel {
             guard error.code == .unknownMember || error.code == .alreadyMember else {
                 return respond(.error(error), to: ticket)
             }
-            // Confirm leadership before returning these errors, because a newer leader may have changed the membership.
-            // Clients treat these errors as success, and may then delete the member.
+            // Confirm leadership before returning `unknownMember` or `alreadyMember`, because a newer leader may have
+            // changed the membership. Clients treat these errors as success, and may then delete the member.
             respondOnceConfirmed(server, to: ticket.link, correlation: ticket.correlation, needsMachine: false) { _ in
                 .error(error)
             }

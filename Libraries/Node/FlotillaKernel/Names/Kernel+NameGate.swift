@@ -117,8 +117,8 @@ extension Kernel {
         guard let check = attempt.check else { return }
         let (server, name) = (attempt.server, attempt.server.creation.clusterName)
         guard let registered else {
-            // Without a response from the catalogue, only a cluster on explicitly named nodes may proceed. Its leader
-            // registers the name later.
+            // If the catalogue did not respond, allow the election only if the client specified the cluster's nodes
+            // explicitly. The cluster's leader registers the name later.
             return end(
                 attempt, obstacle: check.mode == .chosen ? FlotillaError(.clusterNotFormed, doubt(about: name)) : nil)
         }

@@ -37,7 +37,8 @@ extension Kernel {
     /// Returns the peer that hosts `member`, and adds the peer with the member's address if necessary. Returns `nil` if
     /// the member is on this node or on a forgotten node.
     func peer(hosting member: Member) -> Peer? {
-        // The member's node may have been forgotten, because a cluster's initial configuration can be outdated.
+        // Check below whether the member's node was removed with `node forget`, because the member may come from a
+        // cluster's initial configuration, which can be outdated.
         if let peer = peersByID[member.nodeID] { return peer }
         if member.nodeID == identity.id || mark(of: member.nodeID) == .forgotten { return nil }
         noteNode(of: member)

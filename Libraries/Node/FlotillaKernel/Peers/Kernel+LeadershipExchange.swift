@@ -10,12 +10,12 @@ extension Kernel {
     /// The number of consecutive pings with mismatched digests after which the nodes exchange their leadership lists,
     /// even if the digests are still changing.
     private static let changingMismatchesMax = 10
-    /// The pause after sending a leadership list, for each cluster in the list. Without a pause, long lists would delay
-    /// the elections that make the digests differ, and so cause more lists. A response to the other node's list does
-    /// not wait for the pause.
+    /// The pause after sending a peer the list of terms and leaders of the shared clusters, for each cluster in the
+    /// list. Without a pause, long lists would delay running elections, so the nodes would keep disagreeing and send
+    /// more lists. A response to the peer's list does not wait for the pause.
     private static let pausePerCluster = Duration.microseconds(200)
-    /// The maximum number of clusters in a leadership list that fits into one packet, and therefore cannot saturate a
-    /// connection.
+    /// The maximum number of clusters for which a list of terms and leaders fits into one packet, and therefore cannot
+    /// saturate a connection.
     private static let shortListMax = 20
 
     /// Compares the digest in a ping with this node's digest for the peer, and exchanges leadership lists if the
@@ -38,8 +38,8 @@ extension Kernel {
         }
     }
 
-    /// Schedules an exchange of leadership lists with `peer`. The exchange starts as soon as the pause after the
-    /// previous list has ended.
+    /// Schedules an exchange with `peer` of the terms and leaders of all shared clusters (the leadership lists). The
+    /// exchange starts as soon as the pause after the previous list has ended.
     func exchangeLeaderships(with peer: Peer) {
         peer.needsLeaderships = true
         exchangeLeadershipsIfDue(with: peer)
@@ -102,13 +102,13 @@ extension Kernel {
     /// would tell it that it was removed.
     private func hasOtherHistory(_ belief: PeerMessage.Leaderships.Cluster, than server: HostedServer) -> Bool {
         if belief.history != nil, History(of: server.core).isRival(belief) { return true }
-        // A member that this member's shrink excluded must not be ignored. It must be told of its removal, which is the
-        // only notice that nodes of the first release understand.
+        // Do not ignore a remote member that was excluded by a shrink to `server`. The remote member must be told that
+        // it was removed, because nodes of the first release understand no other notice of a shrink.
         guard !server.leftBehind.isEmpty, !server.leftBehind.contains(where: { $0.uid == belief.server }) else {
             return false
         }
-        // If no member has joined since this member's shrink, this member has not removed any member either. An unknown
-        // member must then belong to another history.
+        // If the configuration has not changed since a shrink made `server` the only member, no member has been added
+        // or removed since the shrink. An unknown remote member must then belong to a diverged copy of the cluster.
         let isStillAlone =
             server.core.configuration.member(server.uid) != nil
             && Self.skipsTerms(server.core.logTerms, at: server.core.configurationIndex)

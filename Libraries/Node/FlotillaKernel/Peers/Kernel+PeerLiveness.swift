@@ -75,8 +75,9 @@ extension Kernel {
         guard failed else { return }
         peer.dialFailures += 1
         let shortest = configuration.redialDelay.lowerBound.wholeNanoseconds
-        // Divide the maximum delay among the peer's addresses, so that each address is tried once per interval. A node
-        // with an empty data directory waits only briefly for its fleet to connect.
+        // Divide the maximum redial delay by the number of the peer's addresses, so that every address is tried within
+        // that delay. This matters because a peer with an empty data directory waits only briefly for its fleet to
+        // connect.
         let longest = configuration.redialDelay.upperBound.wholeNanoseconds / UInt64(peer.addressesToDial.count)
         let ceiling = min(longest, shortest << UInt64(min(peer.dialFailures, 16)))
         peer.nextDial = Instant(

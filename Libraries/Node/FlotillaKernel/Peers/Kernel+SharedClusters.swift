@@ -90,13 +90,15 @@ extension Kernel {
         peer.digest &-= server.digestHash
     }
 
-    /// Removes `server` from the shared and excluded sets, and from the digests, of all peers.
+    /// Removes `server` from each peer's `sharedServers` and `excludedServers`, and from the digest of terms and
+    /// leaders that pings to the peer carry.
     func stopSharing(_ server: HostedServer) {
         for peer in server.sharingPeers { stopSharing(server, with: peer) }
         for peer in peers { peer.excludedServers.remove(server) }
     }
 
-    /// Updates the peers' digests after the term or leader of `server` has changed.
+    /// Updates the digests of terms and leaders that pings to the peers carry. Called after the term or leader of
+    /// `server` has changed.
     func updateDigests(of server: HostedServer) {
         let hash = digestHash(of: server)
         guard hash != server.digestHash else { return }
@@ -124,28 +126,29 @@ extension Kernel {
 
     // MARK: Clusters that the other side does not share
 
-    /// Excludes the cluster of `server` from the digest for `peer` for the duration of
-    /// `KernelConfiguration.lateStartInterval`.
+    /// Omits the cluster of `server` from the digest of terms and leaders that pings to `peer` carry, for the duration
+    /// of `KernelConfiguration.lateStartInterval`.
     func exclude(_ server: HostedServer, on peer: Peer) {
         guard server.sharingPeers.contains(where: { $0 === peer }) else { return }
         stopSharing(server, with: peer)
         peer.excludedServers.insert(server, now + configuration.lateStartInterval)
     }
 
-    /// Includes the cluster of `server` in the digest for `peer` again, if the cluster was excluded.
+    /// Includes the cluster of `server` again in the digest of terms and leaders that pings to `peer` carry, if
+    /// `exclude` had omitted the cluster.
     func readmit(_ server: HostedServer, on peer: Peer) {
         guard peer.excludedServers.remove(server) else { return }
         if !server.sharingPeers.contains(where: { $0 === peer }) { startSharing(server, with: peer) }
     }
 
-    /// Includes all excluded clusters in the digest for `peer` again. Called when the peer comes up, because the nodes
-    /// then exchange leadership lists anyway.
+    /// Includes all temporarily omitted clusters again in the digest of terms and leaders that pings to `peer` carry.
+    /// Called when the peer comes up, because the nodes then exchange their full lists of terms and leaders anyway.
     func readmitAll(on peer: Peer) {
         for server in peer.excludedServers.servers { readmit(server, on: peer) }
     }
 
-    /// Includes the clusters whose exclusion has expired in the peers' digests again, and schedules another exchange of
-    /// leadership lists.
+    /// Includes temporarily omitted clusters again in the digests of terms and leaders that pings carry, once their
+    /// exclusion has expired. Also schedules another exchange of the full lists of terms and leaders.
     func checkExcludedServers() {
         for peer in peers where peer.isUp && !peer.excludedServers.isEmpty {
             let due = zip(peer.excludedServers.servers, peer.excludedServers.notes).filter { $0.1 <= now }

@@ -19,8 +19,8 @@ struct FollowerReadLimiter {
 
     mutating func wait(_ flow: Int) { waiting.wake(flow) }
 
-    /// Returns the flow number of the leader that may read next, or `nil` if no leader is waiting or another read would
-    /// exceed the memory limit.
+    /// Returns the flow number, which identifies a member on this node, of the leader that may read from segments next.
+    /// Returns `nil` if no leader is waiting or another read would exceed the memory limit.
     mutating func next() -> Int? {
         guard heldBytes + Self.readBytes <= Self.limit, let flow = waiting.next() else { return nil }
         waiting.charge(1, to: flow)
@@ -38,7 +38,8 @@ struct FollowerReadLimiter {
 
     mutating func release(_ flow: Int) { heldBytes -= holders.removeValue(forKey: flow)?.bytes ?? 0 }
 
-    /// Returns the flow numbers of the leaders that hold entries but have sent none of them for at least `time`.
+    /// Returns the leaders that hold entries read from segments, but have sent none of them for at least `time`. Each
+    /// leader is identified by its `flow` number.
     func stuckFlows(for time: Duration, at now: Instant) -> [Int] {
         holders.filter { $0.value.since + time <= now }.keys.sorted()
     }

@@ -16,8 +16,8 @@ extension Kernel {
 
     func startWaitingFetches(for peer: Peer) {
         while let flow = peer.fetches.next() {
-            // Skipping a leader here is safe, because the leader queues another request when its running read has
-            // finished or is due for a retry.
+            // Skip a leader that cannot start a segment read now. That is safe, because the leader queues another
+            // request when its running read has finished or its failed read is due for a retry.
             guard let server = servers[flow: flow], !server.segmentReads.isFetching, server.segmentReads.retryAt == nil,
                 let next = server.nextIndex(for: peer), next < server.table.firstIndex,
                 !server.segmentReads.fetched.contains(where: { $0.holds(next) })

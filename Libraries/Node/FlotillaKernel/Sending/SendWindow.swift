@@ -9,7 +9,7 @@ import FlotillaWire
 struct SendWindow {
     /// The bulk data to send next.
     enum Turn {
-        /// The log entries of the member with this flow number, up to the size that `allowance` returns.
+        /// The log entries of the member that `flow` identifies, up to the size that `allowance` returns.
         case entries(flow: Int)
         case chunk(PeerMessage)
     }

@@ -24,8 +24,9 @@ package final class HostedServer {
     var isPlain = false
     /// Whether the member belongs to the fleet's catalogue instead of a user's cluster.
     package let isCatalogue: Bool
-    /// Whether the member was deleted, or this object was replaced when the member stopped or restarted. The kernel's
-    /// lists may still contain the object, and their users must skip it.
+    /// Whether this `HostedServer` instance is obsolete, because the member was deleted, or because the kernel created
+    /// a new instance when the member stopped or restarted. The kernel's lists may still contain an obsolete instance,
+    /// and code that reads those lists must skip it.
     var isDeleted = false
     /// Whether the member is in the kernel's `dirtyServers` list.
     var isDirty = false
@@ -59,7 +60,8 @@ package final class HostedServer {
     /// The state machine version that this member, as leader, last proposed in a log entry.
     var proposedVersion: MachineVersion = 0
     package internal(set) var machine: HostedMachine { didSet { isPlain = false } }
-    /// The member's applied index, last index and term when the member was last started.
+    /// The member's applied index, last log index and term at the time when the member last started running on this
+    /// node.
     var restart: RestartPoint
     /// The clock that supplies the timestamps of log entries.
     var logClock = LogClock()
@@ -104,8 +106,8 @@ package final class HostedServer {
     /// Whether the member was started at the request of another member's node, and no client has requested its start
     /// yet.
     var isStartedByOthers = false
-    /// Whether this node started the member's cluster, and the client's start request timed out before the client
-    /// learned of a leader.
+    /// Whether this node coordinated the creation of the member's cluster, and the client's request to create the
+    /// cluster timed out before the client learned of a leader.
     var isStartUnanswered = false
     /// Requests that wait until the cluster is deleted.
     var endWaiters = WaitList<Void>()

@@ -143,8 +143,8 @@ extension Kernel {
         }
         if let refusal = refusalOfStart(of: server) {
             guard request.ticket.deadline <= now else { return false }
-            // Remember the restart after the request's timeout, because the member must start again even if the client
-            // does not retry.
+            // The restart request has timed out. Remember to start the stopped member later, because the member must
+            // not stay stopped if the client does not retry.
             stopped.restarting.insert(server.uid)
             let reason = "\(server.creation.id) starts again as soon as it can: \(refusal.message)"
             respond(.error(FlotillaError(.outcomeUnknown, reason)), to: request.ticket)
@@ -219,10 +219,12 @@ extension Kernel {
         return standIn
     }
 
-    /// Returns the `RestartPoint` of a member that stops while its node keeps running.
+    /// Returns the `RestartPoint` of a member that stops while its node keeps running. The value tells the member, when
+    /// it starts again, which entries it may already have applied.
     ///
-    /// The member's current applied index is known exactly. However, the member may have applied later entries before
-    /// the node last started. That uncertainty remains until the member has applied an entry of a later term.
+    /// The member's current applied index is known exactly. However, the member may have applied entries beyond that
+    /// index before the node's last restart. That possibility remains until the member has applied an entry of a later
+    /// term than its term at the node's restart.
     private func restartPoint(of server: HostedServer) -> RestartPoint {
         RestartPoint(
             applied: max(server.applied, server.restart.applied),

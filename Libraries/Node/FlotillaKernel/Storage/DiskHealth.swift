@@ -78,8 +78,9 @@ struct DiskHealth {
     /// Returns how long records have been pending without any record becoming durable. A full disk is not considered
     /// stalled while the write-ahead log keeps reporting that the disk is full.
     func waited(until now: Instant) -> Duration {
-        // After a full disk has space again, the write-ahead log reports nothing until it has prepared its next file,
-        // which can take a long time.
+        // While the disk is full, measure the wait only from when the write-ahead log's next report of the full disk is
+        // due. Once the disk has space again, the log reports nothing until it has prepared its next file, which can
+        // take a long time.
         guard let waitingSince else { return .zero }
         guard let diskFullAt else { return now - waitingSince }
         return max(.zero, now - max(diskFullAt, waitingSince) - Self.fullDiskInterval)

@@ -25,8 +25,8 @@ extension Kernel {
         case .repairStarted(let segment): output.events.append(.repairBegan(id, segment: segment))
         case .repairFinished(let count):
             server.counters.entriesRepaired += UInt64(count)
-            // Cancel any request for a replacement after the repair. The member requests a replacement again if other
-            // entries are still missing.
+            // The segment is repaired, so the member stops asking its leader for a replacement. The member asks again
+            // if other entries are still missing.
             if server.failure == nil { server.nextReplacementRequest = nil }
             output.events.append(.repairEnded(id, entries: count))
         case .repairAbandoned(let index, let isDamaged, let needsReplacement):

@@ -100,8 +100,8 @@ extension Kernel {
                 }
                 next += 1
             }
-            // Repeat the read if a compaction moved an entry while the job ran. A query is instead evaluated again
-            // below.
+            // Repeat the read if a compaction moved a requested entry to another segment while the job ran. A query's
+            // read is not repeated here, because a query that lacks an entry is evaluated again instead.
             if hasMoved, !read.isOfQuery {
                 fetchEntries(for: [read.again], of: server)
                 continue

@@ -19,24 +19,25 @@ struct FairQueue {
     private let headStart: Int
     private var flows: [(used: Int, isWaiting: Bool)] = []
     private var waiting = Heap<Place>()
-    /// The queue's virtual time: the highest usage that any flow had when `next` selected it.
+    /// The queue's virtual time: the highest resource usage that any competing consumer (flow) had when `next` selected
+    /// that flow.
     private var level = 0
-    /// The number of waiting flows.
+    /// The number of consumers (flows) that are waiting for the shared resource.
     private(set) var count = 0
 
     init(headStart: Int) { self.headStart = headStart }
 
     var isEmpty: Bool { count == 0 }
 
-    /// The waiting flows, in no particular order.
+    /// The consumers (flows) that are waiting for the shared resource, in no particular order.
     var all: [Int] { waiting.unordered.map(\.flow) }
 
     func contains(_ flow: Int) -> Bool { count > 0 && flow < flows.count && flows[flow].isWaiting }
 
-    /// Adds a flow to the queue, unless the flow is already waiting.
+    /// Adds a consumer (flow) to the queue for the shared resource, unless the flow is already waiting.
     ///
-    /// - Parameter amount: The amount that the flow expects to use. Among flows with equal usage, the flow with the
-    ///   smallest amount is served first.
+    /// - Parameter amount: The amount of the resource that the flow expects to use. Among flows with equal usage, the
+    ///   flow with the smallest amount is served first.
     mutating func wake(_ flow: Int, expecting amount: Int = 0) {
         guard !contains(flow) else { return }
         charge(0, to: flow)
@@ -45,11 +46,12 @@ struct FairQueue {
         count += 1
     }
 
-    /// Removes and returns the flow to serve next, or returns `nil` if no flow is waiting.
+    /// Removes and returns the consumer (flow) that may use the shared resource next, or returns `nil` if no flow is
+    /// waiting.
     mutating func next() -> Int? {
         while let first = waiting.popMin() {
-            // If the flow was charged while it waited, its heap entry is stale, so reinsert the flow with its current
-            // usage.
+            // If the consumer (flow) was charged for more usage while it waited, its heap entry is stale, so reinsert
+            // the flow with its current usage.
             guard first.used == flows[first.flow].used else {
                 waiting.insert(Place(used: flows[first.flow].used, expected: first.expected, flow: first.flow))
                 continue
@@ -62,7 +64,7 @@ struct FairQueue {
         return nil
     }
 
-    /// Adds `amount` to the usage of `flow`.
+    /// Adds `amount` to the recorded resource usage of the consumer `flow`.
     mutating func charge(_ amount: Int, to flow: Int) {
         while flows.count <= flow { flows.append((-headStart, false)) }
         flows[flow].used = max(flows[flow].used, level - headStart) + amount

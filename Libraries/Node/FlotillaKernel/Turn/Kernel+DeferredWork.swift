@@ -19,8 +19,8 @@ extension Kernel {
     func runWaitingSteps() {
         while let (flow, turns) = budget.next() {
             if let server = servers[flow: flow] {
-                // If no client work ran, reserve the step for applying entries, which happens in `finishTurnOfServers`
-                // below.
+                // If the member ran no queued commands or queries, let it use this share of event loop time to apply
+                // entries, which `finishTurnOfServers` does below.
                 if !runClientStep(of: server, turns: turns) { budget.grant(flow) }
                 markDirty(server)
             } else {

@@ -41,8 +41,8 @@ extension HostedServer {
             || !sessions.earlyKeepAlives.isEmpty
     }
 
-    /// Whether the member is stopped, has not passed the check before its first election, or expects a change of its
-    /// membership or state machine version.
+    /// Whether the member is stopped, is waiting for the check that must precede its first election (see `checkGate`),
+    /// or expects a change of its cluster's membership or state machine version.
     fileprivate var isInTransition: Bool {
         isStopped || isVersionUndecided || hasOpenMove || isShrinkPending || !lostMembers.isEmpty || !leftBehind.isEmpty
             || core.isGated

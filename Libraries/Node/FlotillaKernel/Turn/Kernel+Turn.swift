@@ -112,8 +112,8 @@ extension Kernel {
         budget.endRestIfDue(at: now)
         resumeWaitingWork()
         repeat {
-            // These calls run in the loop because they can mark members dirty, and processing a member can create more
-            // work for them.
+            // Repeat these calls until no work remains, because they can give members more work (mark them dirty), and
+            // processing a member can in turn create more work for these calls.
             if rosterBook.hasNews { publishRoster() }
             if !inquiries.unsent.isEmpty { sendInquiries() }
             if hasCatalogueBatch { sendCatalogueBatch() }

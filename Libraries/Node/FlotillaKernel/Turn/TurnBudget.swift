@@ -6,14 +6,15 @@ import FlotillaConsensus
 /// the step's flow waits until the end of a turn, where the waiting flows are served in fair order. A step cannot be
 /// interrupted, so a turn lasts at most 2 ms plus one step.
 struct TurnBudget {
-    /// The flow for requests that do not concern a particular member.
+    /// The flow number of the node itself, which is charged for the time of requests that do not concern a particular
+    /// member. Every other flow number identifies a member.
     static let nodeFlow = 0
     static let turnNanoseconds: UInt64 = 2_000_000
     /// The time after which a step that processes many small items yields.
     static let stepNanoseconds: UInt64 = 500_000
     private static let longestRestNanoseconds: UInt64 = 10_000_000
-    /// The time after its last short step during which a flow is considered active. Slow flows pause only while another
-    /// flow is active.
+    /// How long a flow (a member, or the node itself) is considered active after it last ran a short step of work.
+    /// Flows with slow steps pause only while another flow is active.
     private static let activeTime = Duration.milliseconds(200)
 
     private var queue = FairQueue(headStart: Int(stepNanoseconds))
@@ -21,26 +22,29 @@ struct TurnBudget {
     /// The time in this turn that may be spent on steps that run immediately instead of from the queue, in nanoseconds.
     private var inlineLimit = turnNanoseconds
     private var hasServedQueue = false
-    /// The flow whose next step may run even if the turn's time is used up.
+    /// The flow (a member, or the node itself) whose next step of work may run even if the time of this event loop turn
+    /// is used up.
     private var granted: Int?
-    /// For each flow, the number of times that `next` has selected the flow.
+    /// For each flow (a member, or the node itself), the number of times that `next` has selected the flow.
     private var turnCounts: [Int] = []
-    /// The flows whose remaining work is postponed to the next turn.
+    /// The flows (members, or the node itself) whose remaining work is postponed to the next event loop turn.
     private var postponed: [Int] = []
 
-    /// The flows whose last step took longer than a whole turn. These flows pause between steps while other flows are
-    /// active, because a command needs several turns and would otherwise wait for a slow step in each turn.
+    /// The flows (members, or the node itself) whose last step of work took longer than a whole event loop turn. These
+    /// flows pause between steps while other flows are active, because another member's command needs several turns and
+    /// would otherwise wait for a slow step in each turn.
     private var slow: Set<Int> = []
     private var resting: Set<Int> = []
     private(set) var restEnd: Instant?
-    /// The flow and time of the last step that was shorter than a turn. `otherShortAt` is the time of the last such
-    /// step of any other flow.
+    /// The flow (a member, or the node itself) that most recently ran a step of work shorter than an event loop turn,
+    /// and the time of that step. `otherShortAt` is the time of the last such step of any other flow.
     private var lastShort: (flow: Int, at: Instant)?
     private var otherShortAt: Instant?
 
     // MARK: Steps
 
-    /// Returns whether `flow` may run a step now. After running the step, the caller must call `charge`.
+    /// Returns whether `flow` (a member, or the node itself) may run a step of work now. After running the step, the
+    /// caller must call `charge`.
     @inline(__always)
     func allowsStep(of flow: Int) -> Bool {
         spent < inlineLimit && !queue.contains(flow) && !mustRest(flow) || granted == flow
@@ -49,7 +53,8 @@ struct TurnBudget {
     @inline(__always)
     private func mustRest(_ flow: Int) -> Bool { restEnd != nil && slow.contains(flow) }
 
-    /// Charges the duration of a finished step to the current turn and to `flow`.
+    /// Charges the duration of a finished step of work to the current event loop turn and to `flow` (a member, or the
+    /// node itself).
     ///
     /// - Parameter now: The time before the step began.
     @inline(__always)
@@ -77,16 +82,18 @@ struct TurnBudget {
 
     // MARK: Waiting
 
-    /// Queues `flow` to be served at the end of a turn. A slow flow is queued only after its pause has ended.
+    /// Queues `flow` (a member, or the node itself) to run its work at the end of an event loop turn. A flow that is
+    /// pausing after a slow step is queued only after the pause has ended.
     mutating func wake(_ flow: Int) {
         if mustRest(flow) { resting.insert(flow) } else { queue.wake(flow) }
     }
 
-    /// Postpones the remaining work of `flow` to the next turn, even if the current turn has time left.
+    /// Postpones the remaining work of `flow` (a member, or the node itself) to the next event loop turn, even if the
+    /// current turn has time left.
     mutating func postpone(_ flow: Int) { postponed.append(flow) }
 
-    /// Returns the waiting flow to serve next, and the number of times that the flow has been selected. Returns `nil`
-    /// if no flow is waiting or the turn's time is used up.
+    /// Returns the waiting flow (a member, or the node itself) that may run next, and the number of times that the flow
+    /// has been selected. Returns `nil` if no flow is waiting or the time of this event loop turn is used up.
     mutating func next() -> (flow: Int, turns: Int)? {
         granted = nil
         while hasTime, !queue.isEmpty, let flow = queue.next() {
@@ -102,14 +109,15 @@ struct TurnBudget {
         return nil
     }
 
-    /// Allows the flow that `next` has returned to run one step.
+    /// Allows the flow (a member, or the node itself) that `next` has returned to run one step of work.
     mutating func grant(_ flow: Int) { granted = flow }
 
     // MARK: Turns
 
     var hasTime: Bool { spent < Self.turnNanoseconds }
 
-    /// Whether any flow is waiting for time, not counting the slow flows that are paused.
+    /// Whether any flow (a member, or the node itself) is waiting for event loop time, not counting the flows that are
+    /// pausing after a slow step.
     var hasWaitingFlows: Bool { !queue.isEmpty }
 
     mutating func endRestIfDue(at now: Instant) {
@@ -119,8 +127,9 @@ struct TurnBudget {
         resting.removeAll()
     }
 
-    /// Resets the budget for the next turn. Half of the next turn is reserved for the waiting flows, or the whole turn
-    /// if no waiting flow was served in the current turn.
+    /// Resets the time budget for the next event loop turn. Half of the next turn is reserved for the flows (members,
+    /// or the node itself) that are waiting for time, or the whole turn if no waiting flow was served in the current
+    /// turn.
     ///
     /// - Returns: The flows that were postponed to the next turn.
     mutating func beginNextTurn() -> [Int] {
@@ -138,6 +147,7 @@ extension HostedServer {
 }
 
 extension ServerTable {
-    /// The member that currently has the given flow number, or `nil` for the node's own flow or a free slot.
+    /// The member whose `flow` property has the given value, or `nil` if the value identifies the node itself or a free
+    /// slot.
     subscript(flow flow: Int) -> HostedServer? { flow == TurnBudget.nodeFlow ? nil : self[slot: flow - 1] }
 }
