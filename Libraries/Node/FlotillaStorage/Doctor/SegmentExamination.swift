@@ -13,7 +13,7 @@ struct SegmentExamination {
     /// are reported as one finding.
     private var pending: Damage?
     private var verified: UInt64 = 0
-    /// The needed entries that the segment does not contain.
+    /// The indexes of the entries that the segment should contain but does not.
     private(set) var missing: [LogIndex] = []
 
     /// - Parameter needs: the entries that the segment must contain.

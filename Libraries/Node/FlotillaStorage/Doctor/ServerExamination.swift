@@ -109,7 +109,7 @@ struct ServerExamination {
 }
 
 extension RecoveredServer {
-    /// Reports data that must exist according to the write-ahead logbut is missing from the member's files.
+    /// Reports data that must exist according to the write-ahead log but is missing from the member's files.
     func reportMissingData(in directory: String, with wal: WALExamination, _ log: inout FindingLog) {
         let uid = creation.uid
         for damage in missingData(in: directory) where damage.kind != .endMissing || !wal.isDamaged(uid) {

@@ -67,8 +67,8 @@ public final class ApplyMark {
     /// Returns the member's entries that have crashed the node twice and must not be applied; `nil` if there are none.
     public func poison(of uid: ServerUID) -> ClosedRange<LogIndex>? { poisoned.first { $0.uid == uid }?.indexes }
 
-    /// Allows a member to apply its poisoned entries again. Called when a retry is requested, or when the member is
-    /// deleted.
+    /// Allows a member to apply the entries again that were blocked (poisoned) because they crashed the node twice.
+    /// Called when a client asks the member to retry applying them, or when the member is deleted.
     public func clear(_ uid: ServerUID) {
         guard poisoned.contains(where: { $0.uid == uid }) else { return }
         poisoned.removeAll { $0.uid == uid }
@@ -83,15 +83,15 @@ public final class ApplyMark {
         var poisoned = left.poisoned
         if let before = left.suspects.last(where: { $0.uid == mark.uid }), mark.indexes.overlaps(before.indexes) {
             poisoned.removeAll { $0.uid == mark.uid }
-            // If the list is full, drop the oldest range. Those entries are poisoned again if they still crash the
-            // node.
+            // If the list of blocked (poisoned) entry ranges is full, drop the oldest range. The dropped entries are
+            // blocked again if they still crash the node.
             if poisoned.count == ApplyMarkPage.poisonedMax { poisoned.removeFirst() }
             poisoned.append(Range(uid: mark.uid, indexes: mark.indexes.clamped(to: before.indexes)))
         } else {
             suspects.append(mark)
         }
-        // Drop the oldest suspects that don't fit into the page. The `+ 1` is for the most recent suspect, which has
-        // its own field in the page.
+        // Drop the oldest ranges of entries suspected of a crash if they don't fit into the saved page. The `+ 1` is
+        // for the most recent range, which has its own field in the page.
         return (Array(suspects.suffix(ApplyMarkPage.poisonedMax - poisoned.count + 1)), poisoned)
     }
 }

@@ -39,8 +39,8 @@ public final class ApplyMarkPage: @unchecked Sendable {
     /// The offset of the field that counts the ranges from earlier terminations of the node. Those ranges are stored
     /// directly before this offset.
     private static let earlierOffset = byteCount - 8
-    /// The maximum number of entry ranges that fit into the page's two lists together: the poisoned ranges and the
-    /// suspect ranges from earlier terminations.
+    /// The maximum number of entry ranges that fit into the page's two lists together: the ranges that have crashed the
+    /// node twice (poisoned), and the ranges that were being applied at earlier terminations.
     static let poisonedMax = (byteCount - listOffset) / rangeBytes
 
     private let words: UnsafeMutablePointer<Atomic<UInt64>>

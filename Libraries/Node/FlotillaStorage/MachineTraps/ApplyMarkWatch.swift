@@ -13,7 +13,8 @@ package struct ApplyMarkWatch {
     private var seen = ApplyMarkPage.Contents()
     /// The contents of the file; `nil` if unknown.
     private var written: ApplyMarkPage.Contents?
-    /// The number of times that the signal handler had written the file, as of the last check.
+    /// The number of times that the crash signal handler had written the `ApplyMarkFile`, as of the last call to
+    /// `look`.
     private var traps: UInt32 = 0
 
     package init(_ file: ApplyMarkFile) { self.file = file }
@@ -23,17 +24,17 @@ package struct ApplyMarkWatch {
     ///
     /// - Returns: whether the page has changed since the last check.
     package mutating func look() throws(FileSystemError) -> Bool {
-        // Make signal handlers wait until this check has finished, so that this check can't overwrite what a handler
-        // writes.
+        // Make crash signal handlers wait until this method returns, so that this method can't overwrite what a handler
+        // writes to the `ApplyMarkFile`.
         let traps = flotilla_hold_traps()
         defer { flotilla_release_traps() }
         let now = file.page.contents
         let hasChanged = now != seen
         var due = now
         if traps != self.traps {
-            // A signal handler has written the file, so the current entries may be crashing the process. Record them
-            // even if this is the first check that sees them. If the process survives, the next check corrects the
-            // file.
+            // A crash signal handler has written the `ApplyMarkFile`, so the entries that are being applied may be
+            // crashing the process. Record these entries now, instead of waiting for a second check to find them. If
+            // the process survives, the next check corrects the file.
             written = nil
         } else if now.applying != seen.applying {
             due.applying = nil

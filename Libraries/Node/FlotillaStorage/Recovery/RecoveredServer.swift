@@ -66,7 +66,8 @@ extension RecoveredServer {
     /// Removes the entries from an index on.
     mutating func truncate(from: LogIndex) {
         guard from <= entries.lastIndex else { return }
-        // Also discard the entries after any gap that follows `from`.
+        // Also discard the parts of the replayed Raft log that begin after `from` and are separated from the earlier
+        // entries by a gap.
         _ = removeParts(after: from)
         entries.truncate(from: from)
         while let last = termRuns.last, last.first >= from { termRuns.removeLast() }
@@ -84,8 +85,9 @@ extension RecoveredServer {
     ) -> Bool {
         let later = removeParts(after: record.first)
         guard add(record, runs: runs, configurations: new, loadingFrom: firstLoaded) else { return false }
-        // Restore the later parts of the Raft log that were removed above. These entries were to be rewritten after
-        // this record too, but a crash may have prevented the rewrite.
+        // Put back the parts of the Raft log that follow this record's entries after a gap, unless the record has
+        // superseded them. The node normally appends those entries to the write-ahead log again after this record, but
+        // a crash may have prevented that.
         for part in later.reversed() {
             guard continues(with: part) else { break }
             putBack(part)
@@ -132,8 +134,9 @@ extension RecoveredServer {
         // If the replayed Raft log begins after the snapshot's last entry, keep its entries. Had they conflicted with
         // the snapshot, an earlier record would have truncated them.
         guard index > entries.lastIndex || self.term(at: index) != nil else { return }
-        // Keep the earlier entries before a gap instead of discarding them, because entries from a released write-ahead
-        // log file may have been rewritten after this record.
+        // Continue the Raft log after the snapshot, but set the earlier entries aside instead of discarding them. Later
+        // records may contain copies of older entries, which the node rewrote in order to release a write-ahead log
+        // file.
         leaveGap(before: index.next)
     }
 
@@ -174,8 +177,8 @@ extension RecoveredServer {
     var missing: ClosedRange<LogIndex>? {
         guard let gap = beforeGaps.last, entries.firstIndex > snapshot.index.next else { return nil }
         let last = entries.firstIndex.previous
-        // If the earlier part reaches the end of the gap, that part belongs to a log that a snapshot has replaced, so
-        // ignore its entries.
+        // Find the last entry before the gap. If the entries that were set aside reach the end of the gap, they belong
+        // to an older Raft log that a snapshot has replaced, so ignore them.
         let before = gap.entries.lastIndex < last ? gap.entries.lastIndex : .zero
         return max(before, snapshot.index).next...last
     }
@@ -247,12 +250,12 @@ extension RecoveredServer {
         begin(after: first.previous)
     }
 
-    /// Ignores the entries in segments whose terms are higher than `term`, the term of a record that would follow them
-    /// at index `first`.
+    /// Ignores the entries in segments whose terms are higher than `term`. `term` is the term of the replayed entry at
+    /// index `first`, which can't follow those entries because terms never decrease within a Raft log.
     ///
-    /// This conflict has two causes. If the record is older than the segments, the write-ahead log later contains a
-    /// truncation and the entries that replace the record. If the segments are older, the write-ahead log later
-    /// contains rewritten copies of the entries in between.
+    /// If the replayed entry is older than the segments, a later part of the write-ahead log contains a truncation and
+    /// the entries that replace the replayed entry. If the segments are older, a later part contains rewritten copies
+    /// of the entries that replace the ignored entries.
     private mutating func dropLaterTerms(than term: Term, before first: LogIndex) {
         var end = entries.lastIndex
         while let last = termRuns.last, last.term > term {
@@ -293,9 +296,9 @@ extension RecoveredServer {
         return index.previous
     }
 
-    /// Returns the last index of the record's entries after `known` that the table already contains. Such entries were
-    /// rewritten unchanged, so they must not truncate the table: a crash may have interrupted the rewrite before the
-    /// later entries were copied.
+    /// Returns the last index of the record's entries after `known` that the memory table already contains. The node
+    /// copied such entries unchanged from an older write-ahead log file, so they must not truncate the table: a crash
+    /// may have interrupted the copying before the later entries were written.
     private func sharedWithTable(
         _ record: EntriesRecord, _ runs: [(first: LogIndex, term: Term)], behind known: LogIndex
     ) -> LogIndex {

@@ -87,8 +87,8 @@ public struct Recovery {
             for server in servers {
                 let uid = server.creation.uid
                 await contents.servers[uid]?.findDeadEntries(using: files)
-                // Only ever lower the first needed index, so that the loop terminates even if the disk returns
-                // different data on each pass.
+                // Never increase the index from which a member's entries are loaded in the next pass over the
+                // write-ahead log. The loop then terminates even if the disk returns different data on each pass.
                 let first = contents.firstNeededIndex(of: server)
                 needed[uid] = min(first, needed[uid] ?? first)
             }

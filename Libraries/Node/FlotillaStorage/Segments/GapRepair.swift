@@ -76,8 +76,8 @@ struct GapRepair {
         var number = order.number
         do throws(StorageError) {
             for group in groups(of: found) {
-                // Write a compacted segment that replaces an unused segment number, so that the new segment hides no
-                // entries of existing segments.
+                // Label the new segment as a compacted segment that replaces an unused segment number. Unlike a flushed
+                // segment, such a segment invalidates no entries of existing segments.
                 var sequence = SegmentSequence(
                     files, kind: .compacted(replaces: number...number), limits: .format, from: number + 1,
                     salt: order.salt)

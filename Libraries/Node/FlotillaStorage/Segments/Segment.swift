@@ -46,9 +46,10 @@ package struct Segment: Sendable, Equatable {
     /// The entries of older segments that a segment invalidates (hides), because they were overwritten in the Raft log
     /// or are covered by a snapshot. Older entries between `through` and `from` remain valid.
     package struct Hiding: Sendable, Equatable {
-        /// Entries of older segments up to and including this index are hidden. Zero hides no entries.
+        /// Entries of older segments up to and including this index are invalid (hidden). The value zero invalidates no
+        /// entries.
         package var through: LogIndex = .zero
-        /// Entries of older segments from this index on are hidden. `never` hides no entries.
+        /// Entries of older segments from this index on are invalid (hidden). The value `never` invalidates no entries.
         package var from = Hiding.never
 
         /// An index that is higher than the index of any possible entry.
@@ -89,7 +90,7 @@ package struct Segment: Sendable, Equatable {
     /// The leader's timestamp in the last entry, in nanoseconds since 1970.
     package var lastTime: UInt64
     /// Whether the segment's entries can be located. If corruption prevents that, the segment provides no entries, but
-    /// still hides entries of older segments.
+    /// still invalidates the entries of older segments that `hiding` specifies.
     package var isReadable: Bool
     /// The index from which the segment's entries are consecutive up to `last`. A repaired segment has gaps only in the
     /// range that a snapshot covers.

@@ -193,8 +193,8 @@ extension SegmentSequence {
         case .thinned where finished.isEmpty: hiding
         case .flushed, .thinned: Segment.Hiding(from: current?.index.first ?? Segment.Hiding.never)
         case .compacted: hiding
-        // Only the first segment received with a snapshot hides the older entries. If the later segments did too, they
-        // would hide the first segment.
+        // Of the segments received with a snapshot, only the first invalidates older segments' entries through the
+        // snapshot's index. If the later segments did too, they would invalidate the entries of the first.
         case .installed(let index, _): finished.isEmpty ? Segment.Hiding(through: index) : .nothing
         }
     }

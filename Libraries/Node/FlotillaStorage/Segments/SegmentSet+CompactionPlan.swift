@@ -70,16 +70,16 @@ extension SegmentSet {
     }
 
     private func isDisposable(_ member: Member, _ snapshot: LogIndex, _ live: LiveIndexes) -> Bool {
-        // Keep a segment that contains truncated entries after the snapshot. The set knows that the truncation must be
-        // remembered only as long as it contains the segment, so the segment must stay in the set while its file
-        // exists.
+        // Keep a segment that contains truncated entries after the snapshot's index. Only while the segment is in the
+        // set does `lastTruncated` show that the truncation must stay on record, so the segment must not leave the set
+        // while its file exists.
         guard member.lastTruncated <= snapshot else { return false }
         guard let range = member.range else { return true }
         return range.upperBound <= snapshot && live.within(range.lowerBound, through: range.upperBound).isEmpty
     }
 
-    /// Returns the index ranges of a segment that are hidden now, but would become visible if newer segments hid only
-    /// `hidden`. Truncations are ignored here, because no segment file records them.
+    /// Returns the index ranges of a segment that are invalid now, but would become valid again if newer segments
+    /// invalidated only the entries in `hidden`. Truncations are ignored here, because no segment file records them.
     private func rangesShownAgain(of member: Member, hidden: Segment.Hiding) -> [ClosedRange<LogIndex>] {
         let segment = member.segment
         let lower = max(segment.first, hidden.through.next)
@@ -175,7 +175,8 @@ extension SegmentSet {
 /// A candidate for compaction: a segment, together with the count and size of its live entries.
 private struct WeighedSegment {
     let member: SegmentGroup.Member
-    /// The segment's position in `SegmentSet.shown`; `nil` if the segment has no visible entries.
+    /// The segment's position in `SegmentSet.shown`; `nil` if all of the segment's entries are truncated or superseded
+    /// by newer segments.
     let place: Int?
     let live: LiveShare
     let isThin: Bool
@@ -204,7 +205,7 @@ extension [WeighedSegment] {
 }
 
 extension Segment.Hiding {
-    /// Returns whether this value hides any entry of an older segment within `range`.
+    /// Returns whether a segment with this `Hiding` invalidates any entry of an older segment within `range`.
     fileprivate func concerns(_ range: ClosedRange<LogIndex>) -> Bool {
         range.lowerBound <= through || range.upperBound >= from
     }

@@ -38,9 +38,10 @@ package struct LoadedSegments: Sendable {
     ///   segments, and its corruption is ignored.
     mutating func addFile(_ number: UInt64, _ segment: Segment?, _ found: [Damage]) -> Bool {
         highestNumber = max(highestNumber, number)
-        // Skip a file that a compacted segment has replaced. If the header is unreadable, the file's order is unknown,
-        // so skip the file only if its number is the first or last order of a replaced range. The segments at those
-        // bounds have an order that equals their number.
+        // Skip a file that a compacted segment has replaced. A compacted segment names the replaced segments by a range
+        // of `Segment.order` (rank by age). If a file's header is unreadable, its order is unknown, so skip the file
+        // only if its number is a bound of such a range. The segments at those bounds have an order that equals their
+        // number.
         guard !(segment.map { replacedOrders.contains($0.order) } ?? replacedBounds.contains(number)) else {
             return true
         }
@@ -72,8 +73,8 @@ package struct LoadedSegments: Sendable {
         return replaced.lowerBound...replaced.lowerBound
     }
 
-    /// Converts a closed range of orders to a half-open range. Excludes `UInt64.max` to avoid an overflow, which is
-    /// safe because no segment has that number.
+    /// Converts a closed range of `Segment.order` values to a half-open range. Excludes `UInt64.max` to avoid an
+    /// overflow, which is safe because no segment has that number.
     private static func halfOpen(_ orders: ClosedRange<UInt64>) -> Range<UInt64> {
         orders.lowerBound..<min(orders.upperBound, .max - 1) + 1
     }

@@ -23,8 +23,8 @@ package struct SegmentSet: Sendable, Equatable {
         /// The range of the segment's entries that are neither truncated nor hidden by a newer segment; `nil` if there
         /// are none. The range is also set for an unreadable segment.
         var range: ClosedRange<LogIndex>?
-        /// The last index in this segment that is truncated but not yet hidden by a newer segment; zero if there is
-        /// none.
+        /// The last index in this segment that was truncated from the Raft log and that no newer segment has superseded
+        /// yet; zero if there is none.
         var lastTruncated = LogIndex.zero
     }
 
@@ -34,7 +34,8 @@ package struct SegmentSet: Sendable, Equatable {
     /// The visible range of each readable segment, in ascending order. An entry is visible unless it is truncated or
     /// hidden by a newer segment.
     private(set) var shown: [SegmentSlice] = []
-    /// The last index in any segment that is truncated but not yet hidden by a newer segment; zero if there is none.
+    /// The last index in any segment that was truncated from the Raft log and that no newer segment has superseded yet;
+    /// zero if there is none.
     package private(set) var lastTruncated = LogIndex.zero
     /// The number for the next segment, which is higher than the number of any segment that was ever in the set.
     package private(set) var nextNumber: UInt64 = 1
@@ -178,7 +179,8 @@ extension SegmentSet {
         slices(from: floor.next, through: Segment.Hiding.never.previous).last?.range.upperBound ?? floor
     }
 
-    /// Returns the highest index up to `index` that is in a segment's visible range, or zero if there is none.
+    /// Returns the highest index up to `index` that is within a segment's range of valid entries (entries that are
+    /// neither truncated nor superseded), or zero if there is none.
     package func lastShown(through index: LogIndex) -> LogIndex {
         shown.last { $0.range.lowerBound <= index }.map { min($0.range.upperBound, index) } ?? .zero
     }

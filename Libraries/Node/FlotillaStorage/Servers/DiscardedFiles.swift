@@ -55,7 +55,8 @@ package struct DiscardedFiles: Sendable {
         do throws(FileSystemError) {
             try await files.write(order.entries.map(\.bytes), to: "\(place)/\(DiscardedServer.entriesName)")
             try await moveFiles(from: directory, to: place)
-            // Write this file last, because its presence marks the directory as complete.
+            // Write the file `server`, which describes the deleted member, last, because its presence marks the
+            // directory as complete.
             try await files.write([DiscardHead(order).encoded], to: "\(place)/\(DiscardHead.name)")
         } catch {
             // Ignore errors during the cleanup, so that the original error is thrown.
@@ -86,8 +87,8 @@ package struct DiscardedFiles: Sendable {
         for day in try await names(in: path) {
             let servers: [String]
             do throws(StorageError) { servers = try await names(in: "\(path)/\(day)") } catch {
-                // Report the error and continue, because this item may be a regular file that a user has put into the
-                // directory.
+                // Report the error and continue with the next day's directory. The name that could not be listed may be
+                // a regular file that a user has put into `discarded`.
                 report(error)
                 continue
             }

@@ -190,8 +190,9 @@ extension RecoveredServer {
             damages.append(Damage(file: directory, offset: 0, kind: .snapshotMissing, server: uid))
         }
         for gap in files?.segments.gaps(behind: snapshot.index) ?? [] {
-            // Exclude the part of the gap that the write-ahead log contains. Such a gap results from a replayed
-            // truncation, which hides flushed segments but not the repaired segments that follow them.
+            // Exclude the part of the gap between segments whose entries the write-ahead log contains. Such a gap
+            // arises when recovery replays a truncation, which invalidates flushed segments but not the repaired
+            // segments that follow them.
             let isInLog = gap.upperBound <= entries.lastIndex
             let end = isInLog ? min(gap.upperBound, entries.firstIndex.previous) : gap.upperBound
             guard gap.lowerBound <= end else { continue }

@@ -25,7 +25,8 @@ package struct StorageJob: Sendable {
         case flush(FlushOrder)
         /// Reads consecutive entries.
         case read([SegmentSlice], maxBytes: Int)
-        /// Reads individual entries. The segment is `nil` for an index that is not in any segment's visible range.
+        /// Reads individual entries from the given segments. The segment is `nil` for an index at which no segment has
+        /// a valid entry.
         case lookUp([(index: LogIndex, segment: Segment?)], maxBytes: Int, atLeast: Int)
         /// Writes a snapshot, and the list of entries that the state machine still needs.
         case snapshot(SnapshotOrder)

@@ -8,8 +8,8 @@ extension StorageWorker {
         let live = try await neededEntries(order)
         var set = order.segments
         var outcome = CompactionOutcome()
-        // Repeat until nothing changes, because removing a segment can make other segments removable that were kept
-        // only to hide its entries.
+        // Repeat until nothing changes. Some segments are kept only because they invalidate entries of an older
+        // segment, and they become removable once that older segment is removed.
         while case let dead = set.disposable(through: order.through, live: live), !dead.isEmpty {
             set.remove(numbers: dead)
             outcome.needless += dead

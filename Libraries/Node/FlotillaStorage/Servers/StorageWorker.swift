@@ -164,8 +164,9 @@ package final class StorageWorker: Sendable {
         }
         let thinned = try await writer.write(order.thinned, neededBy: live, from: order.number, salt: order.salt)
         let next = (thinned.last?.number ?? order.number) + 1
-        // Pass the segments that were just written, so that a failure deletes them too, from the newest to the oldest.
-        // If a segment can't be deleted, the earlier segments are kept.
+        // Pass the numbers of the segments that were just written, so that a failure of this write deletes those
+        // segments too. They are deleted from newest to oldest, and if one can't be deleted, the older segments are
+        // kept.
         let rest = try await writer.write(
             order.regions, from: next, salt: order.salt, behind: thinned.map(\.number))
         return .flushed(thinned + rest)

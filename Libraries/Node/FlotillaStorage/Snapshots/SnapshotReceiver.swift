@@ -23,7 +23,8 @@ package struct SnapshotReceiver: Sendable {
 
     private enum Stage {
         case receiving(OpenFile, AlignedMemory)
-        /// A write-out, the sync or the verification has failed. The file is closed, and its contents can't be trusted.
+        /// Writing the file's cached data to disk, syncing the file or verifying it has failed. The file is closed, and
+        /// its contents can't be trusted.
         case failed(StorageError)
         case verified(SnapshotFile, SnapshotMetadata)
         case ended

@@ -50,12 +50,13 @@ public struct WALFilePreparer: Sendable {
     ) async throws(FileSystemError) -> PreparedFile {
         let highest = HighestFile(directory: settings.directory, nodeID: nodeID, files: files)
         let short = wanted.length == nil ? [] : try await preparedFiles(from: wanted.sequence, files)
-        // Truncate the prepared files that are too short, because they may occupy the free space that is needed to
-        // write `highest`. Don't delete them until `highest` has been lowered, or recovery would report them as
-        // missing.
+        // Truncate the prepared log files that are too short for the request. They may occupy the disk space that is
+        // needed to write the file `highest`, which records the last log file's number. Don't delete them until that
+        // number has been lowered, or recovery would report them as missing.
         for name in short { try await files.with("\(settings.directory)/\(name)", [.write, .headOnly]) { _ in } }
-        // Write the new `highest` first, so that a full disk fails the job before a released file is reused. The log
-        // then deletes the released file, which frees more space than reusing it.
+        // Write the new log file's number to a temporary copy of the file `highest` first, so that a full disk fails
+        // the job before an obsolete log file is reused. The log then deletes the obsolete file, which frees more space
+        // than reusing it.
         try await highest.writeTemporary(wanted.sequence)
         try await files.removeIfThere(temporary)
         if !short.isEmpty { try await remove(short, from: wanted.sequence, highest, files) }
@@ -65,9 +66,9 @@ public struct WALFilePreparer: Sendable {
         return PreparedFile(header: header)
     }
 
-    /// Returns the names of the log files whose sequence number is at least `first`. These files are prepared and
-    /// contain no batches. They are replaced when a request specifies a minimum length, which means that they are too
-    /// short.
+    /// Returns the names of the log files whose sequence number is at least `first`. These files are preallocated and
+    /// contain no batches. The caller replaces them if the write-ahead log has requested a minimum file length, because
+    /// such a request means that they are too short.
     private func preparedFiles(from first: UInt64, _ files: AsyncFiles) async throws(FileSystemError) -> [String] {
         try await files.list(settings.directory).filter { name in
             WALFormat.sequence(ofFile: name).map { $0 >= first } ?? false
@@ -77,8 +78,8 @@ public struct WALFilePreparer: Sendable {
     private func remove(
         _ names: [String], from first: UInt64, _ highest: HighestFile, _ files: AsyncFiles
     ) async throws(FileSystemError) {
-        // Lower `highest` before deleting the files, so that recovery after a crash between the two steps does not
-        // report them as missing.
+        // Lower the last file number that is recorded in the file `highest` before deleting the log files, so that
+        // recovery after a crash between the two steps does not report them as missing.
         try await highest.write(first - 1)
         for name in names { try await files.removeIfThere("\(settings.directory)/\(name)") }
         try await files.perform(.syncDirectory(path: settings.directory))

@@ -31,11 +31,12 @@ struct WALNodeState: Sendable {
 
         /// Updates the end of the member's Raft log after a record of entries.
         mutating func extend(_ record: EntriesRecord) {
-            // Entries with a later term replace the rest of the Raft log. Existing entries that are rewritten to a
-            // newer file don't move the end.
+            // Move the end of the Raft log only if the record has a later last index or a later term. Entries with a
+            // later term replace the rest of the log, whereas existing entries that are copied to a newer file don't
+            // change its end.
             if record.last > end.index || record.lastTerm > end.term { end = (record.last, record.lastTerm) }
-            // Stop repeating the truncation in checkpoints if the new entries begin at or before the truncation point,
-            // because replaying these entries replaces the rest of the Raft log anyway.
+            // Stop repeating the member's last truncation at the start of each new log file if the new entries begin at
+            // or before the truncation point. Replaying these entries replaces the rest of the Raft log anyway.
             if let from = truncatedFrom, record.first <= from { truncatedFrom = nil }
         }
     }
@@ -114,8 +115,9 @@ struct WALNodeState: Sendable {
             // move the truncation point there.
             if let from = servers[uid]?.truncatedFrom, from <= index { servers[uid]?.truncatedFrom = index.next }
         case .peer(let peer):
-            // Ignore a record with an older incarnation than the known peer's. Accept it if the known incarnation is
-            // above the limit, because that invalid value would otherwise block all updates permanently.
+            // Ignore a peer record whose incarnation (startup count) is lower than the recorded incarnation of that
+            // node. Accept the record if the recorded incarnation exceeds `Limits.position`, because that invalid value
+            // would otherwise block all updates permanently.
             if let known = peers[peer.nodeID], known.incarnation > peer.incarnation,
                 known.incarnation.rawValue <= Limits.position
             {

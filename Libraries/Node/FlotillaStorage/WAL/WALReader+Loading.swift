@@ -9,8 +9,7 @@ extension WALReader {
         if memory.capacity < count { memory = AlignedMemory(capacity: count) }
         if !readsCache {
             // Bypass the page cache. After a failed sync, the cache may return data that is not on the disk, and later
-            // syncs still report success. A byte count that is not a multiple of the alignment indicates the end of the
-            // file.
+            // syncs still report success. Round the length up, because direct reads must be aligned.
             do throws(FileSystemError) {
                 return try await read(path, .direct, count: AlignedMemory.roundUp(count), atMost: count)
             } catch {

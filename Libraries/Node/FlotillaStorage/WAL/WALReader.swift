@@ -44,7 +44,7 @@ struct WALReader {
     /// The bytes of the file that was loaded last.
     var memory = AlignedMemory(capacity: 0)
     /// Whether the previous batch was read successfully. If so, the next batch must have the next batch number, and
-    /// must refer to the previous batch's checksum.
+    /// must contain the previous batch's checksum.
     private var chained = true
     /// The byte range of the last batch in the most recently read file.
     private(set) var lastBatch: Range<Int>?
@@ -189,8 +189,8 @@ extension WALReader {
         lastBatch = nil
         replay.beginFile()
         readBatches(WALFileImage(path: summary.path, header: header, bytes: bytes), next: next)
-        // Extend the sequence number over any files before `next` that are empty because a crash tore their first
-        // batch. Those files are released together with this file.
+        // Record this file under the last sequence number before `next`. Any files in between are empty because a crash
+        // interrupted their first batch, and they are then released together with this file.
         let last = max(summary.sequence, (next?.sequence ?? 0) - (next == nil ? 0 : 1))
         closedFiles.append(WALFileContents(sequence: last, replay.contents))
     }

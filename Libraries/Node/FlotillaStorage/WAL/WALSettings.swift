@@ -113,9 +113,10 @@ public struct WALSettings: Sendable {
         return min((needed + fileBytes - 1) / fileBytes * fileBytes, WALFormat.fileBytesMax)
     }
 
-    /// Returns an upper bound on the file space for a checkpoint with `records` bytes of records, including the file
-    /// header and a final empty batch (a seal). Each batch is padded to a full block. Of any two consecutive batches,
-    /// at least one is half the maximum size or larger.
+    /// Returns an upper bound on the file space for a checkpoint (the copy of the node's state at the start of a log
+    /// file) with `records` bytes of records. The bound includes the file header, a final empty batch, and each batch's
+    /// padding to a full block. The number of batches is bounded because, of any two consecutive batches, at least one
+    /// is half the maximum size or larger.
     private func checkpointBytes(of records: Int) -> Int {
         let batches = 2 * records / batchLimit + 2
         return records + batches * (WALFormat.blockBytes + WALBatchHeader.byteCount) + 2 * WALFormat.blockBytes

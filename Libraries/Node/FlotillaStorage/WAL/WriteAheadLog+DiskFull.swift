@@ -62,8 +62,8 @@ extension WriteAheadLog {
 
     /// Resumes normal operation after a batch that had failed for lack of disk space has become durable.
     func spaceFound() {
-        // Cancel a pending truncation. If space is still low, the next attempt to prepare that file truncates it
-        // anyway.
+        // Cancel any pending truncation of a preallocated log file, which was meant to free disk space. If space is
+        // still low, the next attempt to prepare that file truncates it anyway.
         isTruncationDue = false
         requestPreparation(delay: Self.retryNanoseconds)
         // Keep reporting a full disk until the requested file has been prepared, because commands should be accepted

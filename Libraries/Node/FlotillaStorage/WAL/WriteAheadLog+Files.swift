@@ -180,8 +180,8 @@ extension WriteAheadLog {
     /// Opens the next prepared file. If no suitable file is ready, the log waits until `fileReady` is called.
     func openNext() {
         let isTooShort = position.prepared.first.map { $0.length < leastFileBytes } ?? false
-        // Don't drop the short files while another file is being prepared, because that file's sequence number follows
-        // theirs.
+        // Drop the prepared files if they are too short for the next record. Wait while another file is being prepared,
+        // because that file's sequence number follows theirs.
         if isTooShort, !preparing { dropPrepared() }
         guard !position.prepared.isEmpty, !(isTooShort && preparing) else {
             waitForFile()
@@ -221,8 +221,9 @@ extension WriteAheadLog {
     func opened(_ file: OpenFile, header: WALFileHeader, offset: UInt64) {
         if let current {
             close(current.file)
-            // Report the number just before the new file, so that the notice includes any files in between that are
-            // empty because a crash tore their first batch. Those files are released together with the closed file.
+            // Report the closed file under the sequence number just before the new file's. Any files in between are
+            // empty because a crash interrupted their first batch, and they are then released together with the closed
+            // file.
             let closed = WALFileContents(sequence: header.sequence - 1, contents)
             contents.removeAll()
             handlers.durable([.fileClosed(closed)], status)
@@ -230,8 +231,8 @@ extension WriteAheadLog {
         let isFresh = offset == UInt64(WALFormat.blockBytes)
         current = Current(file: file, header: header, seed: header.seed, offset: offset, isUsed: !isFresh)
         guard isFresh else { return }
-        // Start from the oldest existing file. If a crash tore the node's very first batch, that file contains nothing,
-        // but must later be released like any other file.
+        // If no oldest needed file is recorded yet, use the oldest existing file. That file is empty if a crash
+        // interrupted the node's very first batch, but it must later be released like any other file.
         if position.oldestSequence == 0 {
             position.oldestSequence = min(header.sequence, position.lengths.keys.min() ?? header.sequence)
         }

@@ -33,8 +33,8 @@ extension WriteAheadLog {
         }
     }
 
-    /// Adds records that were dropped from the queue to `status.settled` when no batch is written that would do so.
-    /// Otherwise the log's owner would wait for those records indefinitely.
+    /// Adds the records that were dropped from the queue to the count in `status.settled`. Normally the next durable
+    /// batch updates that count, but if no batch follows, the log's owner would wait for those records indefinitely.
     private func settleDroppedRecords() {
         guard taken > status.settled else { return }
         status.settled = taken
@@ -180,7 +180,8 @@ extension WriteAheadLog {
         status.bytesWritten += UInt64(flight.bytes)
         status.lastSyncNanoseconds = flight.nanoseconds
         status.worstSyncNanoseconds = max(status.worstSyncNanoseconds, flight.nanoseconds)
-        // No record leaves the queue while a batch is in flight, so all `taken` records are now durable or dropped.
+        // Count all records that have left the queue (`taken`) as settled. No record leaves the queue while a batch is
+        // in flight, so each of them is now durable or was dropped.
         status.settled = taken
         let hadNoSpace = batchWithoutSpace != nil
         batchWithoutSpace = nil
