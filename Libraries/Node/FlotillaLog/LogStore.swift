@@ -17,8 +17,8 @@ package final class LogStore<Host: LogHost> {
     var closedFiles = ClosedLogFiles()
     var retries = RetrySchedule()
     var receivers: SnapshotReceivers
-    /// The members with a repair that has passed the `examining` phase. Invariant: each such member appears exactly
-    /// once.
+    /// The members whose segment repair has determined which entries are missing, and is now fetching or writing them.
+    /// Invariant: each such member appears exactly once.
     var repairingServers: [Server] = []
     /// The members that retain extra log entries for readers. Invariant: each existing member whose log has
     /// `isHeldForReaders` set appears exactly once.

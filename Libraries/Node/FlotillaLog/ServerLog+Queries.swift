@@ -9,7 +9,8 @@ extension ServerLog {
 
     package var isRepairing: Bool { repair != nil }
 
-    /// Whether a snapshot is being received, sent or read by a client, or files are still kept for that purpose.
+    /// Whether a snapshot is being received, sent to another member or read by a client, or whether files that were
+    /// retained for a finished transfer have not been released yet.
     package var isTransferring: Bool { incoming != nil || outgoing.keepsFiles || clients.areReadingSnapshots }
 
     /// Whether a flush or a repair job may start.

@@ -79,13 +79,14 @@ package final class ServerLog {
         if floor != nil { compaction.requestAfterRestart() }
     }
 
-    /// Creates the log for the new object that represents a member after the member is stopped or started.
+    /// Creates a log that takes over from `old` when a member is stopped or started, because the node then replaces the
+    /// `LogOwner` object that represents the member.
     ///
     /// The new log inherits the files and the running jobs of `old`, but not its transfers, readers or repairs. A later
     /// read detects any corruption again.
     package init(succeeding old: ServerLog, isStarting: Bool) {
-        // Both conditions also hold for a stopped member, which knows no other members and so never starts a transfer
-        // or a repair.
+        // The old log must have no incoming snapshot transfer and no repair. A running member's log is closed before
+        // this call. A stopped member knows no other members, and so never starts a transfer or a repair.
         precondition(old.incoming == nil && old.repair == nil, "the previous log was not closed")
         precondition(!old.work.isInstalling, "a server cannot stop while it installs a snapshot")
         (uid, cluster, table, policy) = (old.uid, old.cluster, old.table, old.policy)

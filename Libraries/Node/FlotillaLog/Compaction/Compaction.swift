@@ -6,7 +6,8 @@ import FlotillaConsensus
 /// major compaction also rewrites the segments that have few live entries.
 struct Compaction {
     private enum Cycle: Equatable {
-        /// The number of compactions that have started since the last complete major compaction.
+        /// The number of compactions that have started since the last complete major compaction (a compaction that also
+        /// rewrites segments).
         case counting(Int)
         case majorIsDue
     }
@@ -30,8 +31,9 @@ struct Compaction {
 
     mutating func makeNextMajor() { cycle = .majorIsDue }
 
-    /// Requests a major compaction after a restart. The count of minor compactions is not persisted, so a node that
-    /// restarts often would otherwise never run a major compaction.
+    /// Requests a major compaction, which also rewrites segments, after a restart. The number of compactions since the
+    /// last major compaction is not persisted, so a node that restarts often would otherwise never run a major
+    /// compaction.
     mutating func requestAfterRestart() {
         request()
         makeNextMajor()

@@ -59,8 +59,8 @@ extension LogStore {
 
     func lastIndexBeforeTail(of log: ServerLog) -> LogIndex {
         guard let floor = log.floor?.index else { return .zero }
-        // When disk space is low, keep a shorter tail. A snapshot must then free about as much space as it uses, or the
-        // next snapshot would not fit.
+        // When disk space is low, keep fewer of the entries that the snapshot covers for lagging followers. Each
+        // snapshot must then free about as much space as it uses, or the next snapshot would not fit.
         let bytes = min(settings.logTailBytes, host.disk.isTight ? host.disk.reserveBytes / 16 : .max)
         let byDisk = log.segments.start(ofBytes: bytes, through: floor).previous
         let byCount = LogIndex(floor.rawValue - min(UInt64(log.policy.logTail), floor.rawValue))

@@ -34,8 +34,9 @@ extension LogStore {
         guard log.storedBytes > log.policy.idleSlackBytes, mayReclaim(server) else { return }
         var percent = 75 + Int(host.nextRandom() % 26)
         if log.reclaiming.hasRecoveredSegments {
-            // Make the first round after a restart much shorter, or a node that restarts often would never finish a
-            // round. Wait for the log replay first, because the size of the live data is unknown until then.
+            // Check the member's disk usage much sooner after a restart, or a node that restarts often would never
+            // reach the check. Wait for the log replay first, because the amount of data that the state machine still
+            // needs is unknown until then.
             guard host.machineStatus(of: server).hasReplayedLog else { return }
             percent /= 25
         }
@@ -67,7 +68,8 @@ extension LogStore {
         releaseCovered(of: server)
     }
 
-    /// Makes the next compaction of the Raft log drop the entries through an index, if a snapshot covers them.
+    /// Makes the next compaction of the Raft log discard the entries through `index` if a snapshot covers them, instead
+    /// of keeping them for lagging followers.
     package func limitTail(of server: Server, toAfter index: LogIndex) {
         server.log.reclaiming.limitTail(toAfter: index)
     }
@@ -86,7 +88,8 @@ extension LogStore {
             || disk.appliedBytes &- round.nodeBytes >= bytes / 100 * round.percent
     }
 
-    /// Reclaims disk space if the member stores much more than its live data at the end of `round`.
+    /// Reclaims disk space if the member stores much more data than its state machine still needs. Called at the end of
+    /// `round`, the period between two checks of the member's disk usage.
     ///
     /// - Returns: Whether no further check is needed until the member applies more entries.
     private func reclaimIfWasteful(_ server: Server, after round: Reclaiming.Round, fitsInReserve: () -> Bool) -> Bool {
@@ -98,12 +101,13 @@ extension LogStore {
         if host.disk.isTight, log.storedBytes > slack + live + live / 2 || host.machineStatus(of: server).hasShrunk {
             guard fitsInReserve() else { return false }
         } else if log.storedBytes <= slack + live * 2 + live / 4 {
-            // The disk usage is acceptable, because even compacted segments can be twice as large as their live
-            // entries. Continue only if a new snapshot is needed to measure the size of the live data.
+            // The disk usage is acceptable, because even compacted segments can be twice as large as the entries in
+            // them that are still needed. Continue only if a new snapshot is required to measure how much data the
+            // state machine still needs.
             guard !isFromMachine, live > slack else { return isIdle }
             guard nextMeasurement <= now else { return false }
-            // Limit the rate of these snapshots. The random extra delay prevents the same member from always being
-            // first.
+            // Limit the rate of the snapshots that the node takes only to measure a state's size. The random extra
+            // delay prevents the same member from always taking the next such snapshot.
             let seconds = Int(clamping: log.snapshots.newestBytes) / Self.measuredBytesPerSecond
             nextMeasurement = now + .seconds(seconds) + .milliseconds(host.nextRandom() % 1_000)
         }

@@ -5,19 +5,21 @@ import FlotillaWire
 package struct Reclaiming {
     /// The period between two checks of a member's disk usage.
     struct Round {
-        /// The member's applied index when the round began.
+        /// The member's applied index when this period between two disk usage checks began.
         let index: LogIndex
         let began: Instant
-        /// `DiskStatus.appliedBytes` when the round began.
+        /// The total size of the entries that the node had applied (`DiskStatus.appliedBytes`) when this period between
+        /// two disk usage checks began.
         let nodeBytes: Int
-        /// The length of this round as a percentage of the maximum length. Lengths are random, so that members reclaim
-        /// space at different times.
+        /// The length of this period between two disk usage checks, as a percentage of the maximum length. Lengths are
+        /// random, so that members reclaim space at different times.
         let percent: Int
     }
 
     /// The current period between two checks of the member's disk usage, or `nil` while there is nothing to reclaim.
     @Indirect private(set) var round: Round?
-    /// Whether the member had segments when the node started. Becomes `false` when the first `Round` begins.
+    /// Whether the member had segments when the node started. Becomes `false` when the member's first disk usage check
+    /// is scheduled.
     private(set) var hasRecoveredSegments: Bool
     /// The applied index at which the member last had no more disk space to reclaim. Checks resume when the member
     /// applies later entries.

@@ -11,11 +11,11 @@ struct ClosedLogFiles {
     /// The sequence number of the file out of which all members were last asked to move their entries, because too many
     /// closed files had accumulated.
     private var fileToEmpty: UInt64?
-    /// The quarantined members whose remaining entries are being flushed to segments. WAL files that contain entries of
-    /// these members are not released.
+    /// The members that are entering the `lost` state and whose remaining entries are being flushed to segments. WAL
+    /// files that contain entries of these members are not released.
     private var held: Set<ServerUID> = []
-    /// The final flushes that failed because the disk was full, and must be retried. Invariant: each of these members
-    /// is in `held`.
+    /// The final flushes of `lost` members that failed because the disk was full, and must be retried. Invariant: each
+    /// of these members is in `held`.
     private var failedFlushes: [(server: ServerUID, order: FlushOrder)] = []
 
     /// The number of members that have entries in the most recently closed file.

@@ -12,8 +12,8 @@ import NIOCore
 extension LogStore {
     // MARK: When to flush
 
-    /// Flushes a member's entries through the end of its `share` of a WAL file, if the member has enough entries in
-    /// memory for a segment and will not take a snapshot soon.
+    /// Flushes a member's entries through its last entry in a closed WAL file, which `share` describes. Does nothing if
+    /// the member has too few entries in memory for a segment, or will take a snapshot soon.
     func flushIfLarge(_ share: WALFileContents.Share, of server: Server) {
         guard server.log.table.byteCount >= settings.flushBytes, !isSnapshotNear(server, writing: share.bytes) else {
             return

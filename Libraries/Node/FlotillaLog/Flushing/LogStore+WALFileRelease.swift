@@ -144,7 +144,7 @@ extension LogStore {
     }
 
     /// Whether the log has so few entries in memory that appending them to the WAL again is better than flushing them.
-    /// Always `false` while a truncation still requires a new segment.
+    /// Always `false` if existing segments contain truncated entries, because only a flush can supersede those entries.
     private func hasFewEntries(_ log: ServerLog) -> Bool {
         log.table.byteCount <= settings.carryBytes && !log.hasUnwrittenTruncation
     }

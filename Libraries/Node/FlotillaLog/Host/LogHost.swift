@@ -49,7 +49,8 @@ package protocol LogHost {
     func send(_ message: LogMessage, from server: Server)
     /// Passes an event to the member's `RaftServer`.
     func step(_ server: Server, _ event: Event)
-    /// Moves the entries that a member has just appended into its memory table and the WAL.
+    /// Moves the entries that a member has just appended to its Raft log into the member's memory table, and queues
+    /// them for the WAL.
     func sealBatch(of server: Server)
     /// Removes the entries through `ServerLog.lastReleasableEntry` from memory.
     func releaseMemory(of server: Server)

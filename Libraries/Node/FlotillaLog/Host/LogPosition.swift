@@ -13,8 +13,8 @@ package struct LogPosition {
     /// The index of the entry that deletes the cluster, if the log contains such an entry.
     let clusterEnd: LogIndex?
     let isLeader: Bool
-    /// Whether the member has been removed from the node, or its object was replaced when the member was stopped or
-    /// started.
+    /// Whether the `LogOwner` object that this value describes is obsolete. Either the member has been removed from the
+    /// node, or the member was stopped or started and is now represented by a new object.
     let isDeleted: Bool
     /// A small number that identifies the member uniquely on this node.
     let slot: Int

@@ -93,8 +93,9 @@ extension LogStore {
         repairingServers.append(server)
         guard case .gaps? = log.repair?.subject else { return continueRepair(of: server) }
         if missing.isEmpty {
-            // Pause further searches. The snapshot does not refer to the entry whose read failed, so the other members
-            // may not have that entry either.
+            // The search found no missing entries, so pause further searches. The failed read that triggered the search
+            // was for an entry that the snapshot does not refer to, and the other members may not have that entry
+            // either.
             log.repairBacklog.pauseGapSearches(at: now)
             endRepair(of: server)
         } else if let segment = missing.lazy.compactMap({ log.segments.lookUp($0) }).first {
@@ -132,8 +133,9 @@ extension LogStore {
                 endRepair(of: server)
                 return startWaitingJobs(of: server)
             }
-            // Use a fresh segment number. A compaction may since have replaced segments with numbers below and above
-            // the reserved number, and recovery would treat a segment within that range as replaced too.
+            // Reserve a new segment number instead of using the number from the start of the repair. While the entries
+            // were being fetched, a compaction may have replaced a range of segment numbers that includes the old
+            // number, and recovery would then treat the repaired segment as replaced too.
             order.segments = log.segments
             order.number = log.reserveSegmentNumbers()
             work = .fillGaps(order, with: repair.entries)

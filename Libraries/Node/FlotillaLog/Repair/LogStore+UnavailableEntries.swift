@@ -19,9 +19,10 @@ extension LogStore {
         endRepair(of: server)
         if compactLog(past: index, restarting: repair, of: server) { return }
         let hasNewState = log.floorIndex < position.applied
-        // A new snapshot makes the entry obsolete, at the latest once the entry's value has been overwritten. Replacing
-        // this member would not help, because the leader lacks the entry too. However, a state machine that is blocked
-        // at another corrupted entry will never apply the overwrite.
+        // Decide whether a new snapshot can make the unavailable entry obsolete, which it does at the latest once a
+        // later command has overwritten the entry's value. Replacing this member would not help, because the leader
+        // lacks the entry too. However, a state machine that is blocked at another corrupted entry will never apply
+        // that later command.
         let snapshotHelps =
             position.applied >= index && host.machineStatus(of: server).canSnapshot
             && (hasNewState || position.applied >= unavailable.committed)
@@ -59,8 +60,9 @@ extension LogStore {
     /// - Returns: Whether the queued repair has started.
     func switchToWaitingRepair(from repair: Repair, of server: Server) -> Bool {
         let log = server.log
-        // Do not swap out a repair whose entry all members lack, because it will be abandoned soon. The time limit
-        // covers the case in which one of those members has since gone down.
+        // Keep the running repair if all members have reported that they lack its next entry, because that repair will
+        // be abandoned soon. Keep it only for a limited time, because one of those members may have gone down, and the
+        // repair would then wait for that member.
         let isNearlyOver = repair.unavailable.map { now < $0.since + Self.unavailableTimeout * 2 } ?? false
         guard !isNearlyOver, log.acceptsNewSegments, let next = log.repairBacklog.waiting else { return false }
         endRepair(of: server)

@@ -14,7 +14,8 @@ package struct IncomingTransfer {
 
     enum Phase: Equatable {
         case awaitingChunk(SnapshotPosition)
-        /// If the sender has changed during the write, the transfer restarts afterwards.
+        /// A chunk is being written to disk. `restarts` is `true` if another member has become the sender during the
+        /// write, in which case the transfer then restarts from the first chunk.
         case writingChunk(restarts: Bool)
         /// All chunks are written.
         case complete
@@ -70,7 +71,9 @@ package struct IncomingTransfer {
         phase = .writingChunk(restarts: false)
     }
 
-    /// - Parameter next: the position of the next chunk; `nil` after the last chunk.
+    /// Records that a chunk has been written to disk, and moves the transfer to its next phase.
+    ///
+    /// - Parameter next: The position of the next chunk, or `nil` after the last chunk.
     mutating func endWriting(next: SnapshotPosition?, at now: Instant) {
         guard case .writingChunk(let restarts) = phase else {
             preconditionFailure("a write ends in the phase \(phase)")

@@ -13,8 +13,9 @@ extension LogStore {
     /// Starts to receive a snapshot if that is possible now. The sender repeats an offer that is ignored.
     package func receiveOffer(of name: SnapshotName, from sender: ServerUID, for server: Server) {
         let log = server.log
-        // Ignore offers while a snapshot is being installed, because the leader retains the entries that follow that
-        // snapshot. Also ignore them for a while after a snapshot did not fit on the disk.
+        // Ignore offers while an earlier snapshot is being installed. This member will not need another snapshot,
+        // because the leader retains the entries after the earlier snapshot. Also ignore offers for a while after a
+        // snapshot did not fit on the disk.
         guard !log.work.isInstalling, log.offersIgnoredUntil ?? now <= now else { return }
         let previous = log.incoming
         if let previous {

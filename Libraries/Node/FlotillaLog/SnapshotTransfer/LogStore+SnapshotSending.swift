@@ -153,8 +153,9 @@ extension LogStore {
     func checkOutgoingTransfers(of server: Server) {
         let log = server.log
         guard !log.outgoing.isEmpty else {
-            // Release the retained data only at the first check after the last transfer has ended, because the member
-            // may need another snapshot offer in between.
+            // No transfer is left, so release the entries and files that were retained for transfers. This waits until
+            // the check after the last transfer has ended, because the receiver may need another snapshot offer before
+            // then.
             if log.outgoing.needsRelease { releaseSentSnapshots(of: server) }
             return
         }
