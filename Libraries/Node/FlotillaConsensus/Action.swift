@@ -38,7 +38,7 @@ public enum Action: Equatable, Sendable {
     /// The leader sent an entry that conflicts with a committed entry, so the message was dropped. This cannot happen
     /// as long as no member loses entries that it has acknowledged.
     case contradicted(index: LogIndex)
-    /// The member's role has changed.
+    /// Reports that this member's Raft role has changed to the given role.
     case roleChanged(Role)
     /// The leader or the term has changed. The leader is `nil` if no leader is known.
     case leaderChanged(ServerUID?, term: Term)
@@ -62,7 +62,8 @@ public struct Actions: Sendable {
     /// Empties the list. Call this method after performing the actions.
     public mutating func removeAll(keepingCapacity: Bool = false) {
         guard keepingCapacity else { return list.removeAll() }
-        // For the one or two actions of a step, this is several times faster than `removeAll`.
+        // Remove the elements one by one. For a typical list of one or two actions, this is several times faster than
+        // `Array.removeAll`.
         while !list.isEmpty { list.removeLast() }
     }
 }

@@ -14,7 +14,7 @@ public enum Event: Sendable {
     case appendEntries(
         AppendEntries, from: ServerUID, terms: [TermRun],
         configurations: [(index: LogIndex, configuration: ClusterConfiguration)], end: LogIndex? = nil)
-    /// Entries appended in this epoch are durable through this index.
+    /// The log entries that were appended with this value of `RaftServer.logEpoch` are durable through this index.
     case entriesDurable(epoch: LogEpoch, through: LogIndex)
     /// This term and vote are durable.
     case hardStateDurable(HardState)

@@ -10,8 +10,8 @@ public enum MembershipChange: Equatable, Sendable {
     /// Replaces a member whose storage is lost with a learner of the same name. At most one voter changes, so one
     /// configuration entry suffices, and a leader failure cannot leave the replacement half done.
     case replace(ServerUID, by: Member)
-    /// Adds a learner that will replace an existing member. The caller later promotes the learner and removes the old
-    /// member. Requires `FormatLevel.moves`, and a cluster can have only one move in progress.
+    /// Starts a *move*: adds a learner that will replace an existing member. The caller later promotes the learner and
+    /// removes the old member. Requires `FormatLevel.moves`, and a cluster can have only one move in progress.
     case move(ServerUID, to: Member)
     /// Upgrades the cluster's format level without changing the members.
     case raiseLevel(FormatLevel)
@@ -58,12 +58,13 @@ extension ClusterConfiguration {
             try changed.add(new, target: target)
             changed.move = Move(old: uid, new: new.uid)
         case .raiseLevel(let level):
-            // Reject an upgrade during a move, because the format level determines how the votes of the move's old and
-            // new member are counted.
+            // Reject a format upgrade while a member is being moved to another node, because the format level
+            // determines how the votes of the old member and its replacement are counted.
             guard move == nil || level <= formatLevel else { throw .notPermitted }
             changed.formatLevel = max(formatLevel, level)
-            // Pin the cluster only when it is upgraded from below `.healing`. A private (single-node) store that is
-            // already at that level must remain without an `intent`.
+            // Pin the cluster to its current nodes only when it is upgraded from a level below `.healing`. A private
+            // (single-node) store that is already at that level must remain without an `intent` (a target size and
+            // placement mode).
             if formatLevel < .healing { changed.pin() }
         }
         guard changed.members.contains(where: \.isVoter) else { throw .lastVoter }

@@ -10,7 +10,7 @@ struct Progress: Hashable, Sendable {
     /// The highest index through which the follower's log is known to be durable and to match the leader's log. Never
     /// decreases within a term.
     private(set) var match: LogIndex = .zero
-    /// The highest commit index that was sent.
+    /// The highest commit index that the leader has sent to the follower.
     private(set) var sentCommit: LogIndex = .zero
     /// Whether the next probe may carry entries. `false` while the index at which the two logs diverge is only a guess.
     private(set) var probeCarriesEntries = true
@@ -21,8 +21,8 @@ struct Progress: Hashable, Sendable {
     /// Whether the leader must send an empty `AppendEntries` to check that the follower has received all entries sent
     /// so far.
     private(set) var isQuestionDue = false
-    /// Whether an empty `AppendEntries` has been sent to check on the follower since probing last began. Only in that
-    /// case can a conflict reply mean that the probe was lost.
+    /// Whether the leader has sent an empty `AppendEntries` to check what the follower has received, since replication
+    /// last entered the `probe` state. A conflict reply can mean that the probe was lost only if this flag is set.
     private var wasAsked = false
     /// The number of times that a reply was overdue since `match` last increased.
     private var timeouts: UInt8 = 0
@@ -107,7 +107,7 @@ struct Progress: Hashable, Sendable {
         if awaitingSince == nil { awaitingSince = now }
     }
 
-    /// Records a commit notice that was sent.
+    /// Records that the leader has sent the commit index `commit` to the follower.
     mutating func sent(commit: LogIndex) { sentCommit = max(sentCommit, commit) }
 
     /// Handles a reply that the follower's log matches through `index`. An outdated reply affects only the reply

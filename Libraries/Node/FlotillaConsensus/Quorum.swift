@@ -7,8 +7,8 @@ import FlotillaWire
 struct Quorum: Equatable, Sendable {
     /// A bit mask of the positions of the voters.
     private var voters: UInt16 = 0
-    /// A bit mask of the old and the new voter of a move, which share one vote (a *seat*). Zero if no voters share a
-    /// seat.
+    /// A bit mask of the two voters that share one vote while a member is being moved to another node: the old member
+    /// and its replacement. Zero if no voters share a vote.
     private var sharing: UInt16 = 0
     private var seats: UInt8 = 0
     private var positions: UInt8 = 0
@@ -31,7 +31,8 @@ struct Quorum: Equatable, Sendable {
     func isMet(by agrees: (_ position: Int) -> Bool) -> Bool {
         var agreeing: UInt16 = 0
         for position in 0..<Int(positions) where agrees(position) { agreeing |= 1 &<< position }
-        // The old and the new voter of a move count as one vote if both agree, and as no vote if only one agrees.
+        // While a member is being moved, the old voter and its replacement count as one vote if both agree, and as no
+        // vote if only one agrees.
         let count = (agreeing & voters).nonzeroBitCount - (agreeing & sharing == 0 ? 0 : 1)
         return count > seats / 2
     }

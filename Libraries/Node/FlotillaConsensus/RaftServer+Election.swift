@@ -65,8 +65,8 @@ extension RaftServer {
             return
         }
         if isUnfitToLead || isAtGate || (role == .candidate && durableHardState != hardState) {
-            // Wait instead of starting another election, which would be blocked by the same slow disk or by the same
-            // pending call to `passGate`.
+            // Restart the timer instead of starting another election. This member is still waiting for its disk, or for
+            // the caller to approve the election with `passGate`, so a new election would be blocked too.
             armElectionTimer(electionDelay, now: now)
         } else {
             becomePreCandidate(now: now, actions: &actions)

@@ -51,8 +51,8 @@ extension RaftServer {
     mutating func promoteCaughtUpLearner(now: Instant, actions: inout Actions) {
         guard role == .leader, hasPromotable, membershipRefusal == nil else { return }
         var changed = configuration
-        // The caller promotes the new member of a move, because only the caller can tell whether that member also
-        // applies entries.
+        // Do not promote a learner that replaces a member which is being moved. The caller promotes that learner,
+        // because only the caller can tell whether the learner also applies entries.
         func isDue(_ member: Member) -> Bool { member.uid != changed.move?.new && hasReachedTarget(member) }
         guard let position = changed.members.firstIndex(where: isDue),
             !changed.promotesInPairs || changed.members.count(where: isDue) >= 2

@@ -60,8 +60,8 @@ extension RaftServer {
     /// Whether every other voter has acknowledged entries from this leader in the current term.
     package var hasReachedAllVoters: Bool { peers.allSatisfy { !$0.isVoter || $0.progress.match > .zero } }
 
-    /// The size in bytes of the leading stored properties of a `RaftServer`, which are the properties that replication
-    /// accesses.
+    /// The size in bytes of the first stored properties of a `RaftServer`. Log replication accesses only this part of
+    /// the value.
     package static let replicationBytes = MemoryLayout<RaftServer>.offset(of: \.random) ?? 0
 
     /// The heap memory that replication accesses, for prefetching: the `peers` array on a leader, and nothing

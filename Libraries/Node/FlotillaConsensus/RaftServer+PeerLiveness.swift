@@ -3,7 +3,7 @@ import FlotillaWire
 // Tracks which peers are reachable and which peers acknowledge the leader. A cluster sends no heartbeats of its own.
 // Instead, the nodes monitor each other and report changes to their members.
 extension RaftServer {
-    /// Computes the value that `isLeaderUpAndVoter` caches.
+    /// Whether the leader is a reachable voter, computed by searching `peers`. `isLeaderUpAndVoter` caches this value.
     var findsLeaderUpAndVoter: Bool { peers.contains { $0.uid == leader && $0.isUp && $0.isVoter } }
 
     mutating func peerUp(_ uid: ServerUID, now: Instant, actions: inout Actions) {
@@ -30,8 +30,8 @@ extension RaftServer {
             peers[position].isHeard = false
             isLeaderUpAndVoter = findsLeaderUpAndVoter
             if role == .leader { peers[position].progress.reset() }
-            // Reset the reply timeouts, because a follower that has been dropping entries may now be needed for a
-            // majority.
+            // Reset the exponential backoff of all followers' reply timeouts. With one peer down, the leader may need
+            // an unresponsive follower for a majority.
             for other in peers.indices { peers[other].progress.endBackOff() }
         }
         if role == .follower, leader == uid { loseLeader(settings.lostLeaderDelay, now: now, actions: &actions) }
@@ -79,11 +79,11 @@ extension RaftServer {
         needsFlush = true
     }
 
-    /// On a leader that is not in contact with a majority, asks a lagging voter to acknowledge the leadership by
-    /// sending it a read round.
+    /// On a leader that is not in contact with a majority, asks a lagging voter to acknowledge the leadership. The
+    /// request is a `ReadRound`, the message that also confirms leadership for linearizable reads.
     ///
-    /// A probe is not sufficient for a voter that lacks entries. The reply to the probe waits for the voter's disk or
-    /// for the installation of a snapshot, and the leader could step down in the meantime.
+    /// An `AppendEntries` probe is not sufficient for a voter that lacks entries. The reply to the probe waits for the
+    /// voter's disk or for the installation of a snapshot, and the leader could step down in the meantime.
     private func requestConfirmation(from position: Int, actions: inout Actions) {
         let peer = peers[position]
         guard quorumDeadline != nil, peer.isVoter, peer.isUp, !peer.isHeard, peer.progress.match < lastIndex else {

@@ -19,11 +19,13 @@ extension RaftServer {
         return role == .leader
     }
 
-    /// Handles a notice that this member is not in the configuration that is committed at the notice's index.
+    /// Handles another member's notice that this member has been removed, that is, is not in the configuration that is
+    /// committed at the notice's index.
     ///
     /// The notice is ignored if the local log adds this member only after that index, because the sender may be
-    /// lagging. If the local log includes this member at or before that index, the notice is accepted: either the local
-    /// entry has been overwritten on the other members, or a later configuration never reached this member.
+    /// lagging. The notice is accepted if the local configuration at that index includes this member. In that case,
+    /// either the local configuration entry was overwritten on the other members, or the configuration that removes
+    /// this member never arrived here.
     mutating func receive(_ notice: Removed, now: Instant, actions: inout Actions) {
         let index = notice.committedIndex
         guard role != .leader, hasBeenMember, index > commitIndex else { return }

@@ -5,8 +5,9 @@ import FlotillaWire
 extension RaftServer {
     mutating func receive(_ request: VoteRequest, from sender: ServerUID, now: Instant, actions: inout Actions) {
         let isMember = position(of: sender) != nil
-        // An unknown sender whose log ends within the local committed log cannot be a newly added member. A new member
-        // campaigns only once its own log contains the configuration that adds it.
+        // Check whether the sender's log ends at or before the local commit index. If so, a sender outside the local
+        // configuration must have been removed. It cannot be a newly added member, because a new member campaigns only
+        // once its own log contains the configuration that adds it.
         let knowsMore = request.lastIndex <= commitIndex
         guard isMember || !answerNonMember(sender, knowsMore: knowsMore, actions: &actions) else { return }
         if role == .follower, leader == sender, request.term > term {

@@ -25,10 +25,10 @@ struct ReadRounds: Sendable {
     private(set) var waiting: [Read] = []
     /// The members that have replied to the current round.
     private(set) var answered: [ServerUID] = []
-    /// When the current round was last sent.
+    /// The time at which the leader last sent the current round's requests for leadership confirmation.
     var sentAt: Instant = .zero
 
-    /// Whether a round is in flight.
+    /// Whether a round of leadership confirmation is in progress.
     var isOut: Bool { !serving.isEmpty }
 
     /// Creates an empty queue of reads whose first round has the number `start + 1`.
