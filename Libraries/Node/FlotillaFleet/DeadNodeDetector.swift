@@ -87,8 +87,9 @@ package struct DeadNodeDetector {
         return report.isTroubled ? .troubled : since + stableAfter <= now ? .stable : .up
     }
 
-    /// Returns the nodes that another node reports as unreachable for `deadAfter`, and that this node has also been
-    /// unable to reach for a shorter time.
+    /// Returns the nodes that are considered dead. A node is dead if another node reports that it has been unreachable
+    /// for `deadAfter`, and this node has itself been unable to reach it for the shorter of `stableAfter` and
+    /// `deadAfter`.
     ///
     /// Relying on the reports of other nodes means that a restart of this node does not restart the full timeout. The
     /// shorter local timeout filters out stale reports.

@@ -14,8 +14,8 @@ package struct Eligibility: Sendable {
         package var level = FormatLevel.highest
         /// The format level to which the node will soon upgrade automatically.
         package var comingLevel = FormatLevel.original
-        /// The supported versions of each state machine on the node, by name. Empty on a new connection until the node
-        /// has sent the table.
+        /// The supported versions of each state machine on the node, by the state machine's name. Empty on a new
+        /// connection, until the node has reported its state machines.
         package var machines: [String: ClosedRange<MachineVersion>]?
         /// Whether the node already hosts a different cluster with the same name.
         package var hasNamesake = false
@@ -44,8 +44,8 @@ package struct Eligibility: Sendable {
 
     package enum Verdict: Equatable, Sendable {
         case fits
-        /// The member fits only by using the node's reserved capacity, so large clusters on the node could no longer
-        /// grow.
+        /// The member fits on the node only by using the node's reserve, the capacity that is set aside for small
+        /// clusters and new members. Large clusters on the node could then no longer grow.
         case usesReserve(Resource)
         case refused(Obstacle)
 
@@ -116,22 +116,24 @@ package struct Eligibility: Sendable {
             return .refused(.lacks(.disk))
         }
         if memory?.canSpare(total.memoryBytes) == false { return .usesReserve(.memory) }
-        // The disk reserve may grow by the size of the member's next snapshot.
+        // Also count the size of the member's next snapshot, because the node may have to set aside disk space for
+        // writing that snapshot.
         let snapshotBytes = min(size.memoryBytes, size.diskBytes)
         return disk?.canSpare(total.diskBytes + snapshotBytes) == false ? .usesReserve(.disk) : .fits
     }
 }
 
 extension FreeCapacity.Space {
-    /// Returns how many bytes may be allocated when adding a member of size `memberBytes`.
+    /// Returns how many bytes of this resource (memory or disk space) the node may allocate when it adds a member of
+    /// size `memberBytes`.
     ///
-    /// A large member may use half of the node's reserved capacity, so that a fleet at its capacity limit can still
-    /// replace a node. The other half is kept for small clusters.
+    /// A member of at most `smallBytes` may use all of the capacity that the node holds in reserve. A larger member may
+    /// use half of that reserve, so that a fleet at its capacity limit can still replace a node.
     fileprivate func limit(for memberBytes: Int) -> Int {
         memberBytes <= smallBytes ? bytesWithReserve : freeBytes / 2 + bytesWithReserve / 2
     }
 
-    /// Whether the node can allocate `bytes` without reporting a capacity shortage, which it does when the free space
-    /// is less than eight times the size limit of a small cluster.
+    /// Whether the node can allocate `bytes` without reporting a capacity shortage. A node reports a shortage when less
+    /// than eight times `smallBytes` remains free.
     fileprivate func canSpare(_ bytes: Int) -> Bool { bytes <= freeBytes && (freeBytes - bytes) / 8 >= smallBytes }
 }

@@ -4,7 +4,7 @@ import FlotillaWire
 /// Chooses the member to which a leader automatically transfers leadership, and decides when to retry a transfer.
 package struct Handover {
     package enum Reason: Equatable {
-        /// The leader cannot apply committed entries.
+        /// The leader must transfer leadership because it cannot apply committed entries.
         case cannotServe
         /// The state of the leader's state machine has diverged from that of a majority.
         case differs
@@ -29,7 +29,8 @@ package struct Handover {
         package var match = LogIndex.zero
         package var willingness = Willingness.willing
         package var isFull = false
-        /// Whether this member is chosen first among members with equal `willingness`.
+        /// Whether this member is chosen as the next leader before other members whose nodes are equally willing to
+        /// host leaders (`willingness`).
         package var isPreferred = false
         /// Whether the member lacks committed entries. `isInstalling` indicates whether it is receiving a snapshot
         /// instead of those entries.
@@ -63,8 +64,8 @@ package struct Handover {
         /// Whether transfers to all candidates have failed, and no lagging candidate is catching up and could become
         /// leader later.
         var isExhausted = false
-        /// The sum of the candidates' match indexes at the end of the last pass over the candidates. Used to detect
-        /// whether they are catching up.
+        /// The sum of the match indexes of all possible transfer targets, recorded when every target had last been
+        /// tried. A later increase shows that the targets are catching up.
         var matched: UInt64 = 0
     }
 
@@ -74,10 +75,11 @@ package struct Handover {
 
     package init() {}
 
-    /// Whether enough time has passed since the last transfer attempt for this reason.
+    /// Whether enough time has passed to try another leadership transfer for `reason`.
     ///
-    /// For some reasons, a member that has regained leadership after a successful transfer waits longer. The other
-    /// members are then evidently no better, and leadership must not keep rotating.
+    /// The delay depends on the reason. If a member with a slow disk or without free capacity regains leadership after
+    /// a successful transfer, it waits longer than after a failed transfer. The other members are then evidently no
+    /// better, and leadership must not keep rotating.
     package func isDue(_ reason: Reason, in term: Term, at now: Instant) -> Bool {
         guard let last = attempts.first(where: { $0.reason == reason }) else { return true }
         let (hasFailed, pause) = (last.term == term, now - last.lastAt)

@@ -21,15 +21,16 @@ package struct History {
 
     package init(of server: RaftServer) { self.server = server }
 
-    /// The history ID in the member's configuration. `nil` while the member is still joining, because its log may end
-    /// before the latest shrink.
+    /// The ID that the latest shrink (recovery from quorum loss) wrote into the member's configuration, if any. `nil`
+    /// while the member is still joining, because its log may end before the latest shrink.
     package var id: HistoryID? { server.hasBeenMember ? server.configuration.history : nil }
 
-    /// Whether the cluster was shrunk by a release without history IDs, so that its leader must generate a history ID.
+    /// Whether the cluster was shrunk (recovered from quorum loss) by an older release that did not assign an ID to the
+    /// recovery. The cluster's leader must then generate that `HistoryID`.
     package var needsIdentity: Bool { id == nil && TermRules.followsShrink(server.term) }
 
-    /// Whether a reported cluster deletion carries the same history ID as this member, which proves that the deletion
-    /// applies to this member.
+    /// Whether a reported cluster deletion carries the same history ID as this member. A history ID identifies one
+    /// recovery from quorum loss, so a match proves that the deletion applies to this member.
     package func isNamed(by end: PeerMessage.DeletedCluster) -> Bool { id != nil && id == end.history }
 
     /// Whether this member may be deleted because of a cluster deletion that another node reports.
@@ -54,16 +55,17 @@ package struct History {
         return isSame ? .remove : .none
     }
 
-    /// Whether another replica belongs to a rival history (the result of a different shrink), and so must never be
-    /// notified of its removal. A history with fewer shrinks is not a rival, because this history may be its
-    /// continuation.
+    /// Whether another replica of the cluster descends from a different shrink (recovery from quorum loss) than this
+    /// member, and so must never be notified of its removal. A replica that has been through fewer shrinks is not such
+    /// a rival, because this member's log may be a continuation of that replica's log.
     package func isRival(_ other: PeerMessage.Leaderships.Cluster) -> Bool {
         Self.compare(id, other.history) == false && server.configuration.member(other.server) == nil
             && !TermRules.isShrinkBetween(other.term, server.term)
     }
 
-    /// Whether an invitation to join a cluster remains valid despite a recorded deletion of that cluster, because the
-    /// inviting leader belongs to a history (shrunk lineage) that was not deleted.
+    /// Whether an invitation to join a cluster remains valid despite a recorded deletion of that cluster. That is the
+    /// case if the inviting leader continues the cluster after a shrink (recovery from quorum loss) to which the
+    /// deletion does not apply.
     package static func outlives(
         _ invitation: PeerMessage.StartServer.Joining?, _ end: PeerMessage.DeletedCluster
     ) -> Bool {
@@ -95,8 +97,9 @@ private enum TermRules {
         return !followsShrink(server.lastTerm) && server.configuration.voters.map(\.uid) != [server.uid]
     }
 
-    /// Returns the actions that a leader in term `own` may take against a leaderless replica in term `stray`. Two
-    /// survivors that were shrunk separately have similar terms, and neither may remove the other's members.
+    /// Returns the actions that a leader in term `own` may take against a leaderless replica in term `stray`. If two
+    /// members were separately forced to continue alone after a quorum loss, the two resulting clusters have similar
+    /// terms, and neither cluster may remove the other's members.
     static func authority(over stray: Term, in own: Term) -> History.Authority {
         isShrinkBetween(stray, own) ? .none : followsShrink(stray) ? .release : .remove
     }

@@ -16,8 +16,8 @@ package struct LeaderHealingState {
 
     /// The state of the copy to a new member.
     package enum Progress {
-        /// The copy has reached this position. The copy is making progress if the position exceeds all earlier
-        /// positions.
+        /// A measure of how far the new member has caught up, based on its match index and its applied index. The copy
+        /// is making progress if the value exceeds all earlier values.
         case reached(UInt64)
         /// The copy is not expected to advance at the moment, for example because a snapshot is being installed.
         case waiting
@@ -29,8 +29,8 @@ package struct LeaderHealingState {
         var deadline: Instant
         var trouble = ""
         var isRefused = false
-        /// Whether any data was copied. A failed attempt that copied nothing is cheap to repeat, so it is retried
-        /// sooner.
+        /// Whether any of the cluster's data was copied to the new member. A failed attempt that copied nothing is
+        /// cheap to repeat, so it is retried sooner.
         var hasBegun = true
         var mayUseReserve = true
     }
@@ -94,8 +94,8 @@ package struct LeaderHealingState {
     /// has chosen this leader.
     package var balancingBegins: Instant? { isChosen ? nil : since + patience }
 
-    /// Records whether a member has reported that it can become leader. Leader balancing skips a member that cannot for
-    /// the duration of `patience`.
+    /// Records whether a member has reported that it can become leader. If the member cannot, leader balancing skips
+    /// that member for the duration of `patience`.
     package mutating func note(_ member: ServerUID, canLead: Bool, at now: Instant) {
         declinedUntil[member] = canLead ? nil : now + patience
     }

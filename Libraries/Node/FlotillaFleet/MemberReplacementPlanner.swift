@@ -60,8 +60,8 @@ package struct MemberReplacementPlanner: Equatable, Sendable {
         // If the cluster is above its target size, remove the failed member instead of copying its data to a
         // replacement.
         case .remove(let member)? where isLost(member, of: configuration): return resizing
-        // Postpone growth while a failed member waits for a target node. Growing would occupy that node, and would
-        // enlarge the quorum without improving fault tolerance.
+        // Do not add a voter while a failed member is still waiting for a node to host its replacement. The new voter
+        // would occupy that node, and would enlarge the quorum without improving fault tolerance.
         case .add? where evacuations.contains(where: \.awaitsTarget): break
         default: decisions.append(resizing)
         }
@@ -109,8 +109,9 @@ package struct MemberReplacementPlanner: Equatable, Sendable {
         return (.wait(reason: "\(reason), and no stable node can take its member\(limit)"), false)
     }
 
-    /// Whether a member may be rebuilt using its node's reserved capacity. It may not if it could instead move to a
-    /// node that has enough unreserved capacity and an equally good zone.
+    /// Whether a member that is rebuilt on its node's new data directory may use the capacity that the node holds in
+    /// reserve. The result is `false` if the member could instead move to a node that has enough unreserved capacity
+    /// and spreads the cluster over zones equally well.
     package func mayUseReserve(toRebuild member: Member, of cluster: Cluster) -> Bool {
         !cluster.configuration.isManaged
             || targets(for: member, of: cluster).gaining(0, over: member).best(.up, mayUseReserve: false) == nil
@@ -121,8 +122,8 @@ package struct MemberReplacementPlanner: Equatable, Sendable {
         if let target = targets(for: member, of: cluster).best(.troubled) {
             return .take(.move(member, to: target), reason: reason)
         }
-        // Remove the member only if the remaining voters have a reachable majority. The leader would otherwise reject
-        // the step, which would keep `resize` from removing the unreachable voters first.
+        // Remove the member only if a majority of the remaining voters is reachable. Otherwise the leader would reject
+        // the removal, and proposing it would block the step from `resize` that removes the unreachable voters.
         let others = cluster.configuration.removing(member.uid).voters
         return 2 * others.count(where: { !cluster.absent.contains($0.uid) }) > others.count
             ? .take(.remove(member), reason: reason) : .blocked(reason: "\(reason), and no node can take its member")

@@ -5,8 +5,8 @@ extension NodeAdmission {
     /// Decides whether a node without data may start a new fleet. A node that has lost its data directory looks like a
     /// new node, so it first waits for an existing fleet to connect to it.
     package struct Founding {
-        /// How long this node keeps waiting after an existing fleet has tried and failed to admit it. The connecting
-        /// node tries up to three addresses in sequence, and each attempt may time out.
+        /// How long this node refrains from starting a new fleet after a node of an existing fleet has tried and failed
+        /// to admit it. The other node tries up to three addresses in sequence, and each attempt may time out.
         private static let claimLifetime = Duration.seconds(15)
 
         private var reason = "it has just started without data, and an existing fleet may be about to connect to it"

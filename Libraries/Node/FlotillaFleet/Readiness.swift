@@ -30,10 +30,11 @@ package struct Readiness {
         var duties: Set<Duty> = []
     }
 
-    /// How long to wait for all responses before starting a new round of queries. A query can be lost when its
-    /// connection closes.
+    /// How long to wait for all nodes to report which clusters expect a member on this node, before asking them again.
+    /// A request can be lost when its connection closes.
     private static let roundPatience = Duration.seconds(10)
-    /// The delay between two rounds of queries, for each cluster that the last round reported.
+    /// How much each reported cluster adds to the delay before this node asks all nodes again which clusters expect a
+    /// member here.
     private static let pausePerDuty = Duration.milliseconds(1)
 
     /// The reason why the node is not ready, or `nil` once the node is ready.

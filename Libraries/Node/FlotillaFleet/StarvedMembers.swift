@@ -9,7 +9,7 @@ import FlotillaWire
 package struct StarvedMembers: Sendable {
     package enum Step: Equatable, Sendable { case wait, takeSnapshot, replace }
 
-    /// The state of the leader.
+    /// The size, applied index and snapshot index of the cluster's leader.
     package struct Leader: Sendable {
         let size: MemberSize
         let applied: LogIndex
@@ -26,8 +26,8 @@ package struct StarvedMembers: Sendable {
         let member: ServerUID
         let applied: LogIndex
         let since: Instant
-        /// The leader's applied index at the time from which the cluster's data has been small enough for the member's
-        /// node, or `nil` if the data is too large.
+        /// The leader's applied index when the cluster's data became small enough to fit on the node of the member that
+        /// has run out of resources. `nil` while the data is too large for that node.
         var fitsSince: LogIndex?
     }
 
@@ -53,8 +53,8 @@ package struct StarvedMembers: Sendable {
         stall.fitsSince = fits ? stall.fitsSince ?? leader.applied : nil
         stalls[node] = report.applied < leader.applied ? stall : nil
         guard let index = stall.fitsSince, now - stall.since >= Self.patience else { return .wait }
-        // Take a new snapshot first. Sending an older snapshot, or the whole log, would transfer the deleted data
-        // again.
+        // Make the leader take a new snapshot before it replaces the member. An older snapshot, or the whole log, would
+        // still contain data that has since been deleted, and might not fit on the member's node.
         guard leader.snapshot >= index else { return .takeSnapshot }
         guard leader.size.diskBytes >= report.spareDiskBytes else { return .wait }
         let bytes = leader.size.memoryBytes + leader.size.diskBytes

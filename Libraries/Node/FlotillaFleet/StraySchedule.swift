@@ -23,7 +23,8 @@ package struct StraySchedule {
         return servers.filter { Self.asks(in: rounds[$0.uid, default: 0], isRemoved: $0.isRemoved) }.map(\.uid)
     }
 
-    /// Whether a member that has had no leader for `round` rounds sends a query in this round.
+    /// Whether a member that has had no leader for `round` consecutive checks now asks all nodes whether it still
+    /// belongs to its cluster.
     ///
     /// A removed member only asks whether its data may be deleted. It doubles the interval between queries, because a
     /// pinned cluster never gives that permission.
