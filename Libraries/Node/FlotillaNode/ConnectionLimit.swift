@@ -1,8 +1,8 @@
 import CFlotilla
 import FlotillaConsensus
 
-/// Limits the connections of a node. Each connection takes memory and a file descriptor, and a node exits if it has no file
-/// descriptor for its log or a snapshot.
+/// Limits the connections of a node. Each connection takes memory and a file descriptor, and a node exits if it has no
+/// file descriptor for its write-ahead log or a snapshot.
 struct ConnectionLimit {
     /// The number of file descriptors reserved for the node's own files, in addition to `segments`. Together, the two
     /// reservations take at most half of the process's limit.
@@ -18,9 +18,11 @@ struct ConnectionLimit {
     /// How many segments the node may keep open for reading.
     let segments: Int
     private let most: Int
-    /// A client is refused if it would raise the number of connections above this.
+    /// The connection limit for clients. A client is refused if it would raise the total number of connections above
+    /// this value.
     let mostWithClients: Int
-    /// The setting that determines the limit.
+    /// The name of the setting that determines the connection limit, for use in messages: either the memory limit or
+    /// the limit on open files.
     let cause: String
     private var lastWarning: Instant?
 

@@ -34,7 +34,7 @@ struct DiskTimeout: Sendable {
             throw StorageError(
                 .hung, "\(place): disk hung: no operation completed for \(limit.inSeconds) while the node stopped")
         }
-        // The thread has nothing left to do, so this does not block.
+        // `work` has returned and its thread is about to exit, so joining the thread does not block for long.
         thread?.join()
     }
 

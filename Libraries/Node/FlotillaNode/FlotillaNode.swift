@@ -80,7 +80,8 @@ public final class FlotillaNode: Service {
         let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
         let storage: NodeStorage
         do { storage = try await open(on: threads.background) } catch {
-            // The only task on these threads has finished, so this call blocks only briefly.
+            // Stop the job threads. Their only task, opening the storage, has already failed, so this call blocks only
+            // briefly.
             threads.stop()
             await shutDown(group)
             throw error
@@ -129,8 +130,8 @@ public final class FlotillaNode: Service {
         var walConfiguration = WALThread.Configuration(
             settings: storage.settings, mode: storage.mode, nodeID: storage.directory.nodeID, start: storage.start)
         walConfiguration.files = storage.files
-        // Record the error separately, because the write-ahead log can also fail during shutdown, after `ended` has
-        // completed.
+        // Record a failure of the write-ahead log separately from the `ended` promise. The log can also fail during
+        // shutdown, when that promise has already completed.
         let logFailure = Mutex<StorageError?>(nil)
         let wal = WALThread(
             walConfiguration, background: threads.logFiles,
@@ -150,7 +151,8 @@ public final class FlotillaNode: Service {
                 ended: ended)
             handle.setRunning(NodeHandle.Running(address: address, loop: loop, runtime: runtime))
             follower = Task { [handle] in
-                // Ignore changes that are detected after the node has begun to stop.
+                // Ignore changes to the certificates or the access file that are detected after the node has begun to
+                // stop.
                 await security.follow { change in
                     if !Task.isCancelled { _ = handle.execute { $0.applySecurityChange(change) } }
                 }
@@ -161,7 +163,8 @@ public final class FlotillaNode: Service {
             failure = error
             ended.fail(error)
         }
-        // Do not await the task, because it may be reading certificates or the access file from an unresponsive disk.
+        // Cancel the task that watches the certificates and the access file, but do not await it, because it may be
+        // reading from an unresponsive disk.
         follower?.cancel()
         handle.setEnded(failure ?? FlotillaError(.shuttingDown, "node \(configuration.name) was stopped"))
         await stop(listener, runtime: runtime)

@@ -61,7 +61,8 @@ final class NodeHandle: Sendable {
         return try await withTaskCancellationHandler {
             try await withCheckedThrowingContinuation { continuation in
                 if let known = addWaiter(continuation, as: number) { continuation.resume(with: known) }
-                // If the task was cancelled earlier, the cancellation handler has not found the waiter.
+                // If the task was cancelled before the waiter was registered above, the cancellation handler has
+                // already run without finding the waiter, so cancel the waiter here.
                 if Task.isCancelled { cancelWaiter(number) }
             }
         } onCancel: {

@@ -17,7 +17,8 @@ extension NodeRuntime {
             guard let count = refusals.refused(reason, at: .now) else { return }
             let others = count == 0 ? "" : ", as \(count) others were since this was last logged"
             logger.warning("a connection was refused\(others): \(reason)")
-        // Do not log this event, because the audit records already contain these requests with their outcomes.
+        // Do not log a client's request to change a cluster or the node here, because the audit records already contain
+        // the request and its outcome.
         case .changeRequested: break
         case .requestForbidden(let caller, let reason, let isDone):
             logger.notice(

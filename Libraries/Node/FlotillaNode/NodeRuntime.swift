@@ -105,7 +105,8 @@ final class NodeRuntime {
 
     // MARK: Events
 
-    /// Registers a newly opened connection with the kernel, and returns the connection's link.
+    /// Registers a newly opened connection with the kernel, and returns the `Link` on which the kernel queues the
+    /// connection's outgoing frames.
     ///
     /// - Parameters:
     ///   - speaker: The identity of the remote side, as far as its TLS certificate proves it.
@@ -185,15 +186,15 @@ final class NodeRuntime {
         performOutput()
         guard more else { return scheduleWakeUp(at: max(kernel.deadline, Self.now + Self.pauseBetweenTurns)) }
         refillSendWindows()
-        // The kernel has more work, but the sockets must be read first. Prevent an earlier timer or a finished job from
-        // starting the next turn before then.
+        // The kernel has more work, but the event loop must read its sockets first. Cancel the wake-up timer and set
+        // `isPausing`, so that neither the timer nor a finished job runs the kernel again before the sockets are read.
         wakeUp?.cancel()
         (wakeUp, wakeUpTime, isPausing) = (nil, nil, true)
         isolated.execute { self.scheduleWakeUp(at: Self.now + Self.pauseBetweenTurns) }
     }
 
-    /// Sends more bulk data for as long as the sockets accept it, so that a fast connection does not idle until the
-    /// kernel's next turn.
+    /// Sends more bulk data, such as log entries, for as long as the sockets accept it, so that a fast connection does
+    /// not idle until the kernel processes its next batch of events.
     private func refillSendWindows() {
         for _ in 0..<8 {
             kernel.fillSendWindows()
@@ -203,8 +204,8 @@ final class NodeRuntime {
     }
 
     private func flushLinks(clientsFirst: Bool) {
-        // Clear the list before flushing, because a failed write notifies the kernel synchronously, and the kernel may
-        // then add links.
+        // Clear the kernel's list of connections with pending output before flushing them. A failed write notifies the
+        // kernel synchronously, and the kernel may then add connections to the list.
         var links = kernel.output.links
         kernel.output.links = []
         if clientsFirst { _ = links.partition { !$0.isFromClient } }
@@ -218,8 +219,8 @@ final class NodeRuntime {
     private static let pauseBetweenTurns = Duration.microseconds(20)
 
     private func performOutput() {
-        // Remove these deletions from the WAL's list before submitting the records, because a new member in the records
-        // may reuse one of the deleted IDs.
+        // Make the WAL drop the tombstones of these deleted members before submitting new records, because one of the
+        // records may create a member that reuses a deleted member's ID.
         if !kernel.output.settledDeletions.isEmpty {
             wal.forgetDeletions(kernel.output.settledDeletions)
             kernel.output.settledDeletions = []

@@ -14,9 +14,10 @@ struct NodeStorage: Sendable {
     /// The position at which writing to the write-ahead log resumes.
     let start: WALStart
     let report: RecoveryReport
-    /// The recovered members. The kernel removes them from the box when it is created.
+    /// The recovered members. The kernel takes the value out of the box when the kernel is created.
     let recovered: OneTimeBox<RecoveredNode>
-    /// The mark that records which entries are being applied. The kernel removes it from the box when it is created.
+    /// The record of which log entries are being applied, which identifies a command that crashes the node. The kernel
+    /// takes the `ApplyMark` out of the box when the kernel is created.
     let applyMark: OneTimeBox<ApplyMark>
     /// The thread that writes `applyMark` to its file, or `nil` if the file could not be opened.
     private let applyMarkThread: ApplyMarkThread?
@@ -25,7 +26,8 @@ struct NodeStorage: Sendable {
     /// applying entries.
     func unlock(_ timeout: DiskTimeout) async throws(StorageError) {
         if let applyMarkThread {
-            // Report constant progress, because the thread writes at most one page before it stops.
+            // Pass a progress counter that never changes, so that the timeout applies to the whole call. That is
+            // sufficient, because the thread writes at most one page before it stops.
             try await timeout.run(on: "data directory \(directory.path)", { applyMarkThread.stop() }, progress: { 0 })
         }
         try await directory.close(files)

@@ -67,8 +67,8 @@ final class WALLoop {
         }
     }
 
-    /// Waits for work, and removes all pending work from the inbox. `records` must be empty, and is swapped with the
-    /// inbox's records so that both arrays are reused.
+    /// Waits for work from other threads, and removes all of that work from the shared `inbox`. `records` must be
+    /// empty, and is swapped with the inbox's array of records so that both arrays are reused.
     private func wait(
         _ records: inout [WALRecord]
     ) -> (
