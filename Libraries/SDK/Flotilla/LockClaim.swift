@@ -33,7 +33,7 @@ struct LockClaim: Sendable {
         (number, news) = desk.enter(lock)
     }
 
-    /// Adds an event to this claim's `news` stream.
+    /// Sends an event, such as a grant or a timeout, to the task that waits for or holds the lock through this claim.
     func tell(_ news: LockNews) { desk.tell(news, lock, number) }
 
     /// Schedules a `timeIsOver` event for this claim at `time`. Uses an event loop timer, because a cancelled timer
@@ -108,8 +108,8 @@ struct LockClaim: Sendable {
         /// The fencing token if the lock was granted, or `nil` if the claim is still waiting.
         var token: LogIndex?
         var index: LogIndex
-        /// The value of `SessionLife.session` before the request was sent. If the client still has that session, the
-        /// claim belongs to that session.
+        /// The number of the client's session before the lock request was sent. If the client still has that session,
+        /// the claim belongs to that session.
         var session: UInt64?
     }
 
@@ -143,7 +143,7 @@ struct LockClaim: Sendable {
                 continue
             }
             switch await events.next() {
-            // Ignore a delayed message about a grant that precedes the cluster's latest reply.
+            // Ignore a delayed grant message whose log index precedes the cluster's latest reply about this claim.
             case .granted(let grant)?: if grant.index > standing.index { standing.token = grant.token }
             case .interrupted?: standing = try await askAgain()
             case .timeIsOver?: throw TimeIsOver()
@@ -209,8 +209,8 @@ struct LockClaim: Sendable {
             guard let error = error as? FlotillaError, error.fate == .applied || !error.isWorthWaiting else {
                 return (nil, false)
             }
-            // After these errors, the cluster keeps the claim until the session expires, so keep retrying while the
-            // session exists.
+            // After `forbidden` or `internalError`, the cluster keeps the claim until the session expires, so keep
+            // retrying while the session exists.
             if [.forbidden, .internalError].contains(error.code), await locks.sessionLife() != nil {
                 return (nil, false)
             }

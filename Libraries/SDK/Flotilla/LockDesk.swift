@@ -130,8 +130,8 @@ final class LockDesk: Sendable {
                 hear(message)
                 end = .clientWasShutDown
             } catch {
-                // Keep reading, because the sequence continues after a message that cannot be decoded. If the sequence
-                // finishes next, this error is the reason.
+                // Keep reading, because the message sequence continues after a message that cannot be decoded. Store
+                // the error, so that waiting tasks receive it if the sequence finishes instead.
                 end = error
             }
         }
@@ -141,16 +141,16 @@ final class LockDesk: Sendable {
         state.withLock { state in
             switch message {
             case .message(let granted, _):
-                // A grant with ticket 0 comes from a cluster without tickets. It belongs to the only task that has been
-                // allowed to send a request.
+                // Ticket 0 means that the cluster does not support tickets (IDs of individual claims). The grant then
+                // belongs to the only local task that has been allowed to request the lock.
                 let place = state.places[granted.lock]?.first {
                     granted.ticket == 0 ? $0.stage == .hasTurn : $0.number == granted.ticket
                 }
                 place?.inbox.yield(.granted(granted))
             case .interrupted: state.tellAskers(.interrupted)
             case .sessionChanged:
-                // Check for ticket support again, because the new session may belong to a different cluster with the
-                // same name.
+                // Check again whether the cluster supports tickets (several claims per session and lock), because the
+                // new session may belong to a different cluster with the same name.
                 state.hasTickets = false
                 state.tellAskers(.interrupted)
             case .applied: break

@@ -60,8 +60,8 @@ struct StoreFounder: Sendable {
             throw FlotillaError(
                 .invalidArgument, "store \(id) has the state machine \(server.machine), and not \(machine)")
         }
-        // A non-voter is not sufficient, because it may have been created for a membership change that was never
-        // committed.
+        // Do not treat a local non-voter as proof that the node has joined the store. The non-voter may have been
+        // created for a membership change that was never committed.
         if let server, server.state != "nonVoter" {
             if server.state == "removed" { logger.warning("node \(here.node.name) was removed from store \(id)") }
             return nil

@@ -2,5 +2,5 @@ import FlotillaMachines
 
 /// The built-in state machine that holds a single number.
 ///
-/// The kits export the state machine under this name because swift-metrics also has a type named `Counter`.
+/// `FlotillaKit` exports the state machine under this name because swift-metrics also has a type named `Counter`.
 public typealias CounterMachine = Counter

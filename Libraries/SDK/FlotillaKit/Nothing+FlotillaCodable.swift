@@ -2,8 +2,9 @@ import FlotillaCoding
 import FlotillaMachine
 import FlotillaWire
 
-// A type can conform to a protocol only once in a process. Programs that import FlotillaCoding directly may declare this
-// conformance themselves, with their own encoding, so it must not move to a module that those programs link.
+// The conformance of `Nothing` to `FlotillaCodable` must stay in this module. Applications that import FlotillaCoding
+// directly may declare the conformance themselves, with their own encoding, and a type can conform to a protocol only
+// once in a process.
 
 /// Allows `Nothing` as the command of a `CodableMachine`. As a whole command, query or reply, `Nothing` has no bytes.
 extension Nothing: FlotillaCodable {

@@ -154,8 +154,8 @@ struct HeldLease: Sendable {
             for await result in group where result != nil || !Task.isCancelled { return result }
             return nil
         }
-        // Compare the times explicitly. If the process was suspended, the work may finish before the renewal task
-        // notices that the lease may have expired.
+        // Record when the work finished, to compare that time with the lease's validity below. If the process was
+        // suspended, the work may finish before the renewal task notices that the lease may have expired.
         let end = ContinuousClock.now
         renewals.cancel()
         let (certainUntil, cause) = await renewals.value
@@ -179,8 +179,8 @@ struct HeldLease: Sendable {
                     .keepAlive([lease]), as: "keepAlive", min(certainUntil.timeLeft, .seconds(60)))
                 cause = nil
             } catch {
-                // Keep a `forbidden` error as the cause. The last attempt has little time, and its timeout would
-                // otherwise hide that error.
+                // Keep an earlier `forbidden` error as the cause of the loss. The last renewal attempt has little time,
+                // and its timeout would otherwise hide that error.
                 if cause?.code != .forbidden { cause = error as? FlotillaError }
                 next = .now + .milliseconds(100)
                 continue

@@ -32,7 +32,8 @@ public enum TreeCondition: Sendable {
 
 /// The result of deleting several keys.
 public struct TreeDeletion: Equatable, Sendable {
-    /// The number of deleted keys, excluding keys that were deleted because their owner was deleted.
+    /// The number of deleted keys. Keys that were deleted only because they were owned by a deleted key are not
+    /// counted.
     public var count = 0
     /// The number of revisions that the deletion created. With more than one revision, the deletion was not atomic.
     public var steps = 0

@@ -19,8 +19,8 @@ final class ChangeFeed: Sendable {
         /// Cancels the long-polling query that is waiting for new changes, if there is such a query.
         var interrupt: (@Sendable () -> Void)?
         var failure: (any Error)?
-        /// The last two revisions that the leader confirmed as current, each with its time. The older pair is kept
-        /// because a reader may not have reached the newer revision yet.
+        /// The last two revisions that the leader confirmed as current, each with the time of the confirmation. The
+        /// older revision is kept because a watch may not have reached the newer revision yet.
         var confirmations: [(revision: Int64, time: ContinuousClock.Instant)] = []
     }
 

@@ -19,7 +19,8 @@ public final class TreeProjection<Value: Sendable>: Sendable {
         var lastWaiter = 0
         var readers: [Reader] = []
         var isOver = false
-        /// `values` includes all changes that were made before this time.
+        /// The time up to which the projection is known to be current: `values` includes all changes made before this
+        /// time.
         var currentAt = ContinuousClock.now
 
         mutating func updateAge() { currentAt = max(currentAt, cursor?.feed.lastTime(at: revision) ?? currentAt) }

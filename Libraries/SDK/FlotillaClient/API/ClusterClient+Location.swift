@@ -21,8 +21,8 @@ extension ClusterClient {
         repeat {
             let first = try await candidates(among: client.connectedNodes(deadline))
             answers = await askAll(first, waiting: waiting, deadline)
-            // If the result names a different cluster than the client has used so far, keep searching. The nodes of the
-            // known cluster may not be connected yet.
+            // If the response has a different cluster ID than the client has used for this name so far, keep searching.
+            // The nodes of the known cluster may not be connected yet.
             if let best = try await best(of: answers), best.leader != nil, try await mayBeKnown(best.cluster) {
                 return best
             }
@@ -77,8 +77,8 @@ extension ClusterClient {
         return nodes.filter { near.contains($0.address) }
     }
 
-    /// Returns the best response, preferring a known leader and a later term. If the two criteria conflict, the
-    /// response that comes later in the list wins.
+    /// Returns the best `locate` response, preferring a response that names a leader and a response with a later term.
+    /// If the two criteria conflict, the response that comes later in `answers` wins.
     private func best(of answers: [LocationAnswer]) async throws(FlotillaError) -> Located? {
         // Failures can be ignored here, because the caller reports them if no request succeeded.
         let found = answers.compactMap { answer in

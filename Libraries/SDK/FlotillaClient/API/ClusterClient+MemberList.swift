@@ -92,10 +92,10 @@ extension ClusterClient {
         }
     }
 
-    /// Makes the next membership change.
+    /// Makes the next membership change towards having exactly one voter on each of `nodes`.
     ///
-    /// - Parameter moved: The member that the last move replaces. Reset to `nil` when the member's removal is known to
-    ///   be committed.
+    /// - Parameter moved: The old member of the most recent move to another node. Reset to `nil` when that member's
+    ///   removal is known to be committed.
     /// - Returns: `false` if no change remains.
     private func step(
         from configuration: ClusterConfiguration, to nodes: [NodeName], _ moved: inout Member?, _ deadline: NIODeadline

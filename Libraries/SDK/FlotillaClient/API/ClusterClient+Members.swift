@@ -169,7 +169,8 @@ extension ClusterClient {
         _ member: ServerUID, to node: NodeName, timeout: Duration? = nil
     ) async throws -> MemberChanged {
         let deadline = client.deadline(timeout)
-        // A leader that runs an earlier release would treat the request as a malformed frame.
+        // Check that the cluster supports moves, because a leader that runs an earlier release would treat a move
+        // request as a malformed frame.
         guard try await members(timeout: timeout).configuration.formatLevel >= .moves else {
             throw FlotillaError(
                 .unsupported, "members of \(name) can't be moved before the upgrade of its nodes is finished")

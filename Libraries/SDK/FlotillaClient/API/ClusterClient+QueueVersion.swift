@@ -11,7 +11,8 @@ extension ClusterClient where Machine == Queue {
         do {
             return try await process(item: item { command.encode(into: &$0) }, timeout: timeout).reply
         } catch let error as FlotillaError {
-            // A leader of an earlier release cannot distinguish a new command from a malformed command.
+            // Treat `malformed` as an unsupported command if this client can decode the command. A leader of an earlier
+            // release cannot distinguish a new command from a malformed command.
             guard error.code == .malformed, command.isReadable else { throw error }
             throw FlotillaError(
                 .unsupported,

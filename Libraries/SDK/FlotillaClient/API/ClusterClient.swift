@@ -142,7 +142,8 @@ public struct ClusterClient<Machine: StateMachine>: Sendable {
         let result = await withTaskCancellationHandler {
             await withUnsafeContinuation { (continuation: UnsafeContinuation<Result<RawResult, any Error>, Never>) in
                 submit(item, kind, ticket: ticket, deadline: deadline) { continuation.resume(returning: $0) }
-                // If `onCancel` ran before the operation was submitted, it found nothing to cancel.
+                // Check for cancellation again. If the cancellation handler ran before the operation was submitted, the
+                // handler found nothing to cancel.
                 if Task.isCancelled { client.cancel(ticket) }
             }
         } onCancel: {

@@ -34,7 +34,7 @@ extension FlotillaClient {
     /// Converts `unknownCluster` to `unreachable` if the cluster may exist on unreachable nodes.
     package func doubting(_ error: FlotillaError, about name: ClusterName) async -> FlotillaError {
         guard error.code == .unknownCluster else { return error }
-        // If the catalogue does not respond, decide from the nodes' responses below.
+        // If the catalogue of cluster names does not respond, ignore the error and check for unreachable nodes below.
         if let reason = try? await registeredObstacle(to: name) { return FlotillaError(.unreachable, reason) }
         // If the check fails, the set of unreachable nodes is unknown, so assume that the cluster may exist.
         guard (try? await mayBeOnSilentNodes(name)) ?? true else { return error }
@@ -58,8 +58,8 @@ extension FlotillaClient {
         let deadline = deadline(nil)
         var known: Roster?
         do { known = try await roster(deadline) } catch let error as FlotillaError where error.code == .forbidden {
-            // Reading the roster requires permission for all clusters. A search does not, and the node consults its own
-            // roster for the search.
+            // Use a cluster search instead of reading the roster (the list of nodes), which requires permission for all
+            // clusters. The node consults its own roster during the search.
             let answer = try await askAnyNode(.findCluster(name, size: 3), deadline)
             guard case .search(let search)? = answer, search.obstacle.isEmpty else { return true }
         }
@@ -84,7 +84,8 @@ extension FlotillaClient {
                     guard isEndpointSilent else { throw error }
                     unknown = error
                 }
-                // The last attempts have only milliseconds. If such an attempt times out, use the earlier result.
+                // Keep the `unknownCluster` error of an earlier attempt while an endpoint is unreachable. The last
+                // attempts have only milliseconds left, and may fail with a timeout instead.
                 guard let unknown, isEndpointSilent, error.code != .forbidden else { return }
                 guard limit > .now() + .milliseconds(10) else { throw unknown }
             }
@@ -137,9 +138,9 @@ extension FlotillaClient {
             // Limit the wait if the cluster may already be deleted, because a deleted cluster never elects a leader.
             let patience = attempt.mayHappen ? min(deadline, .now() + Self.searchTime) : deadline
             let located = try await cluster(attempt.name, of: Counter.self).locateForChange(patience)
-            // The ID may change until a leader may have accepted the request, because the client may have cached an
-            // earlier cluster with the same name. After that, a different ID belongs to a new cluster that must not be
-            // deleted.
+            // Check that the name still refers to the same cluster ID once a leader may have accepted the deletion. A
+            // different ID then belongs to a new cluster that must not be deleted. Before that point, the ID may
+            // change, because the client may have cached an earlier cluster with the same name.
             if attempt.mayHappen, let meant = attempt.found?.cluster, meant != located.cluster {
                 throw FlotillaError(.unknownCluster, "the cluster that was named \(attempt.name) is not found any more")
             }

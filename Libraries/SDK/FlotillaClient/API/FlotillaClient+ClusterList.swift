@@ -49,7 +49,7 @@ extension FlotillaClient {
             case stopped
             /// No member is running or stopped, but the data of a removed member remains.
             case removed
-            /// All members are in the `lost` state, because their files are corrupted or were left behind.
+            /// All members are in the `lost` state, which means that their files are unusable.
             case lost
         }
 
@@ -61,8 +61,8 @@ extension FlotillaClient {
             servers[cluster]?.first { $0.state == .leading && !$0.shortage.isEmpty }?.shortage
         }
 
-        /// Returns the reason why the cluster's leader recently cancelled the copy to a new member, or why no node
-        /// accepts the leader's next membership change.
+        /// Returns the reason why the cluster's leader recently cancelled copying the cluster's data to a new member,
+        /// or why no node accepts the leader's next membership change.
         package func obstacle(of cluster: ClusterID) -> String? {
             servers[cluster]?.first { $0.state == .leading && !$0.obstacle.isEmpty }?.obstacle
         }

@@ -196,13 +196,15 @@ extension FlotillaClient {
         }
     }
 
-    /// Chooses the nodes for a new cluster in a fleet whose release has no roster.
+    /// Chooses the nodes for a new cluster in a fleet that runs a release before 0.3, which keeps no roster (list of
+    /// nodes).
     private func proposeOlderNodes(
         for name: ClusterName, size: Int, _ deadline: NIODeadline
     ) async throws -> ClusterSearch {
         let (nodes, silent) = try await overviews(timeout: timeLeft(until: deadline) / 2)
         if nodes.isEmpty, let first = silent.first {
-            // Repeat one request to throw its actual error, which may be `forbidden`.
+            // No node returned an overview. Repeat the request to one node to throw the actual error, which may be
+            // `forbidden`.
             _ = try await overview(at: first.address, deadline)
         }
         let zones = Dictionary(nodes.map { ($0.node.name, $0.zone) }) { first, _ in first }

@@ -68,7 +68,8 @@ extension FlotillaClient {
         }
     }
 
-    /// Sends the start request to the coordinators in turn, until one of them has started the cluster.
+    /// Asks the nodes of a new cluster in turn to coordinate the cluster's start, until one node has started the
+    /// cluster.
     ///
     /// - Parameter mayRun: Set to `true` when a request got no response and may have started the cluster.
     private func start(
@@ -86,8 +87,8 @@ extension FlotillaClient {
             let connected = try await reachableNodes(deadline, wanting: wanted)
             // Only a node that will host a member can start the cluster.
             let able = connected.first { $0.node.name == wanted } ?? connected.first { nodes.contains($0.node.name) }
-            // Any other node would only return an error. Keep waiting while a member's node may just be slow to
-            // connect.
+            // If no connected node will host a member, keep waiting while such a node may just be slow to connect. Any
+            // other node would reject the start request.
             if able == nil, deadline - .now() > .milliseconds(500),
                 try await silentNodes().contains(where: { $0.name.map(nodes.contains) ?? true })
             {

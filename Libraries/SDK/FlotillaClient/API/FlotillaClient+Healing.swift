@@ -54,8 +54,8 @@ extension FlotillaClient {
     package func lostClusters(besides seen: [ClusterName]) async throws -> [ClusterName] {
         let suspects = try await registeredNames().subtracting(seen)
         guard !suspects.isEmpty else { return [] }
-        // A cluster may be started or deleted concurrently. Report a cluster only if it is in the catalogue both before
-        // and after the listing that lacks it.
+        // Report a cluster as lost only if it is in the catalogue both before and after the listing in which it is
+        // missing, because clusters may be started or deleted concurrently.
         let list = try await clusterList()
         guard list.silent.isEmpty else { throw FlotillaError(.unreachable, "a node has stopped responding") }
         return suspects.subtracting(list.clusters.map(\.name)).intersection(try await registeredNames()).sorted()

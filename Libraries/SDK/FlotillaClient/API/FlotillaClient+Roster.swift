@@ -85,8 +85,8 @@ extension FlotillaClient {
     /// The deadline for a request to which a healthy node responds immediately.
     private static var shortly: NIODeadline { .now() + .seconds(1) }
 
-    /// Sends a new mark to all nodes, so that the next request sees the mark on any node. Failures are ignored, because
-    /// the nodes also forward marks to each other.
+    /// Sends a node's new mark, such as leaving or empty, to all nodes, so that the next request sees the mark on any
+    /// node. Failures are ignored, because the nodes also forward marks to each other.
     private func spread(
         _ response: FleetResponse?, of id: NodeID, to nodes: [(address: NodeAddress, node: Hello.Node)],
         _ deadline: NIODeadline
@@ -114,8 +114,8 @@ extension FlotillaClient {
 }
 
 extension Roster {
-    /// Returns the nodes in `silent` that keep no roster, and therefore cannot learn of missed changes from other
-    /// nodes.
+    /// Returns the nodes in `silent` that are not known to keep a roster (the fleet's list of nodes), and therefore
+    /// cannot learn from other nodes of the roster changes that they missed.
     func withoutRoster(_ silent: [SilentNode]) -> [SilentNode] {
         silent.filter { node in
             !nodes.contains {

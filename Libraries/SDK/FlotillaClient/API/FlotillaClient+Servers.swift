@@ -287,7 +287,8 @@ extension FlotillaClient {
                 guard case .done = response else { throw response.unexpected }
                 return
             } catch {
-                // `busy` means that the request had no effect, and that a retry will soon succeed.
+                // Retry after `busy`, which means that the request had no effect. Also retry a rejected shrink until
+                // the node has had time to detect that the other members are down.
                 let isEarly = action == .shrink && error.code == .refused && .now() < noticed
                 guard error.code == .busy || isEarly, deadline > .now() else { throw error.treatingTimeoutAsUnknown }
             }

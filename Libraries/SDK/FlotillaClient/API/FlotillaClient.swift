@@ -52,6 +52,8 @@ public final class FlotillaClient: Sendable {
         try self.init(endpoints: endpoints, configuration: configuration, certificates: nil)
     }
 
+    /// Creates a client without connecting to any node.
+    ///
     /// - Parameter certificates: The contents of `configuration.certsDirectory`, or `nil` if they have not been loaded.
     private init(
         endpoints: [NodeAddress], configuration: ClientConfiguration, certificates: ClientCertificates?

@@ -135,8 +135,8 @@ public struct QueueConsumer: AsyncSequence, Sendable {
     }
 
     private func send(_ command: some WireCodable, about ids: [UInt64]) async throws -> Int {
-        // Note the current deliveries first. The queue may redeliver a message before the reply arrives, and the
-        // consumer must keep that new delivery.
+        // Record the messages' delivery counts before sending the command. The queue may redeliver a message before the
+        // reply arrives, and that new delivery must not be marked as released.
         let deliveries = registration.subscription.state.withLock { $0.messages.deliveries(of: ids) }
         guard case .done(let count) = try await queue.processNew(command) else {
             throw FlotillaError(.sessionExpired, "the queue does not know the consumer's session")
@@ -166,7 +166,7 @@ extension ClusterClient where Machine == Queue {
         do { (_, messages) = try await self.messages(timeout: timeout) } catch { throw error.orCancellation }
         let leftAt = await withSession { $0.leftQueueAt } ?? .zero
         let (registration, isFirst) = client.queueSubscriptions.withLock { all -> (QueueConsumer.Registration?, Bool) in
-            // Another task may have subscribed at the same time.
+            // Reuse the existing subscription if another task has subscribed to the queue in the meantime.
             if let registration = all[name].flatMap({ QueueConsumer.Registration(in: $0, prefetch: prefetch) }) {
                 return (registration, false)
             }

@@ -6,7 +6,7 @@ import NIOCore
 public enum SessionMessage<Machine: StateMachine>: Sendable {
     /// A message that the state machine sent with `Effects.send`.
     case message(Machine.Message, mark: MessageMark)
-    /// A command that the state machine had appended for this session was applied.
+    /// The result of a command that the state machine itself appended to the Raft log on behalf of this session.
     case applied(correlation: UInt64, index: LogIndex, reply: Machine.Reply)
     /// Messages may have been lost at this point, because the connection or the leader changed, or too many messages
     /// were unread.

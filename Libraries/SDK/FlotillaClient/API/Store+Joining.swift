@@ -67,16 +67,17 @@ extension Store {
         let listed = there.configuration.members.first { $0.id.node == node.name }
         try await checkThatMayJoin(there, at: other, instead: listed, own)
         try await connectToMembers(of: there, deadline)
-        // Remove an earlier member with this node's name. Its data is in another data directory, or is lost.
+        // If the other store already lists a member with this node's name, remove that member first. Its data is in
+        // another data directory, or is lost.
         if let listed { try await other.remove(listed.id, deadline) }
         // The new member cannot vote until it has caught up, so the other store keeps its quorum if the member never
         // starts.
         let member = try await addThisNode(to: other, deadline)
-        // If the member that was found is this node's existing member, the other node has joined this node's store in
-        // the meantime, and nothing remains to do.
+        // If the other store returned this node's existing member, the other node has joined this node's store in the
+        // meantime, and nothing remains to do.
         if member == own.local { return }
-        // When a node rejoins the same store, it replaces its removed member automatically. Leaving that store now
-        // would remove the new member.
+        // Discard this node's store only if it is a different cluster. A node that rejoins the same store replaces its
+        // removed member automatically, and discarding the store would remove the new member.
         if there.cluster != own.cluster { try await discard(own, toJoin: other, deadline) }
         do {
             try await other.cluster.waitForVote(of: member, timeout: client.timeLeft(until: deadline))
@@ -100,8 +101,8 @@ extension Store {
     /// Adds this node to the other store. If the outcome is unknown, removes the node again before throwing.
     private func addThisNode(to other: Store, _ deadline: NIODeadline) async throws -> ServerUID {
         do { return try await other.add(node.name, deadline) } catch {
-            // The member may have been added despite the error, and would start as soon as this node's own store is
-            // reset.
+            // Undo the addition if its outcome is unknown. The other store may have added the member, which would start
+            // unexpectedly as soon as this node's own store is reset.
             if (error as? FlotillaError)?.code == .outcomeUnknown {
                 try await Task { try await removeNewMember(after: error, from: other) }.value
             }
@@ -197,7 +198,8 @@ extension Store {
         if let listed, listed.nodeID != node.id {
             var configuration = client.configuration
             configuration.timeout = .seconds(1)
-            // If the node with the listed ID still responds at its address, its member must not be removed.
+            // The other store lists a member with this node's name but another node ID. If the node with that ID still
+            // responds, reject the join instead of removing its member.
             let found = try? await Store.connect(to: listed.address, id: id, configuration: configuration)
             namesake = namesake || found?.node.id == listed.nodeID
             await found?.shutdown()
@@ -266,8 +268,8 @@ extension Store {
     /// Deletes this node's member of its own store. This can take two requests: if the node has members of earlier
     /// stores with the same name in the `lost` state, the first request deletes only those members.
     private func delete(_ own: Located, _ deadline: NIODeadline) async throws {
-        // A node whose data directory is still a candidate returns `refused` if it has no such member. Ignoring the
-        // error is safe: if the store still exists, the second request throws the same error.
+        // Ignore `refused`, which a node returns if it has no such member and the fleet has not accepted its data
+        // directory yet. If the store still exists, the second delete request below throws the same error.
         do { try await client.deleteServer(server, timeout: client.timeLeft(until: deadline)) } catch let error
             as FlotillaError
             where error.code == .refused

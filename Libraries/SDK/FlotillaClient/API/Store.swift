@@ -100,7 +100,8 @@ public struct Store: Sendable {
         do {
             try await client.startServer(server, timeout: timeout)
         } catch let error as FlotillaError where error.code == .alreadyStarted {
-            // The node may have exited during an earlier start. An interrupted start resumes only on request.
+            // The member is running, but the node may have exited while a previous call was creating the store. The
+            // node does not finish the creation automatically, so resume the creation here if necessary.
             let found = try await client.inspect(id, at: node.address, deadline)?.servers.first
             if let found, !found.isEstablished, found.configuration.members.count == 1 {
                 try await begin(machine: machine, settings: settings, resuming: found.cluster, deadline)

@@ -135,8 +135,8 @@ extension ClientCore {
                 if case .failure(let error) = answer, error.code != .unsupported, error.code != .forbidden {
                     return connection.close(FlotillaError(.unreachable, "its roster can't be read: \(error.message)"))
                 }
-                // Accept a node whose fleet cannot be checked: an earlier release has no roster, and an unused node may
-                // not have contacted the other nodes yet.
+                // Accept a node whose fleet cannot be checked. A node of an earlier release has no roster (list of
+                // nodes), and a node that has not been used yet may not have contacted the other nodes.
                 guard case .success(.fleet(.roster(let roster))) = answer, roster.nodes.contains(where: \.isUsed)
                 else { return use() }
                 let known = self.links.filter { self.endpoints.contains($0.key.address) }.compactMap(\.lastNode)
@@ -156,8 +156,8 @@ extension ClientCore {
         link.isRefused = false
         link.loggedRefusal = nil
         link.failedAt = nil
-        // Requests that wait for a link to the address that this node advertises, which may not work from here, are
-        // sent over this connection too.
+        // Also use this connection for requests that are waiting for the node's advertised address, which may be
+        // unreachable from this client.
         for link in links where link === self.link(of: connection) || isSameNode(link, as: connection) {
             // Clear the list before sending. A write can close the connection, which fails every request that is still
             // in the list.
@@ -169,7 +169,8 @@ extension ClientCore {
             answerLeaderWaiters(of: cluster)
             stopLocatingIfFound(cluster)
             if cluster.isLocating { ask(cluster, at: link.key.address) }
-            // Ask the home node for its member, so that local queries use that member again after the response.
+            // When the client's home node connects, ask whether it hosts a member of the cluster, so that local queries
+            // can switch back to that member.
             if isHome(link.key.address), let local = cluster.local, local.id?.node != configuration.home {
                 ask(cluster, LocateQuestion(address: link.key.address, waits: false))
             }
@@ -199,7 +200,8 @@ extension ClientCore {
         }
         link.lastError = error
         link.isRefused = connection.isRefused
-        // Log the refusal, because calls may succeed through other nodes, and then no error would reveal it.
+        // Log that the connection was refused, because calls may succeed through other nodes, and then no error would
+        // reveal the problem.
         if link.isRefused, link.loggedRefusal != error {
             link.loggedRefusal = error
             logger.warning("the connection to \(title(of: link.key.address)) is refused: \(error.message)")

@@ -39,8 +39,9 @@ struct ConnectionWatch {
     /// Records the response to a ping, which proves that the node has received all frames written before the ping.
     mutating func pingWasAnswered(hasWrittenSince: Bool) { if !hasWrittenSince { longestFrame = 0 } }
 
-    /// Records the result of the test connection. If it succeeded, the old connection is closed after two more silent
-    /// ticks. The delay lets a node that was only paused respond on the old connection too.
+    /// Records whether a second connection, opened to test the unresponsive node, has succeeded. If so, the old
+    /// connection is closed after two more ticks without data. The delay lets a node that was only paused respond on
+    /// the old connection too.
     mutating func dialEnded(isWelcomed: Bool) {
         isDialling = false
         if isWelcomed, silentTicks >= diallingTick { closingTick = silentTicks + 2 }

@@ -130,7 +130,8 @@ extension ClientCore {
 
     private func unreachableLeader(_ leader: Target, of cluster: ClusterRoute) -> FlotillaError {
         let reason = link(leader.address, lane: 0).lastError?.message ?? "\(title(of: leader.address)) did not respond"
-        // A node in a private network may advertise an address that can't be reached from elsewhere.
+        // Suggest a remedy if the leader's address is not an endpoint. A node in a private network may advertise an
+        // address that the client cannot reach.
         let advice =
             endpoints.contains(leader.address)
             ? ""

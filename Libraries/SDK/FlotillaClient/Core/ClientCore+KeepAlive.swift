@@ -80,8 +80,8 @@ extension ClientCore {
         }
         let wasMissed = cluster.session.mustAttachAtHome
         cluster.session.mustAttachAtHome = false
-        // Most errors are ignored. A follower responds with `notLeader`, and only the leader decides whether the
-        // session has expired.
+        // Ignore most errors of this keep-alive. A follower responds with `notLeader`, and only the leader decides
+        // whether the session has expired.
         connection.send(
             PendingRequest(request: .keepSessions(member.uid, [id]), deadline: .now() + Self.openingTime) { result in
                 guard cluster.session.isCurrent(number) else { return }
@@ -89,8 +89,8 @@ extension ClientCore {
                 if case .failure(let error) = result, error.code == .unknownServer {
                     return self.lookForHomeMember(of: cluster)
                 }
-                // An earlier attempt to attach failed, so tell the readers that messages from this member may have been
-                // lost.
+                // If an earlier keep-alive could not be sent to the home node's member, tell the readers of the
+                // session's messages that messages from that member may have been lost.
                 if wasMissed { self.yield(.interrupted, of: cluster) }
             })
     }

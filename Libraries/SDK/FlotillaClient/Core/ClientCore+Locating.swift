@@ -16,7 +16,8 @@ extension ClientCore {
     /// already running.
     func startLocating(_ cluster: ClusterRoute) {
         if cluster.isLocating {
-            // If the rounds were slowed down but a caller is now waiting, start the next round immediately.
+            // If the periodic `locate` requests were slowed down but a caller now needs the cluster, send the next
+            // requests immediately.
             guard cluster.locatesSlowly, !cluster.isOnlyKeptAlive else { return }
             cluster.nextLocating?.cancel()
         } else {

@@ -82,7 +82,8 @@ extension ClientCore {
         cluster.hasAbandoned = false
         func compacted(_ frames: Deque<OutFrame>) -> Deque<OutFrame> {
             let kept = frames.map { frame in
-                // Copy a frame only if at least half of its operations can be dropped.
+                // Rebuild a frame without its failed and cancelled operations only if they are at least half of the
+                // frame's operations, because rebuilding copies the frame.
                 2 * frame.abandonedCount < frame.slots.count ? frame : withoutAbandoned(frame)
             }
             return Deque(kept.filter { !$0.slots.isEmpty })

@@ -17,8 +17,8 @@ extension ClientCore {
         let (inbox, arrivals) = SessionInbox.make()
         cluster.listeners.append(inbox)
         ensureWatching()
-        // Tell the leader which connection to use for messages. Without listeners, the client skips this step after a
-        // change of connection or leader.
+        // Tell the leader which connection to use for the session's messages. While the session had no listeners, the
+        // client did not do so after a change of connection or leader.
         if cluster.session.attachedTo == nil || cluster.session.attachedTo != cluster.leader?.uid {
             reattach(cluster)
         }

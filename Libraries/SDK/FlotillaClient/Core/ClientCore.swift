@@ -151,8 +151,8 @@ final class ClientCore {
         return cluster
     }
 
-    /// Schedules a cluster's queued frames to be written by the next `drain`. `flush` renews the mark while the cluster
-    /// has pending work.
+    /// Marks a cluster so that the next `drain` writes its queued frames. `flush` marks the cluster again for as long
+    /// as the cluster has pending work.
     func markForFlush(_ cluster: ClusterRoute) {
         guard !cluster.isMarkedForFlush else { return }
         cluster.isMarkedForFlush = true

@@ -124,7 +124,7 @@ final class ClusterRoute {
         self.refusalBackOff = refusalBackOff
     }
 
-    /// Whether a session must be opened although no command waits.
+    /// Whether the client must open a session even if no command is waiting to be sent.
     var wantsSession: Bool {
         session.current == nil && (!sessionWaiters.isEmpty || !listeners.isEmpty)
     }

@@ -101,8 +101,10 @@ struct HeldMessages {
         Dictionary(ids.compactMap { id in messages[id].map { (id, $0.count) } }) { first, _ in first }
     }
 
-    /// Marks messages as settled, rejected or given back. `deliveries` maps each message ID to a delivery count, and a
-    /// message that has been redelivered since is kept.
+    /// Marks messages as settled, rejected or given back.
+    ///
+    /// - Parameter deliveries: The ID of each message, with the delivery count that the message had when the command
+    ///   was sent. A message whose count has changed was redelivered in the meantime, and is not marked.
     mutating func release(_ deliveries: [UInt64: UInt32]) {
         for (id, count) in deliveries {
             guard let message = messages[id], message.count == count, message.place != .released else { continue }

@@ -33,7 +33,8 @@ extension QueueSubscription {
                     throw FlotillaError(.sessionExpired, "the queue does not know the consumer's session")
                 }
                 recordReply(to: pending)
-                // Deliver waiting messages, because the queue may just have confirmed a higher `working` limit.
+                // Deliver waiting messages, because the queue may just have confirmed that the consumers may process
+                // more messages concurrently.
                 deliver()
                 failures = 0
             } catch {
@@ -60,8 +61,8 @@ extension QueueSubscription {
         let raw = try await queue.submit(item, .command, nil)
         if case .leave = pending.command {
             state.withLock { if $0.epoch == pending.epoch { $0.leftAt = raw.index } }
-            // Also store the index in the session, so that the session's next subscription ignores deliveries from
-            // before this `leave`.
+            // Also store the log index of this `leave` command in the session, so that the session's next subscription
+            // ignores earlier deliveries.
             _ = await queue.withSession { $0.leftQueueAt = raw.index }
         }
         return try decode(raw.reply, as: Queue.Reply.self, what: "the cluster is not a queue: its reply")

@@ -80,8 +80,8 @@ final class QueueSubscription: Sendable {
                 handle(message)
                 end = .success(())
             } catch {
-                // Keep reading, because the sequence continues after a message that cannot be decoded. If the sequence
-                // finishes next, this error is the reason.
+                // Keep reading, because the message sequence continues after a message that cannot be decoded. Store
+                // the error, so that the consumers receive it if the sequence finishes instead.
                 end = .failure(error)
             }
         }
@@ -198,8 +198,9 @@ final class QueueSubscription: Sendable {
                 switch end {
                 case .success?: continuation.resume(returning: nil)
                 case .failure(let error)?: continuation.resume(throwing: error)
-                // The shutdown handler may have run before the waiter was added. This check must be outside the lock,
-                // because the handler is called with the lock that the check takes.
+                // Check for a graceful shutdown again, because the shutdown handler may have run before this waiter was
+                // added. Do so outside the `state` lock to avoid a deadlock: `acceptsNewWork` takes another lock, which
+                // is held while the handler runs.
                 case nil: if acceptsNewWork { deliver() } else { endWait(number) }
                 }
             }
@@ -228,9 +229,9 @@ extension QueueSubscription.State {
         return (waiter, delivery)
     }
 
-    /// Returns whether the `working` limit that the queue has confirmed allows one more message, and requests a higher
-    /// limit if not. The queue must know the limit first, so that it counts the delivery even if the message crashes
-    /// the process immediately.
+    /// Returns whether the consumers may process one more message under `working`, the concurrency limit that the queue
+    /// has confirmed, and requests a higher limit if not. The queue must know the limit first, so that it counts the
+    /// delivery even if the message crashes the process immediately.
     private mutating func mayWorkOnMore() -> Bool {
         let known = subscribed?.working ?? 1
         let next = UInt32(clamping: messages.inHand + 1)
@@ -240,7 +241,7 @@ extension QueueSubscription.State {
         return false
     }
 
-    /// Whether the consumers need a higher `working` limit than the queue has confirmed.
+    /// Whether the consumers need to process more messages concurrently than the queue has confirmed so far.
     fileprivate var wantsMoreInHand: Bool { subscribed.map { $0.working < working } ?? false }
 
     /// Resets the state for a new session, which holds no messages and is not subscribed yet.

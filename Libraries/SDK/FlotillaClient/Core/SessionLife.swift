@@ -30,10 +30,10 @@ extension SessionState {
 }
 
 extension ClusterClient {
-    /// How long the client can be sure of its session with the cluster; `nil` if it has none at the moment.
+    /// Returns how long the client's session with the cluster is certain to stay open, or `nil` if no session is open.
     package func sessionLife() async -> SessionLife? { await withSession { $0.life } }
 
-    /// The earliest time at which the cluster can end the client's session; `nil` if there is none at the moment.
+    /// Returns the earliest time at which the client's session can expire, or `nil` if no session is open.
     package func sessionExpiry() async -> ContinuousClock.Instant? {
         await withSession { session in
             let now = ContinuousClock.now

@@ -28,7 +28,7 @@ final class SubmissionQueue: Sendable {
         var deadline: NIODeadline
     }
 
-    /// A pipeline that the event loop does not know yet.
+    /// A newly created pipeline that has not been registered with the event loop yet.
     typealias NewPipeline = (number: Int, deliver: PipelineRecord.Deliver)
 
     /// The frames and new pipelines that one call of `drain` passes to the event loop.

@@ -33,10 +33,11 @@ package func untilGracefulShutdown<Value>(
     await withGracefulShutdownHandler(operation: wait, onGracefulShutdown: interrupt)
 }
 
-/// Whether the current task may wait for new work, or start a prefetched job.
+/// Whether the current task may wait for new work or start a prefetched job, which is true until a graceful shutdown.
 package var acceptsNewWork: Bool { !Task.isShuttingDownGracefully }
 
-/// Runs a wait, and calls `interrupt` once the wait has overlapped a graceful shutdown for the duration of `limit`.
+/// Runs an operation that waits. If a graceful shutdown is in progress and the operation keeps waiting for longer than
+/// `limit`, calls `interrupt`.
 package func limitingAtGracefulShutdown<Value>(
     to limit: Duration, interrupt: @escaping @Sendable () -> Void, _ wait: () async throws -> Value
 ) async rethrows -> Value {

@@ -6,7 +6,7 @@ package final class KeyedSemaphores<Key: Hashable & Sendable>: Sendable {
 
     private struct State {
         var entries: [Key: Entry] = [:]
-        /// The number of entries at which the entries of freed semaphores are next removed.
+        /// The size that the table of semaphores must reach before the entries of freed semaphores are removed again.
         var limit = 0
     }
 
