@@ -23,7 +23,7 @@ package struct HeapTrimmer: Sendable {
     ///   - now: the time of a monotonic clock.
     package mutating func isDue(resident: Int, needed: Int, at now: Duration) -> Bool {
         peak = max(peak, needed)
-        // If the last trim freed at least 8 MiB, clear its record. Only an ineffective trim delays the next trim.
+        // Forget the last trim if it freed at least 8 MiB, because only an ineffective trim should delay the next trim.
         if let before = last?.resident, before - resident >= 8 << 20 { last = nil }
         let isNearLimit = limit.map { resident > $0 / 4 * 3 } ?? false
         guard now - periodStart >= (isNearLimit ? .seconds(1) : Self.period) else { return false }

@@ -11,8 +11,9 @@ extension [UInt8] {
         return leading != UInt8(ascii: "0") || count == 1
     }
 
-    /// The index of the byte to escape so that a spreadsheet treats the cell as text. It is `nil` if the cell is saved
-    /// unchanged anyway, or if its first byte is already escaped as the start of a formula.
+    /// The index of the byte to escape so that a spreadsheet treats the cell as text. The value is `nil` if the
+    /// spreadsheet would save the cell unchanged, or if the first byte is escaped anyway because it would start a
+    /// formula.
     var convertedPosition: Int? {
         guard let first, count <= 40, !"+-=@".utf8.contains(first), !isPlainNumber else { return nil }
         let text = String(decoding: self, as: UTF8.self).lowercased()

@@ -55,8 +55,8 @@ package enum VariableReader: String, CaseIterable, Sendable {
 
     /// The variables that this program may inherit although they are meant for another program. They cause no warning.
     private var inherited: [String] {
-        // The `flotilla` command inherits these variables when it runs in a node's container or as part of the
-        // archiver's copy command.
+        // The `flotilla` command inherits the node's variables when it runs in a node's container, and the archiver's
+        // variables when the archiver runs it to copy a backup.
         let ofHosts = self == .commandLine ? Self.node.names + Self.archiver.names : []
         let ofCopies = ["COPY_FILE", "COPY_NAME", "COPY_CLUSTER", "COPY_CLUSTER_ID"]
         return ofHosts + ofCopies + ["ENDPOINTS", "STORE_ID", "LOCK_TOKEN"]
