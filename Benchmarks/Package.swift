@@ -7,7 +7,7 @@ let swift: [SwiftSetting] = [
     .enableUpcomingFeature("MemberImportVisibility"),
 ]
 
-// A package of its own, so that nobody who uses the libraries builds it.
+// The benchmarks are a separate package, so that users of the libraries do not build them.
 let package = Package(
     name: "benchmarks",
     platforms: [.macOS(.v15)],

@@ -3,12 +3,12 @@ import Foundation
 import Halls
 import ThreeNodes
 
-/// creation [CLUSTERS...]: how long `create` takes on three nodes that already have so many clusters. It measures the call
-/// for a cluster that exists and for a new one.
+/// `creation [CLUSTERS...]` measures the latency of `create` on three nodes that already host the given number of
+/// clusters, both for an existing cluster and for a new cluster.
 @main struct Creation {
-    /// The calls that are timed for each figure. They run one after another.
+    /// The number of sequential `create` calls that are timed for each measurement.
     static let samples = 50
-    /// The calls that are open at a time while the nodes are filled.
+    /// The number of concurrent `create` calls that populate the nodes with clusters before the measurement.
     static let inFlight = 50
 
     static func main() async throws {
@@ -47,7 +47,7 @@ import ThreeNodes
         }
     }
 
-    /// The milliseconds of each call, in ascending order.
+    /// Times `samples` calls of `create`, and returns their durations in milliseconds, in ascending order.
     static func measure(_ client: FlotillaClient, name: (Int) -> String) async throws -> [Double] {
         var times: [Double] = []
         for sample in 0..<samples {

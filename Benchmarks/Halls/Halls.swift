@@ -3,9 +3,9 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-// The same machine twice: somebody takes a seat or leaves it.
+// Two implementations of the same seat reservation state machine, for comparing hand-written codecs with `Codable`.
 
-/// With codecs that are written by hand.
+/// A seat reservation state machine with hand-written codecs.
 package struct HallByHand: StateMachine, WireCodable {
     package enum Command: WireCodable {
         case take(String, by: String)
@@ -67,7 +67,7 @@ package struct HallByHand: StateMachine, WireCodable {
     }
 }
 
-/// Without any.
+/// A seat reservation state machine whose codecs are derived from `Codable`.
 package struct CodableHall: CodableMachine {
     package enum Command: FlotillaCodable {
         case take(String, by: String)

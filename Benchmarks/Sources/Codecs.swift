@@ -3,7 +3,8 @@ import FlotillaWire
 import Halls
 import NIOCore
 
-/// The same command with a codec that is written by hand, and with `Codable`. A client writes it, and each member reads it.
+/// Benchmarks that encode and decode the same command with a hand-written codec and with `Codable`. In a real cluster,
+/// the client encodes a command once, and every member decodes it.
 let codecPieces =
     writeAndRead("by-hand", of: HallByHand.self, .take("seat 1234", by: "Anna"))
     + writeAndRead("codable", of: CodableHall.self, .take("seat 1234", by: "Anna"))

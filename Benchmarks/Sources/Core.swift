@@ -1,7 +1,7 @@
 import FlotillaConsensus
 import FlotillaWire
 
-/// Entries that all have the same length.
+/// A stub of a Raft log in which all entries have the same length.
 private struct EqualEntries: LogExtents {
     let length = EntryHeader.byteCount + 256
 
@@ -11,8 +11,8 @@ private struct EqualEntries: LogExtents {
     }
 }
 
-/// What the Raft server of a leader does for one batch of commands: it proposes them, sends them to two followers, and
-/// commits them once its disk and the followers have them.
+/// Benchmarks a Raft leader's work for one batch of commands: proposing the commands, sending them to two followers,
+/// and committing them once they are durable on all three members.
 let coreStep = Piece(name: "core-batch") { count in
     var leader = Leader()
     measured { for _ in 0..<count { leader.commitBatch() } }
@@ -60,7 +60,7 @@ private struct Leader {
         actions.removeAll(keepingCapacity: true)
     }
 
-    /// Everything that there is becomes durable on all three.
+    /// Reports all log entries as durable on the leader and on both followers, so that the leader commits them.
     private mutating func acknowledge() {
         flush()
         let last = core.logTerms.lastIndex

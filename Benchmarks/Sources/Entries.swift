@@ -3,22 +3,22 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 
-/// How many commands come in one frame, and go into one record of the log.
+/// The number of commands in one frame, and in one record of the write-ahead log.
 let batchSize = 64
 
-/// A value of the length that all benchmarks use, the same each time.
+/// The fixed 256-byte value that the benchmarks use as their payload.
 let value = ByteBuffer(bytes: (0..<256).map { UInt8(truncatingIfNeeded: $0 &* 31) })
 
-/// The keys that puts go to.
+/// The keys that the benchmarks' `put` commands write.
 let keys = (0..<1_000).map { KeyValue.Key("bench/\($0)") }
 
-/// Encodes the bodies of commands: what a client sends and a log holds.
+/// Encodes command bodies, in the format that clients send and that the Raft log stores.
 struct Commands {
-    /// The session that the commands belong to, if they do.
+    /// The ID of the commands' session, or `nil` for commands without a session.
     var session: UInt64?
     private var serial: UInt64 = 0
 
-    /// How many commands the client has open.
+    /// The number of commands that the simulated client has in flight.
     private let inFlight: UInt64
 
     init(session: UInt64? = nil, inFlight: Int = batchSize) {
@@ -45,7 +45,7 @@ struct Commands {
     }
 }
 
-/// Encoded entries back to back, with consecutive indexes.
+/// A buffer of concatenated encoded log entries with consecutive indexes.
 struct EntryRun {
     private(set) var bytes = ByteBuffer()
     private(set) var last = LogIndex.zero
@@ -63,7 +63,7 @@ struct EntryRun {
         bytes.writeImmutableBuffer(body)
     }
 
-    /// Begins anew behind the last entry, in the same memory.
+    /// Empties the buffer but keeps its memory. The next entry's index still follows `last`.
     mutating func clear() { bytes.clear() }
 }
 

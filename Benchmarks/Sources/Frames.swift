@@ -1,10 +1,10 @@
 import FlotillaWire
 import NIOCore
 
-/// The identity of a server that is only named.
+/// A placeholder member ID for the frames' headers. No such member exists.
 private let server = ServerUID(high: 5, low: 1)
 
-/// What a client does for a command: it writes it into a frame, and reads the result from another.
+/// Benchmarks a client's work for a command: encoding the command into a frame, and decoding a frame of results.
 let framePieces = [
     Piece(name: "frame-commands") { count in
         var commands = Commands(session: 1)
@@ -28,7 +28,7 @@ let framePieces = [
     },
 ]
 
-/// Writes a frame with a command for each number.
+/// Writes a `commands` frame that contains one command for each number in `numbers`.
 func writeCommands(
     _ numbers: Range<Int>, to server: ServerUID, into buffer: inout ByteBuffer,
     _ write: (Int, inout ByteBuffer) -> Void
@@ -43,7 +43,7 @@ func writeCommands(
     }
 }
 
-/// The body of a frame with the results of a batch.
+/// Returns the body of a frame that contains the results of `batchSize` commands.
 private func results() -> ByteBuffer {
     var buffer = ByteBuffer()
     ResultBatch.begin(server: server, term: 1, into: &buffer)

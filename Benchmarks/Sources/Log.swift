@@ -2,7 +2,8 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Files that take everything and keep nothing: what is measured is the log, not a disk.
+/// A file system that accepts every operation and stores nothing, so that the benchmark measures the write-ahead log
+/// without disk I/O.
 private final class NoFiles: FileSystem {
     private let handler: FileCompletionHandler
 
@@ -21,7 +22,7 @@ private final class NoFiles: FileSystem {
     }
 }
 
-/// What the write-ahead log does for an entry: it puts the batch together and tells when it is durable.
+/// Benchmarks the write-ahead log's work for an entry: assembling a batch, and reporting that the batch is durable.
 let logPieces = [
     Piece(name: "log-append") { try appendToLog($0, servers: 1, entriesPerRecord: batchSize) },
     Piece(name: "log-append-spread") { try appendToLog($0, servers: 1_000, entriesPerRecord: 1) },

@@ -3,7 +3,7 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 
-/// What each member does for a command that is committed.
+/// Benchmarks applying a committed command to a state machine, which every member does.
 let machinePieces = [
     Piece(name: "apply-put") { count in apply(count, to: MachineHost(KeyValue())) { $0.put($1, into: &$2) } },
     Piece(name: "apply-put-in-session") { count in
@@ -35,7 +35,7 @@ private func apply(
         run.clear()
     }
 
-    // The session has the index of the entry that registers it.
+    // Register the session in the first entry. A session's ID is the index of that entry, so the commands use ID 1.
     run.append(ByteBuffer(), as: .sessionRegister)
     applyRun()
     for number in 0..<count {

@@ -5,7 +5,8 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Kernels in one thread, joined by memory, on disks that obey at once.
+/// Runs the kernels (the synchronous cores) of several nodes on one thread. Connections are in memory, and writes to
+/// the write-ahead log become durable immediately.
 final class NodeGroup {
     private final class Node {
         let kernel: Kernel
@@ -27,7 +28,7 @@ final class NodeGroup {
     private var nodes: [Node] = []
     private var now = Instant(nanoseconds: 1_000_000_000)
     private var clientLink: LinkID?
-    /// Who is connected to the first node.
+    /// The simulated client, which is connected to the first node.
     let client = ResultCounter()
 
     init(_ count: Int) throws {
@@ -36,14 +37,16 @@ final class NodeGroup {
         }
         for (number, (name, address)) in names.enumerated() {
             let id = NodeID(high: 7, low: UInt64(number + 1))
-            // These disks run no jobs, so a start would wait in vain for the mark of the format level.
+            // Start at the highest format level. This harness runs no disk jobs, so starting a cluster would otherwise
+            // wait indefinitely for the format level to be written to disk.
             var recovered = RecoveredNode(nodeID: id)
             recovered.formatLevel = .highest
             let kernel = Kernel(
                 identity: Hello.Node(id: id, name: name, incarnation: Incarnation(1), address: address),
                 configuration: KernelConfiguration(), registry: .shipped, seeds: names,
                 recovered: recovered, seed: id.low, now: now, wallClock: now.nanoseconds)
-            // So that members compare their replies, as those of real nodes do.
+            // Give all nodes the same executable checksum, so that members compare their replies to detect divergence,
+            // as they do in production.
             kernel.programIsKnown(1)
             nodes.append(Node(kernel, address))
         }
@@ -54,9 +57,9 @@ final class NodeGroup {
         send(.hello) { Hello(role: .client(1)).encode(into: &$0) }
     }
 
-    /// Starts a cluster on all nodes, which the first leads.
+    /// Starts a cluster with a member on every node, and returns the ID of the leader, which is on the first node.
     ///
-    /// - Parameter number: another one for each cluster.
+    /// - Parameter number: A number that is unique for each cluster.
     func startCluster(_ number: Int = 1, machine: String) throws -> ServerUID {
         let name = try ClusterName("bench-\(number)")
         let request = ClientRequest.startCluster(
@@ -71,7 +74,7 @@ final class NodeGroup {
         return located.local
     }
 
-    /// Begins a session of the client.
+    /// Opens a client session with the leader `server`, and returns the session's ID.
     func openSession(of server: ServerUID) throws -> UInt64 {
         guard case .sessionOpened(let opened) = ask(.openSession(server, home: nil, timeoutMilliseconds: 3_000)) else {
             throw FlotillaError(.internalError, "no session was opened")
@@ -93,7 +96,7 @@ final class NodeGroup {
         settle()
     }
 
-    /// Has the first node receive bytes of the client.
+    /// Delivers bytes from the client to the first node.
     func receive(_ bytes: inout ByteBuffer) {
         guard let clientLink else { return }
         must { try nodes[0].kernel.receive(&bytes, on: clientLink) }
@@ -110,7 +113,7 @@ final class NodeGroup {
         }
     }
 
-    /// Lets everything happen that happens at once.
+    /// Runs all nodes, without advancing the clock, until no node has work left.
     func settle() {
         var isQuiet = false
         while !isQuiet {
@@ -143,14 +146,15 @@ final class NodeGroup {
 
     private func send(_ link: Link, from node: Node) {
         guard let wire = node.wires.first(where: { $0.link == link.id }) else { return link.drain { _ in } }
-        // As a socket would: what is sent together arrives together.
+        // Deliver all queued frames in one buffer, as a single read from a socket would.
         var bytes = ByteBuffer()
         link.drain { bytes.writeImmutableBuffer($0) }
         switch wire.to {
         case .client: client.receive(&bytes)
         case .node(let target, let far): must { try target.kernel.receive(&bytes, on: far) }
         }
-        // Of two nodes that have dialled each other, one closes its connection.
+        // Close both ends if the kernel asks for it. When two nodes have dialled each other, one node closes the
+        // duplicate connection.
         if link.closesAfterFlush, case .node(let target, let far) = wire.to {
             close(link.id, of: node)
             close(far, of: target)
@@ -178,7 +182,7 @@ final class NodeGroup {
     }
 }
 
-/// The client's end: it counts results, and keeps the answer to a request.
+/// A simulated client that counts the results of commands, and stores the latest response to any other request.
 final class ResultCounter {
     private(set) var results = 0
     var response: ClientResponse?

@@ -3,8 +3,8 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 
-/// What whole nodes do for a command, everything but sockets and disk: a frame of commands comes in, entries go to the
-/// log and to followers, and a frame with the results goes out. With three nodes it is what all of them do together.
+/// Benchmarks all of a node's work for a command, except socket and disk I/O: receiving the frame, appending and
+/// replicating the entries, and sending the results. The three-node benchmarks measure the total of all three nodes.
 let nodePieces = [
     Piece(name: "node-add") { count in process(count, nodes: 1, machine: "counter") { $0.add(into: &$2) } },
     Piece(name: "node-put") { count in process(count, nodes: 1, machine: "kv") { $0.put($1, into: &$2) } },
@@ -32,8 +32,8 @@ private func process(
     }
 }
 
-/// The same with puts that go to a thousand clusters in turn, each with four keys. So those of a turn share nothing, and
-/// the state of a cluster has left the processor's cache before its next command.
+/// Benchmarks three nodes with puts that go round-robin to 1,000 clusters of four keys each. The commands of a batch
+/// therefore share no work, and a cluster's state is evicted from the CPU cache before the cluster's next command.
 private func spread(_ count: Int) {
     let group = must { try NodeGroup(3) }
     var clusters = (1...1_000).map { number in

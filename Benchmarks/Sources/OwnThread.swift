@@ -1,7 +1,7 @@
 import Synchronization
 
-/// Runs what a task does on the thread that asked for it. Threads of the runtime would add to what is counted, and valgrind
-/// does not take them.
+/// An executor that runs a task's jobs on the thread that calls `run`. The Swift runtime's threads would add to the
+/// measured counts, and do not work under Valgrind.
 private final class OwnThread: TaskExecutor {
     private let waiting = Mutex<[UnownedJob]>([])
 
@@ -19,7 +19,8 @@ private final class Outcome<Value: Sendable>: Sendable {
     let value = Mutex<Value?>(nil)
 }
 
-/// What something asynchronous gives that never waits for another thread.
+/// Runs an asynchronous closure on the current thread, and returns its result. Traps if the closure throws or waits for
+/// another thread.
 func outcome<Value: Sendable>(of body: @escaping @Sendable () async throws -> Value) -> Value {
     let (executor, outcome) = (OwnThread(), Outcome<Value>())
     Task(executorPreference: executor) {

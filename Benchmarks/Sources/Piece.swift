@@ -1,20 +1,20 @@
-/// Something that is done often on the way of a command.
+/// A microbenchmark of one frequent step in the processing of a command.
 struct Piece: Sendable {
-    /// What it is called in the thresholds.
+    /// The benchmark's name on the command line and in `Benchmarks/thresholds.json`.
     var name: String
-    /// Does it `count` times, inside of `measured`.
+    /// Performs the benchmarked step `count` times, inside calls to `measured`.
     var run: @Sendable (_ count: Int) throws -> Void
 }
 
-/// What is counted: `Benchmarks/scripts/bench-check` has instructions and allocations collected inside of this function only. It is kept
-/// as it is by the compiler, so that it can be found by its name.
+/// Runs the code to be measured. `Benchmarks/scripts/bench-check` counts instructions and allocations only inside this
+/// function. The function is never inlined or optimized, so that Valgrind can find it by name.
 @inline(never) @_optimize(none)
 func measured(_ body: () -> Void) { body() }
 
-/// Ends the program when a piece did not do what it is measured for.
+/// Traps with the message `what` unless `holds` is true. Benchmarks call it to verify that they did the intended work.
 func check(_ holds: Bool, _ what: @autoclosure () -> String) { precondition(holds, what()) }
 
-/// What a piece needs and is known to work, or the program ends with the reason.
+/// Returns the result of a closure that is not expected to fail, and traps with the error if the closure throws.
 func must<Value>(_ body: () throws -> Value) -> Value {
     do { return try body() } catch { preconditionFailure("\(error)") }
 }

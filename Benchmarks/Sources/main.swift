@@ -1,6 +1,7 @@
 import Glibc
 
-// pieces NAME COUNT: does one thing so many times, for whoever counts what that takes. Without arguments it names them.
+// `pieces NAME COUNT` runs one microbenchmark COUNT times, so that a profiler can count its cost. Without arguments,
+// the program lists the names of the benchmarks.
 
 let pieces = entryPieces + framePieces + codecPieces + machinePieces + [coreStep] + logPieces + nodePieces
 

@@ -7,7 +7,7 @@ struct Account: Codable {
     var balance: Int
 }
 
-/// The two dictionaries that are compared.
+/// The common interface of `Dictionary` and `TreeDictionary`, which the benchmark compares.
 protocol Table: Codable, Sendable {
     init()
     subscript(key: String) -> Account? { get set }
@@ -16,7 +16,8 @@ protocol Table: Codable, Sendable {
 extension [String: Account]: Table {}
 extension TreeDictionary<String, Account>: Table {}
 
-/// Each command pays one unit into some accounts. Its reply is its own time in nanoseconds, which only a benchmark may do.
+/// A state machine whose commands add one unit to each of the given accounts. The reply is the time in nanoseconds that
+/// `apply` took. Such a reply is not deterministic, and is acceptable only in a benchmark.
 struct Accounts<Storage: Table>: CodableMachine {
     var accounts = Storage()
 

@@ -5,8 +5,8 @@ import Foundation
 import HashTreeCollections
 import ThreeNodes
 
-/// states [ENTRIES]: how long commands wait while a large `CodableMachine` writes a snapshot, and how long 600 updates of one
-/// key take.
+/// `states [ENTRIES]` measures how long commands wait while a large `CodableMachine` writes a snapshot, and how long
+/// 600 concurrent updates of one key take.
 @main struct States {
     static func main() async throws {
         guard let count = Int(CommandLine.arguments.dropFirst().first ?? "1000000"), count > 0 else {
@@ -33,7 +33,8 @@ import ThreeNodes
     static func milliseconds(_ time: Duration) -> String { String(format: "%.1f ms", time / .milliseconds(1)) }
 
     static func measure<Storage: Table>(_ storage: Storage.Type, entries: Int) async throws {
-        // The states are compared afterwards. Three nodes that encode them at once would leave no core for the commands.
+        // Disable the nodes' divergence checks, because three nodes that encode their states at the same time would
+        // leave no CPU core for the commands. The benchmark compares the states itself at the end.
         try await ThreeNodes.run(in: directory, machines: .shipped(and: Accounts<Storage>.self), compares: false) {
             nodes in
             let accounts = try await nodes.client.create("accounts", of: Accounts<Storage>.self)
@@ -44,10 +45,10 @@ import ThreeNodes
                 var longest = (command: Duration.zero, apply: Duration.zero)
                 while !Task.isCancelled {
                     let start = ContinuousClock.now
-                    // In a task of its own, so that the end does not cancel it.
+                    // Send the command in a separate task, so that cancelling `writer` does not cancel the command.
                     let nanoseconds = try await Task { try await accounts.process([0]).reply }.value
                     longest = (max(longest.command, .now - start), max(longest.apply, .nanoseconds(nanoseconds)))
-                    // The pause paces the load. It fails only when the loop is cancelled.
+                    // Pause to limit the rate of commands. The sleep fails only if `writer` is cancelled.
                     try? await Task.sleep(for: .milliseconds(5))
                 }
                 return longest

@@ -1,7 +1,7 @@
 import FlotillaMachine
 import FlotillaWire
 
-/// A machine that computes for as many microseconds as its command says.
+/// A state machine that keeps the CPU busy for the number of microseconds given in each command.
 package struct SlowMachine: StateMachine {
     private var count: Int64 = 0
 

@@ -8,7 +8,7 @@ import Foundation
 import Halls
 import Logging
 
-/// Three nodes in this process, each with its own log on the disk, and a client of them.
+/// Three nodes that run in this process, each with its own data directory, and a client that is connected to them.
 package struct ThreeNodes: Sendable {
     package let client: FlotillaClient
     package let addresses: [NodeAddress]
@@ -16,7 +16,10 @@ package struct ThreeNodes: Sendable {
     private let directory: String
     private let running: [Task<Void, any Error>]
 
-    /// - Parameter directory: must be on a real disk, and is removed in the end.
+    /// Starts three nodes, runs `body`, and stops the nodes.
+    ///
+    /// - Parameter directory: The parent of the nodes' data directories. It must be on a real disk, and is deleted
+    ///   afterwards.
     package static func run<Value: Sendable>(
         in directory: String, machines: MachineRegistry = .shipped, compares: Bool = true,
         _ body: @Sendable (ThreeNodes) async throws -> Value
@@ -27,7 +30,7 @@ package struct ThreeNodes: Sendable {
             try await nodes.end()
             return value
         } catch {
-            // The first error says more than what follows from it.
+            // Ignore a failure to stop the nodes, because the original error is more informative.
             try? await nodes.end()
             throw error
         }
@@ -58,7 +61,7 @@ package struct ThreeNodes: Sendable {
         self.running = running
         self.addresses = addresses
         client = try await FlotillaClient.connect(to: addresses)
-        // Any of them may be asked to start a cluster, and must know the others.
+        // Connect every pair of nodes, because the client may ask any node to start a cluster on all three nodes.
         for (place, name) in try Self.names().enumerated() {
             for (other, address) in zip(try Self.names(), addresses).dropFirst(place + 1) {
                 try await client.introduce(name, to: other, at: address)
@@ -68,7 +71,7 @@ package struct ThreeNodes: Sendable {
 
     private static func names() throws -> [NodeName] { try ["n1", "n2", "n3"].map { try NodeName($0) } }
 
-    /// Starts a cluster on all of them. By default it has the name of its machine.
+    /// Starts a cluster with a member on each of the three nodes. The cluster's name defaults to `machine`.
     package func start<Machine: StateMachine>(
         _ machine: String, as name: String? = nil, of type: Machine.Type
     ) async throws -> ClusterClient<Machine> {

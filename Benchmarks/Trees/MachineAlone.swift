@@ -1,7 +1,8 @@
 import Flotilla
 import Foundation
 
-/// The times for which a tree holds up its node, and its memory.
+/// Benchmarks the tree state machine without a node. Measures the tree's memory use, and the duration of long
+/// operations that would block a node.
 struct MachineAlone {
     private var tree = Tree()
     private var time = LeaderTime(nanosecondsSince1970: 0)
@@ -11,7 +12,7 @@ struct MachineAlone {
         let before = try residentBytes()
         for number in 0..<keys {
             try alone.apply(.perform(put(number * 7_368_787 % keys)))
-            // The history is dropped as it goes.
+            // Advance the clock, so that the tree discards its history while it is being filled.
             if number % 1_000 == 0 { alone.time = alone.time.advanced(by: .seconds(4_000)) }
         }
         print("\(keys) keys of 30 bytes with 256 bytes of value")
@@ -20,7 +21,8 @@ struct MachineAlone {
         try alone.measureLongCommands(keys: keys)
     }
 
-    /// Like a node, this keeps no piece of a snapshot and no page.
+    /// Times a snapshot, a restore and a full listing. Each snapshot chunk and page is discarded after use, as in a
+    /// node.
     private func measureWholeState() throws {
         let clock = ContinuousClock()
         try Self.showMedian("snapshot") { try clock.measure { try forEachPiece { _ in } } }

@@ -3,12 +3,13 @@ import Foundation
 import NIOPosix
 import ThreeNodes
 
-/// trees: measures the machine `tree` alone, and then through the SDK on three nodes in this process.
+/// `trees` benchmarks the tree state machine, first in isolation and then through the SDK on three nodes in this
+/// process.
 @main struct Trees {
     static let value = ByteBuffer(repeating: 46, count: 256)
 
     static func main() async throws {
-        // The larger one first, while no freed memory hides what it takes.
+        // Measure the larger tree first, because reusing memory that an earlier run freed would hide its memory use.
         for keys in [1_000_000, 100_000] { try MachineAlone.measure(keys: keys) }
         try await ThreeNodes.run(in: ".bench/trees-\(ProcessInfo.processInfo.processIdentifier)") { nodes in
             let (tree, kv) = (
@@ -56,10 +57,11 @@ import ThreeNodes
 
     static func measureQuietWatchers(of tree: ClusterClient<Tree>) async throws {
         let addresses = try await tree.location().configuration.members.map(\.address)
-        // The first seconds fill the tree.
+        // Discard the first measurement, which only populates the tree.
         _ = try await rate(64) { try await tree.put("/bench/\($0)", value) }
         let alone = try await rate(64) { try await tree.put("/bench/\($0)", value) }
-        // Watchers are other programs, so they don't share the writer's thread.
+        // Give the watching clients their own event loop thread. Real watchers are separate processes, and do not share
+        // the writer's thread.
         var configuration = ClientConfiguration()
         configuration.eventLoopGroup = MultiThreadedEventLoopGroup(numberOfThreads: 1)
         var clients: [FlotillaClient] = []
