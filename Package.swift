@@ -41,7 +41,8 @@ let histogram = service("Histogram", of: "hdrhistogram-swift")
 
 // MARK: Compiler settings
 
-/// Flags for release builds, optionally only with a trait. Since Swift 6.2, a dependency may have such flags.
+/// Returns compiler flags that apply only to release builds, and only if `trait`, when given, is enabled. Since Swift
+/// 6.2, a package with unsafe flags can be used as a dependency.
 func inRelease(with trait: String? = nil, _ flags: String...) -> [SwiftSetting] {
     [.unsafeFlags(flags, .when(configuration: .release, traits: trait.map { [$0] }))]
 }
@@ -52,17 +53,18 @@ let common: [SwiftSetting] =
         .enableUpcomingFeature("ExistentialAny"),
         .enableUpcomingFeature("MemberImportVisibility"),
     ] + inRelease(with: "TestBuild", "-warnings-as-errors", "-enable-testing", "-assert-config", "Debug")
-/// For code that every command passes through. Exclusivity checks are a third of the cost of a single command, so only
-/// the test build has them. The later flag overrides the earlier flag.
+/// Settings for the libraries on the hot path of every command. Exclusivity checks are a third of the cost of a single
+/// command, so only the test build has them. In the test build, the second flag overrides the first.
 let hot = inRelease("-enforce-exclusivity=unchecked") + inRelease(with: "TestBuild", "-enforce-exclusivity=checked")
-/// For services, examples and tests, which compile in half the time without optimisation.
+/// Disables optimisation in the test build for services, examples and tests, which halves their compile time.
 let unoptimisedInTests = inRelease(with: "TestBuild", "-Onone")
-/// For the libraries whose lines `make simulate-coverage` counts, and for the libraries that inline their code.
+/// Enables coverage instrumentation for the libraries that `make simulate-coverage` reports on, and for the libraries
+/// that inline code from those libraries.
 let counted = inRelease(with: "Coverage", "-profile-generate", "-profile-coverage-mapping")
 
 // MARK: Targets
 
-/// A library in a group of `Libraries`.
+/// Returns the target of a library in the folder `Libraries/<group>/<name>`.
 func library(
     _ name: String, in group: String, _ dependencies: [Target.Dependency], settings: [SwiftSetting] = []
 ) -> Target {
@@ -70,7 +72,7 @@ func library(
         name: name, dependencies: dependencies, path: "Libraries/\(group)/\(name)", swiftSettings: common + settings)
 }
 
-/// A library that is part of a service, of an example or of the tests.
+/// Returns the target of a library that is part of a service, an example or the tests.
 func part(
     _ name: String, in folder: String, _ dependencies: [Target.Dependency], settings: [SwiftSetting] = []
 ) -> Target {
@@ -87,7 +89,7 @@ func tests(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
         swiftSettings: common + unoptimisedInTests)
 }
 
-// A library imports only the libraries that precede it.
+// The libraries are listed in dependency order: each library imports only libraries that precede it.
 let libraries: [Target] = [
     .target(name: "CFlotilla", path: "Libraries/Support/CFlotilla", cSettings: [.define("_GNU_SOURCE")]),
     library("FlotillaMemory", in: "Support", ["CFlotilla", nioCore], settings: hot),
@@ -152,7 +154,7 @@ let libraries: [Target] = [
             "FlotillaClient", "FlotillaText", "FlotillaNode", "FlotillaMachine", "FlotillaMachines", "FlotillaWire",
             nioCore, logging,
         ]),
-    // The client, with calls for each built-in state machine.
+    // The client SDK, which adds convenience methods for each built-in state machine to `FlotillaClient`.
     library(
         "Flotilla", in: "SDK",
         [
@@ -165,12 +167,14 @@ let libraries: [Target] = [
             "Flotilla", "FlotillaClient", "FlotillaText", "FlotillaNode", "FlotillaMachine", "FlotillaMachines",
             "FlotillaStorage", "FlotillaWire", nioCore, logging, lifecycle, metrics,
         ]),
-    // `Data`, `Date` and `UUID` as commands, replies and queries. Among the libraries, only the kits may depend on it.
+    // Allows `Data`, `Date` and `UUID` as commands, replies and queries. Among the libraries, only `FlotillaKit` and
+    // the other `…Kit` modules may depend on this module.
     library("FlotillaFoundation", in: "StateMachines", ["FlotillaCoding", "FlotillaWire"]),
-    // The same for `Result`.
+    // Allows `Result` as a command, reply or query. Among the libraries, only the `…Kit` modules may depend on it.
     library("FlotillaResult", in: "StateMachines", ["FlotillaWire", nioCore]),
-    // The kits only re-export other modules, so that an application needs one product and one import. They are separate
-    // modules because their conformances of standard types could conflict with those of an existing program.
+    // The `…Kit` modules only re-export other modules, so that an application needs one product and one import. They
+    // are separate modules because the protocol conformances that they add to standard types could conflict with an
+    // existing application's conformances.
     library(
         "FlotillaKit", in: "SDK",
         [
@@ -183,16 +187,16 @@ let libraries: [Target] = [
     library("FlotillaTestKit", in: "SDK", ["FlotillaEmbeddedKit", "FlotillaTesting"]),
 ]
 
-// Each service is a library with its logic, so that it can be tested, and a main of a few lines.
+// Each service consists of a library, which contains the logic and can be tested, and a minimal executable.
 let services: [Target] = [
-    // What the services share: their log lines, their settings, metrics as text.
+    // Code that all services share: log formatting, settings, and the text format of metrics.
     part(
         "FlotillaServing", in: "Services/common/Serving",
         [
             "FlotillaText", "FlotillaSecurity", "FlotillaWire", arguments, logging, lifecycle, hummingbird,
             hummingbirdCore, hummingbirdTLS, nioCore, nioHTTP1, signals,
         ]),
-    // What the command lines share: output, exit codes, child processes.
+    // Code that the command-line tools share: output, exit codes and the supervision of child processes.
     .target(name: "CSupervisor", path: "Services/common/Supervisor", cSettings: [.define("_GNU_SOURCE")]),
     part(
         "FlotillaCommandLine", in: "Services/common/CommandLine",
@@ -260,7 +264,7 @@ let examples: [Target] = [
     program("LockWorker", in: "Examples/lock/Worker", ["Flotilla", arguments, lifecycle, logging, signals]),
     program("Discovery", in: "Examples/discovery", ["Flotilla"]),
     program("ShopServer", in: "Examples/shop/Server", shop),
-    // The shop with the next version of its machine, for the test of an upgrade.
+    // The shop example with the next version of its state machine, for the upgrade test.
     program("NextShop", in: "Tests/NextShop", shop + ["FlotillaWire"]),
 ]
 
@@ -381,7 +385,7 @@ let testTargets: [Target] = [
             "Flotilla", "FlotillaSecurity", "FlotillaTestNode", "LockWorker", "TenantHost", nioCore, nioPosix,
             "LeaseUser", "Discovery", "FlotillaEtcdCommand",
         ]),
-    // A program with a node in its process, for the soak test.
+    // An application with an embedded node, for the soak test.
     program("TenantHost", in: "Tests/TenantHost", ["Flotilla", "FlotillaEmbedded", "FlotillaKernel"]),
     // A program that holds locks or works on a queue, for the soak test.
     program("LeaseUser", in: "Tests/LeaseUser", ["Flotilla", lifecycle, logging, signals]),
@@ -392,10 +396,10 @@ let testTargets: [Target] = [
             "FlotillaNode", "FlotillaKernel", "FlotillaMachine", "FlotillaMachines", "FlotillaWire", lifecycle, logging,
             signals,
         ]),
-    // Traits that schedule and skip tests, and the sizes of searches.
+    // Test traits that schedule and skip tests, and the sizes of randomized tests.
     part("TestSupport", in: "Tests/TestSupport", []),
     tests("TestSupportTests", []),
-    // A scripted node, for the tests of clients.
+    // A fake node with scripted responses, for testing clients.
     part("FlotillaTestNode", in: "Tests/FlotillaTestNode", ["FlotillaMachine", "FlotillaWire", nioCore, nioPosix]),
 ]
 
