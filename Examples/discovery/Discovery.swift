@@ -1,7 +1,8 @@
 import Flotilla
 import Foundation
 
-/// Service discovery. Each process announces itself for as long as it lives, and knows all others without asking.
+/// An example of service discovery. Each process registers itself under a lease, and keeps an automatically updated
+/// local copy of all registrations.
 ///
 ///     swift run Discovery 127.0.0.1:7401 web-1 10.0.0.1:8080
 @main
@@ -24,12 +25,12 @@ struct Discovery {
         } catch { fail("\(error)", status: 1) }
     }
 
-    /// Stands in for a server, which would pick an instance for each request.
+    /// Prints the known instances every second. A real server would pick an instance for each request instead.
     static func serve(with instances: TreeProjection<Instance>) async throws {
         while true {
             let known = instances.values.map { path, instance in "\(path.parts[1])=\(instance.address)" }
             FileHandle.standardOutput.write(Data("instances: \(known.sorted().joined(separator: " "))\n".utf8))
-            // The pause only limits the output.
+            // Sleep only to limit the rate of output. The projection is updated in the background.
             try await Task.sleep(for: .seconds(1))
         }
     }

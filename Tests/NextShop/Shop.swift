@@ -2,9 +2,9 @@ import FlotillaCoding
 import FlotillaMachine
 import FlotillaWire
 
-/// The next version of the machine of Examples/shop: it can take an item back, and counts how often it has.
+/// The next version of the state machine in Examples/shop. It adds a command to return an item, and counts the returns.
 ///
-/// The other files of this folder are links to those of the example.
+/// The other files in this folder are symbolic links to the example's files.
 struct Shop: CodableMachine {
     enum Command: FlotillaCodable {
         case restock(item: String, count: UInt16)
@@ -15,7 +15,8 @@ struct Shop: CodableMachine {
 
     static var versions: ClosedRange<MachineVersion> { 0...1 }
 
-    /// The cluster refuses the new command until all members have this code.
+    /// Returns the version that introduced a command. The cluster rejects `takeBack` until all members support version
+    /// 1.
     static func introduced(_ command: Command) -> MachineVersion {
         if case .takeBack = command { 1 } else { 0 }
     }
@@ -24,12 +25,13 @@ struct Shop: CodableMachine {
     /// The item of each order that is not shipped yet, by the order's number.
     var open: [Int: String] = [:]
     var ordered = 0
-    /// Optional, because earlier snapshots don't have it.
+    /// The number of returned items. The property is optional, because snapshots of version 0 do not contain it.
     var returned: Int?
 
     init(configuration: MachineConfiguration) {}
 
-    /// Returns the new stock, or the number of the order. Returns `nil` if the command is not possible.
+    /// Returns the item's new stock after `restock`, and the order's number after `order` or `ship`. Returns `nil` if
+    /// the command is rejected.
     mutating func apply(_ command: Command, at context: ApplyContext, effects: inout Effects) -> Int? {
         switch command {
         case .restock(let item, let count):

@@ -1,29 +1,29 @@
 import FlotillaCoding
 
-/// What is said to the machine and by it.
+/// The commands, replies, queries and query results of the `Accounts` state machine.
 extension Accounts {
     public enum Command: FlotillaCodable {
-        /// Opens an account with so much money in it. One that is there stays as it is.
+        /// Opens an account with an initial deposit. An existing account is left unchanged.
         case open(UInt32, deposit: UInt64)
-        /// Moves money. It is refused when there is not enough of it.
+        /// Transfers money between two accounts. The command is rejected if the source account has insufficient funds.
         case transfer(from: UInt32, to: UInt32, amount: UInt64)
     }
 
-    /// Why a command changed nothing.
+    /// The reason why a command was rejected. A rejected command changes nothing.
     public enum Refusal: FlotillaCodable {
         case notEnoughMoney
         case noSuchAccount
-        /// Money is to be moved from an account to itself.
+        /// The source and the destination of the transfer are the same account.
         case sameAccount
-        /// There are `Accounts.accountsMax` accounts.
+        /// The bank has reached its limit of `Accounts.accountsMax` accounts.
         case tooManyAccounts
-        /// The bank would have more money than it can count.
+        /// The deposit would make the sum of all balances overflow.
         case tooMuchMoney
     }
 
     public enum Reply: FlotillaCodable, Equatable {
         case done
-        /// The account was opened before.
+        /// The account to open already exists.
         case exists
         case refused(Refusal)
     }
@@ -34,17 +34,17 @@ extension Accounts {
     }
 
     public enum Answer: FlotillaCodable, Equatable {
-        /// `nil` if there is no such account.
+        /// The account's balance, or `nil` if the account does not exist.
         case balance(UInt64?)
         case total(Total)
     }
 
-    /// All accounts together, at one place of the log.
+    /// Totals over all accounts, taken at a single index of the Raft log.
     public struct Total: FlotillaCodable, Equatable {
         public var accounts: Int
-        /// The money in them.
+        /// The sum of all balances.
         public var sum: UInt64
-        /// How many transfers were ever done.
+        /// The number of successful transfers since the bank was created.
         public var transfers: UInt64
 
         public init(accounts: Int, sum: UInt64, transfers: UInt64) {

@@ -2,29 +2,30 @@ import FlotillaCoding
 import FlotillaMachine
 import FlotillaWire
 
-/// The accounts of a bank. Money comes in when an account is opened; after that it is only moved from one account to
-/// another, so the sum of all balances says whether anything was done twice, by half, or not at all.
+/// A state machine that holds the accounts of a bank. Money enters the bank only when an account is opened, and
+/// transfers keep the sum of all balances constant. The sum and the balances therefore reveal transfers that were
+/// applied twice, partially or not at all.
 ///
-/// The machine does nothing against a transfer that is sent twice: the client's session sees to that.
+/// The state machine does not detect a resent transfer, because the client's session deduplicates commands.
 public struct Accounts: CodableMachine {
-    /// How many accounts there may be, so that a snapshot of all of them is a small one.
+    /// The maximum number of accounts. The limit keeps snapshots small.
     public static let accountsMax = 100_000
 
-    /// 0 took a transfer from an account to itself for done; since 1 it is refused.
+    /// Version 0 accepts a transfer from an account to itself. Version 1 rejects such a transfer.
     public static var versions: ClosedRange<MachineVersion> { 0...1 }
 
     private var balances: [UInt32: UInt64] = [:]
-    /// The sum of all balances: that it fits into a number is what keeps every balance from overflowing.
+    /// The sum of all balances. Because this sum is never allowed to overflow, no single balance can overflow.
     private var money: UInt64 = 0
     private var transfers: UInt64 = 0
 
-    /// No accounts.
+    /// Creates a bank without accounts.
     public init() {}
 
-    /// No accounts; nothing about the machine can be configured.
+    /// Creates a bank without accounts. The state machine has no settings, so `configuration` is ignored.
     public init(configuration: MachineConfiguration) {}
 
-    /// Does what a command says, or refuses it and changes nothing.
+    /// Opens an account or transfers money. A rejected command changes nothing.
     public mutating func apply(_ command: Command, at context: ApplyContext, effects: inout Effects) -> Reply {
         switch command {
         case .open(let account, let deposit): open(account, deposit)
@@ -33,7 +34,7 @@ public struct Accounts: CodableMachine {
         }
     }
 
-    /// Whoever opens an account again finds it there: they may not know whether they have done it before.
+    /// Opens an account, or returns `exists` if the account exists. A client can therefore safely repeat the command.
     private mutating func open(_ account: UInt32, _ deposit: UInt64) -> Reply {
         guard balances[account] == nil else { return .exists }
         guard balances.count < Self.accountsMax else { return .refused(.tooManyAccounts) }
@@ -53,7 +54,7 @@ public struct Accounts: CodableMachine {
         return .done
     }
 
-    /// Answers from the accounts as they are.
+    /// Returns the current balance of one account, or the totals over all accounts.
     public func answer(_ query: Query, at context: QueryContext) -> Answer {
         switch query {
         case .balance(let account): .balance(balances[account])
@@ -61,13 +62,13 @@ public struct Accounts: CodableMachine {
         }
     }
 
-    /// Adds the balances themselves, since it is they that are to be checked. A sum does not tell in which order it
-    /// was made.
+    /// The totals over all accounts. Sums the balances instead of using `money`, because the audit must check the
+    /// balances. The result is deterministic, because a sum does not depend on the dictionary's order.
     private var total: Total {
         Total(accounts: balances.count, sum: balances.values.reduce(0, +), transfers: transfers)
     }
 
-    /// How many accounts and transfers there are.
+    /// The numbers of accounts and transfers, which the node reports as metrics.
     public var overview: [NamedValue] {
         [NamedValue("bank_accounts", UInt64(balances.count)), NamedValue("bank_transfers_total", transfers)]
     }

@@ -1,14 +1,15 @@
 import Accounts
 import Flotilla
 
-/// How often the money was counted while the tellers moved it, and what was wrong.
+/// The result of repeatedly checking the sum of all balances while the tellers transfer money.
 struct Audit {
-    /// How often all of it was counted.
+    /// The number of times that the sum was checked.
     private(set) var count = 0
-    /// The sum that was not as it must be, if there was one.
+    /// The incorrect sum that a check found, or `nil` if every check found the expected sum.
     private(set) var wrongSum: UInt64?
 
-    /// Counts the money by one consistent query after the other, and closes the bank if the sum is wrong or a query fails.
+    /// Checks the sum with linearizable queries until the bank closes. Closes the bank early if the sum is wrong or a
+    /// query fails.
     init(of bank: ClusterClient<Accounts>, expecting sum: UInt64, during hours: OpeningHours) async throws {
         defer { hours.close() }
         while hours.areNow, wrongSum == nil {

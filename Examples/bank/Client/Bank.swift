@@ -4,16 +4,17 @@ import Flotilla
 import Foundation
 import UnixSignals
 
-/// Tellers that move money about while an auditor counts it, until the time is up or a signal comes.
+/// A client in which concurrent tellers transfer money while an auditor checks the sum of all balances, until the time
+/// limit or a signal.
 ///
-/// What they say in the end is checked: the sum must never have changed, and each account must have exactly what the
-/// tellers' transfers make of it. One such process may be at a bank at a time.
+/// At the end, the client verifies that the sum never changed, and that each balance matches the transfers that the
+/// tellers recorded. Run only one such client against a bank at a time.
 @main
 struct Bank: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "Bank", abstract: "Moves money between accounts, and checks that none is lost or made.")
 
-    /// How much money each account is opened with.
+    /// The initial balance of each account.
     private static let deposit: UInt64 = 1_000
 
     @Argument(help: "HOST:PORT,… of nodes.")
@@ -51,10 +52,10 @@ struct Bank: AsyncParsableCommand {
         }
     }
 
-    /// Each client has a session of its own, as if each were a process of its own.
+    /// Connects `count` clients. Each client has its own session, as a separate process would.
     private func connect(_ count: Int) async throws -> [FlotillaClient] {
         var configuration = ClientConfiguration()
-        // Longer than a cluster is without a leader: within it, the client finds out what became of a command.
+        // Use a timeout that outlasts an election, so that the client learns the outcome of each command.
         configuration.timeout = .seconds(60)
         var clients: [FlotillaClient] = []
         for _ in 0..<count {

@@ -1,13 +1,13 @@
 import Accounts
 
-/// Everything that is known of a bank after its opening hours.
+/// The data for verifying a run: the balances before and after the run, the tellers' ledger and the audit's result.
 struct Books {
     var before: Statement
     var after: Statement
     var ledger: Ledger
     var audit: Audit
 
-    /// What is wrong; nothing, unless the cluster has lost a transfer or done one twice.
+    /// A description of each inconsistency. The list is empty unless the cluster lost or duplicated a transfer.
     var errors: [String] {
         wrongSums + wrongCounts + (ledger.unknown == 0 ? wrongBalances : [])
     }
@@ -18,7 +18,8 @@ struct Books {
         }
     }
 
-    /// A transfer of which nothing is known was done or not.
+    /// An error message if the bank's count of transfers contradicts the ledger. Each transfer with an unknown outcome
+    /// may or may not have been counted.
     private var wrongCounts: [String] {
         let least = before.total.transfers + ledger.done
         let possible = least...(least + ledger.unknown)
@@ -34,8 +35,8 @@ struct Books {
         }
     }
 
-    /// Lines of a word and its value; those of accounts have the account, its balance, and by how much the tellers
-    /// say that they have changed it.
+    /// The report, as tab-separated lines that each have a label and a value. An `account` line has the account's
+    /// number, its balance, and the net change that the tellers recorded.
     var report: String {
         let figures = [
             "done\t\(ledger.done)", "refused\t\(ledger.refused)", "unknown\t\(ledger.unknown)",

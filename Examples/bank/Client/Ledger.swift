@@ -1,18 +1,18 @@
-/// What became of the transfers that tellers have made, as they were told.
+/// The outcomes of the tellers' transfers, according to the cluster's replies.
 struct Ledger {
-    /// How many were done.
+    /// The number of successful transfers.
     private(set) var done: UInt64 = 0
-    /// How many were refused.
+    /// The number of rejected transfers.
     var refused: UInt64 = 0
-    /// Of how many it is not known.
+    /// The number of transfers with an unknown outcome.
     var unknown: UInt64 = 0
-    /// By how much those that were done have changed each account.
+    /// The net change of each account's balance that the successful transfers caused.
     private(set) var changes: [UInt32: Int64] = [:]
 
-    /// A transfer was done.
+    /// Records a successful transfer.
     mutating func move(_ amount: UInt64, from: UInt32, to: UInt32) {
         done += 1
-        // Amounts are those of tellers, which are small.
+        // The conversions to `Int64` cannot overflow, because tellers transfer only small amounts.
         changes[from, default: 0] -= Int64(amount)
         changes[to, default: 0] += Int64(amount)
     }

@@ -2,18 +2,18 @@ import Foundation
 import Synchronization
 import UnixSignals
 
-/// Until when transfers are made. It does not cancel anybody's task: whoever is at a transfer learns what becomes of
-/// it.
+/// The period during which tellers may start transfers. Closing the bank cancels no task, so a teller still learns the
+/// outcome of a transfer in progress.
 final class OpeningHours: Sendable {
     private let isClosed = Atomic(false)
 
-    /// Whether another transfer may be begun.
+    /// Whether the bank is still open, so that a teller may start another transfer.
     var areNow: Bool { !isClosed.load(ordering: .relaxed) }
 
-    /// Ends them at once.
+    /// Closes the bank immediately.
     func close() { isClosed.store(true, ordering: .relaxed) }
 
-    /// Ends them when so much time has passed, when SIGINT or SIGTERM comes, or when somebody else has.
+    /// Closes the bank after `duration`, or on SIGINT or SIGTERM. Returns early if another task calls `close()`.
     func close(after duration: Duration) async {
         let deadline = ContinuousClock.now + duration
         await withTaskGroup(of: Void.self) { group in
@@ -21,7 +21,7 @@ final class OpeningHours: Sendable {
                 for await _ in await UnixSignalsSequence(trapping: .sigint, .sigterm) { return }
             }
             group.addTask {
-                // Nothing tells that somebody else has: it is looked at now and then. A task that is cancelled is done.
+                // Poll, because `close()` sends no notification. The sleep throws only if this task is cancelled.
                 while self.areNow, ContinuousClock.now < deadline {
                     do { try await Task.sleep(for: .milliseconds(50)) } catch { return }
                 }

@@ -1,11 +1,11 @@
 import Accounts
 import Flotilla
 
-/// What the bank says of its accounts while nobody moves money.
+/// The bank's totals and balances, read while no transfer is in progress.
 struct Statement {
-    /// All of them together.
+    /// The totals over all accounts.
     var total: Accounts.Total
-    /// How much is in each of those that were asked for, in their order.
+    /// The balance of each requested account, in ascending order of account number.
     var balances: [(account: UInt32, balance: UInt64)] = []
 
     init(of accounts: ClosedRange<UInt32>, in bank: ClusterClient<Accounts>) async throws {
@@ -15,7 +15,7 @@ struct Statement {
 }
 
 extension ClusterClient<Accounts> {
-    /// All accounts together, as of every transfer that was acknowledged.
+    /// Returns the totals over all accounts. The result includes every acknowledged transfer.
     func total() async throws -> Accounts.Total {
         guard case .total(let total) = try await query(.total) else {
             throw FlotillaError(.malformed, "the bank answers another question")
@@ -23,7 +23,7 @@ extension ClusterClient<Accounts> {
         return total
     }
 
-    /// How much money is in an account that was opened.
+    /// Returns the balance of an account, or throws if the account does not exist.
     func balance(of account: UInt32) async throws -> UInt64 {
         guard case .balance(let balance?) = try await query(.balance(account)) else {
             throw FlotillaError(.malformed, "the bank does not know account \(account)")

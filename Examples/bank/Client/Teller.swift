@@ -1,13 +1,16 @@
 import Accounts
 import Flotilla
 
-/// Makes random transfers, one after the other, and keeps a ledger of what became of them.
+/// Makes random transfers sequentially, and records their outcomes in a ledger.
 struct Teller {
     var bank: ClusterClient<Accounts>
     var accounts: ClosedRange<UInt32>
     var amounts: ClosedRange<UInt64>
 
-    /// - Throws: `FlotillaError` if the bank takes no transfers.
+    /// Makes transfers until the bank closes, and returns their outcomes.
+    ///
+    /// - Throws: `FlotillaError` if a transfer fails without being applied, for example because the cluster is
+    ///   unavailable.
     func work(during hours: OpeningHours) async throws -> Ledger {
         var ledger = Ledger()
         while hours.areNow {
@@ -27,9 +30,10 @@ struct Teller {
             }
         } catch let error as FlotillaError {
             switch error.fate {
-            // The client has tried for a minute.
+            // Give up, because the client has already retried temporary failures for a minute.
             case .notApplied: throw error
-            // Without its reply, even a transfer that was applied may have been refused.
+            // Count an applied command as unknown too, because only its lost reply could tell whether the state machine
+            // rejected the transfer.
             case .applied, .unknown: ledger.unknown += 1
             }
         }

@@ -5,7 +5,7 @@ import Logging
 import ServiceLifecycle
 import UnixSignals
 
-/// One of the processes that keep the accounts, in a cluster with the name `bank`.
+/// A node that hosts a member of the cluster `bank`, which stores the accounts.
 @main
 struct BankNode: AsyncParsableCommand {
     @Option(help: "HOST:PORT of this node.") var at: String

@@ -4,7 +4,8 @@ import Logging
 import ServiceLifecycle
 import UnixSignals
 
-/// A job queue: some add files, others count their words. Workers may be killed at any time; their jobs go to others.
+/// An example of a job queue. Producers enqueue file paths, and workers count the words in the files. If a worker is
+/// killed, the queue redelivers its jobs to other workers.
 ///
 ///     jobs ENDPOINTS start        creates the queue 'words'
 ///     jobs ENDPOINTS add FILE…    adds a job for each file that was not added before
@@ -19,14 +20,14 @@ struct Jobs {
         }
         do {
             var configuration = ClientConfiguration()
-            // For nodes that ask for certificates.
+            // Use TLS if a certificate directory is set, for nodes that require client certificates.
             configuration.certsDirectory = ProcessInfo.processInfo.environment["FLOTILLA_CERTS_DIR"]
             let client = try await FlotillaClient.connect(to: arguments[0], configuration: configuration)
             switch arguments[1] {
             case "start": say("\(try await client.create("words", of: Queue.self).name) is ready")
             case "add": try await add(arguments.dropFirst(2), to: try client.queue("words"))
             default:
-                // A killed worker keeps its jobs until its lease is over.
+                // If the worker is killed, the queue redelivers its jobs when this session lease expires.
                 let worker = Worker(queue: try client.queue("words", lease: .seconds(10)))
                 try await ServiceGroup(
                     services: [client, worker], gracefulShutdownSignals: [.sigint, .sigterm],
@@ -40,7 +41,8 @@ struct Jobs {
         }
     }
 
-    /// The path is the key: whoever adds a file twice, because the first answer got lost, adds it once.
+    /// Enqueues a job for each file. The path is the deduplication key, so repeating the command after a lost reply
+    /// adds no second job.
     private static func add(_ files: ArraySlice<String>, to queue: ClusterClient<Queue>) async throws {
         for file in files { say("\(file)\t\(try await queue.enqueue(file, key: file) ? "added" : "added before")") }
     }
@@ -49,22 +51,23 @@ struct Jobs {
 struct Worker: Service {
     let queue: ClusterClient<Queue>
 
-    /// On a signal the loop ends after the current job.
+    /// Processes jobs until a signal starts a graceful shutdown. The current job is finished first.
     func run() async throws {
         for try await job in queue.jobs() {
             switch Result(catching: { try String(contentsOfFile: job.string, encoding: .utf8) }) {
             case .success(let text):
                 say("\(job.string)\t\(text.split(whereSeparator: \.isWhitespace).count) words")
-                // Only now is the job done. If the worker dies before, another one gets it.
+                // Acknowledge the job only after the work is done, so that the queue redelivers the job if this worker
+                // crashes.
                 try await job.settle()
             case .failure(let error):
                 say("\(job.string)\tcan't be read: \(error.localizedDescription)")
-                // It becomes a dead letter, for people to look at.
+                // Make the job a dead letter, which the queue keeps for an operator to inspect.
                 try await job.reject()
             }
         }
     }
 }
 
-/// Prints a line at once, also where standard output is a file.
+/// Prints a line without buffering, even if standard output is a file.
 func say(_ line: String) { FileHandle.standardOutput.write(Data("\(line)\n".utf8)) }

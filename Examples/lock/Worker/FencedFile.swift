@@ -5,31 +5,36 @@ import Foundation
     import Glibc
 #endif
 
-/// A file that takes lines from whoever shows the highest token so far, and from nobody who shows a lower one: what
-/// the lock protects, and what makes it safe. It is a file of one machine; elsewhere it would be a database or a
-/// service that keeps the highest token in the same way.
+/// The resource that the lock protects: a file that rejects a write whose fencing token is lower than the highest token
+/// so far. This check keeps a former lock holder from writing.
+///
+/// The file works only on a single host. In production, a database or a service would track the highest token in the
+/// same way.
 struct FencedFile {
-    /// The token is lower than one that the file has seen.
+    /// The error for a write whose fencing token is lower than the token of an earlier write.
     struct TokenRefused: Error {}
 
     var path: String
 
-    /// Appends `token`, the token and the line, if the file has seen none that is higher.
+    /// Appends `line` with the prefix `token <token>`, unless the file already contains a higher fencing token.
     ///
-    /// - Throws: `TokenRefused`; `POSIXError` or what `FileHandle` throws when the file can't be read or written.
+    /// - Throws: `TokenRefused` if the file contains a higher token. `POSIXError` or an error of `FileHandle` if the
+    ///   file cannot be read or written.
     func append(_ line: String, token: LogIndex) throws {
         let descriptor = open(path, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0o644)
         guard descriptor >= 0 else { throw POSIXError(.init(rawValue: errno) ?? .EIO) }
         let file = FileHandle(fileDescriptor: descriptor, closeOnDealloc: true)
-        // Nobody else looks or writes between the look at the last token and the new line. Closing ends it.
+        // Lock the file, so that checking the last token and appending the line are atomic. Closing the file releases
+        // the lock.
         guard flock(descriptor, LOCK_EX) == 0 else { throw POSIXError(.init(rawValue: errno) ?? .EIO) }
         guard try lastToken(in: file) <= token else { throw TokenRefused() }
         try file.write(contentsOf: Data("token \(token) \(line)\n".utf8))
     }
 
-    /// The token of the last line, which is the highest. Each line is written by one call, so it is there as a whole.
+    /// Returns the token of the file's last line, which is the highest token. The last line is complete, because each
+    /// line is written with a single call.
     private func lastToken(in file: FileHandle) throws -> LogIndex {
-        // More than a line has.
+        // Read only the last 256 bytes, which is more than the length of any line.
         let end = try file.seekToEnd()
         try file.seek(toOffset: end - min(end, 256))
         guard let tail = try file.readToEnd(), !tail.isEmpty else { return .zero }

@@ -5,8 +5,8 @@ import Logging
 import ServiceLifecycle
 import UnixSignals
 
-/// One of several workers of which only the one that is elected does the work: it appends lines to a file that all of them
-/// share. The others wait, and one takes over when it is gone.
+/// An example of leader election. Among several workers, only the elected worker appends lines to a shared file. The
+/// other workers wait, and one of them takes over when the elected worker exits or fails.
 @main
 struct LockWorker: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -39,17 +39,18 @@ struct LockWorker: AsyncParsableCommand {
 
     func run() async throws {
         var configuration = ClientConfiguration()
-        // For nodes that ask for certificates.
+        // Use TLS if a certificate directory is set, for nodes that require client certificates.
         configuration.certsDirectory = ProcessInfo.processInfo.environment["FLOTILLA_CERTS_DIR"]
         let client = try await FlotillaClient.connect(to: endpoints, configuration: configuration)
-        // On a signal the services end in reverse order: the worker gives its lock back, so the next leads at once.
+        // On a signal, the services stop in reverse order. The worker therefore releases its lock while the client is
+        // still running, and the next worker is elected immediately.
         let services: [any Service] = [client, ClosureService { try await standForElection(through: client) }]
         let logger = Logger(label: name)
         try await ServiceGroup(services: services, gracefulShutdownSignals: [.sigint, .sigterm], logger: logger).run()
     }
 
     private func standForElection(through client: FlotillaClient) async throws {
-        // If this process dies or stands still, the next leads when the lease is over.
+        // If this process crashes or is suspended, another worker is elected when the session lease expires.
         let locks = try await client.create(cluster, of: Locks.self, lease: .seconds(10))
         try await locks.lead(election, as: name) { token in
             say("\(name) leads with token \(token)")
@@ -60,7 +61,8 @@ struct LockWorker: AsyncParsableCommand {
     private func append(with token: LogIndex) async throws {
         let file = FencedFile(path: file)
         while true {
-            // A worker that stood still for long may not know yet that another leads. Nobody but the file can keep it from working.
+            // A worker that was suspended may not know yet that another worker has been elected. Only the file's check
+            // of the fencing token prevents its writes.
             do { try file.append("worker \(name)", token: token) } catch is FencedFile.TokenRefused {
                 say("token \(token) is refused")
             }
@@ -69,5 +71,5 @@ struct LockWorker: AsyncParsableCommand {
     }
 }
 
-/// Prints a line at once, also where standard output is a file.
+/// Prints a line without buffering, even if standard output is a file.
 func say(_ line: String) { FileHandle.standardOutput.write(Data("\(line)\n".utf8)) }

@@ -5,7 +5,7 @@ import Seats
 import ServiceLifecycle
 import UnixSignals
 
-/// A node of the store `hall`, which runs the machine `Seats`.
+/// A node that hosts a member of the store `hall`, which runs the `Seats` state machine.
 ///
 ///     seats-node NAME HOST:PORT DIRECTORY [PEER=HOST:PORT …]
 @main

@@ -2,7 +2,8 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-/// What is said to the machine and by it, as it goes over the wire and stands in the log.
+/// The commands, replies, queries and messages of the `Seats` state machine, with their encodings for the network and
+/// the Raft log.
 extension Seats {
     public enum Command: WireCodable, Equatable {
         case hold(String)
@@ -72,7 +73,7 @@ extension Seats {
         }
     }
 
-    /// What is sent to somebody whose minute is over.
+    /// The message that a client receives when its hold on a seat expires.
     public struct Expired: WireCodable, Equatable {
         public var seat: String
         public init(seat: String) { self.seat = seat }

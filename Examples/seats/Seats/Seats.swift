@@ -2,20 +2,21 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-/// The seats of a hall. Who wants one holds it for a minute, and buys it or lets it go. A seat is free again when the minute
-/// is over, or when whoever holds it is gone.
+/// A state machine for seat reservations. A client holds a seat for up to a minute, and then buys or releases the seat.
+/// A held seat becomes free when the minute has passed, or when the holder's session is closed or expires.
 public struct Seats: StateMachine, WireCodable {
-    /// How long a seat is held for somebody who does not buy it.
+    /// How long a client can hold a seat without buying it.
     static let patience = Duration.seconds(60)
-    /// How many seats may be held or sold.
+    /// The maximum total number of held and sold seats.
     static let seatsMax = 100_000
 
-    /// Version 0 did not know until when a seat is held, and freed it whenever a timer fired.
+    /// Version 1 stores the expiry time of each hold. Version 0 does not, and frees a seat whenever the seat's timer
+    /// fires.
     public static var versions: ClosedRange<MachineVersion> { 0...1 }
 
-    /// What has become of a seat; one that there is nothing of is free.
+    /// The state of a seat that is not free. A free seat has no entry in `seats`.
     private enum Seat: Equatable {
-        /// Until `nil` where it was held under version 0.
+        /// A session holds the seat until the given time. The time is `nil` if the hold was made under version 0.
         case held(SessionID, until: LeaderTime?)
         case sold
     }
@@ -28,7 +29,7 @@ public struct Seats: StateMachine, WireCodable {
         guard let session = context.session else { return .refused }
         switch command {
         case .hold(let name):
-            // The seat gives its name to a timer, and those names have a limit.
+            // Limit the length of the seat's name, because it is also used as the name of a timer.
             guard name.utf8.count <= Limits.nameBytes else { return .refused }
             guard seats[name] == nil, seats.count < Self.seatsMax else { return .refused }
             let end = context.machineVersion >= 1 ? context.time.advanced(by: Self.patience) : nil
@@ -55,12 +56,14 @@ public struct Seats: StateMachine, WireCodable {
         effects.monitor(session)
     }
 
-    /// Is told through the log, so that all members free the same seats at the same place.
+    /// Frees seats whose hold has expired, or whose holder's session was closed or has expired. Events go through the
+    /// Raft log, so all members free the same seats at the same log index.
     public mutating func handle(_ event: MachineEvent, at context: ApplyContext, effects: inout Effects) {
         switch event {
         case .timeout(let name):
             guard case .held(let session, let end) = seats[name] else { return }
-            // It may have fired for somebody who let the seat go just then.
+            // Set the timer again if the current hold has not expired. The event may belong to an earlier hold that was
+            // released just as its timer fired.
             if let end, context.time < end { return effects.setTimer(name, at: end) }
             seats[name] = nil
             effects.send(Expired(seat: name), to: session)
@@ -73,7 +76,8 @@ public struct Seats: StateMachine, WireCodable {
         }
     }
 
-    /// Timers and what is watched are the leader's, so the next leader sets and watches anew.
+    /// Sets the timers and session monitors again when this member becomes the leader, because they exist only on the
+    /// leader.
     public func entered(_ role: MachineRole, effects: inout Effects) {
         guard role == .leader else { return }
         for name in seats.keys.sorted() {
@@ -89,13 +93,14 @@ public struct Seats: StateMachine, WireCodable {
         }
     }
 
-    // MARK: The whole state, for snapshots
+    // MARK: Encoding the state for snapshots
 
-    /// Stands before the session that holds a seat where it is followed by until when: no session has it.
+    /// A marker in a snapshot, which indicates that a holder's session ID and an expiry time follow. No real session
+    /// has this ID.
     private static let timed = SessionID(.max)
 
-    /// Equal states must give equal bytes, so the seats are written in the order of their names. What version 0 has made is
-    /// written as it did: older code may read it.
+    /// Encodes the state for a snapshot. Seats are sorted by name, because equal states must produce equal bytes. Seats
+    /// without an expiry time keep the format of version 0, so that older code can read the snapshot.
     public func encode(into buffer: inout ByteBuffer) {
         buffer.writeList(seats.sorted { $0.key < $1.key }) { buffer, entry in
             buffer.writeWholeText(entry.key)

@@ -3,7 +3,7 @@ import Logging
 import ServiceLifecycle
 
 private let logger = Logger(label: "shop")
-/// If a process dies, its election and its jobs go to another one after this time.
+/// The session lease. If a process crashes, other processes take over its dispatcher role and its jobs after this time.
 private let lease = Duration.seconds(3)
 
 private struct Parcel: Codable {
@@ -11,7 +11,8 @@ private struct Parcel: Codable {
     var order: Int
 }
 
-/// The elected process queues a job for each open order. The shop itself keeps the order, so a crash loses none.
+/// Enqueues a shipping job for each open order, while this process is the elected dispatcher. An order stays in the
+/// shop's state machine until it is shipped, so a crash loses no order.
 func dispatch(_ store: StoreService) async throws {
     let locks = try await store.client.create("locks", of: Locks.self, lease: lease)
     let parcels = try await store.client.create("parcels", of: Queue.self, lease: lease)
@@ -20,7 +21,7 @@ func dispatch(_ store: StoreService) async throws {
             for try await tenant in store.keyValue.list(prefix: "tenants/") {
                 let shop = tenant.string
                 for order in try await store.client.cluster(shop, of: Shop.self).query(Nothing()).open.keys.sorted() {
-                    // With a key, the queue takes the job only once.
+                    // The deduplication key keeps later scans from enqueuing the same order again.
                     try await parcels.enqueue(json: Parcel(shop: shop, order: order), key: "\(shop)/\(order)")
                 }
             }
@@ -29,7 +30,8 @@ func dispatch(_ store: StoreService) async throws {
     }
 }
 
-/// Every process works on jobs. A job comes again if its worker dies, and the shop then refuses to ship it twice.
+/// Processes shipping jobs. Every process runs this loop. If a worker crashes, the queue redelivers its job, and the
+/// shop's state machine rejects a second shipment of the same order.
 func ship(_ store: StoreService) async throws {
     for try await job in try await store.client.create("parcels", of: Queue.self, lease: lease).jobs() {
         let parcel = try job.json(Parcel.self)
@@ -40,7 +42,8 @@ func ship(_ store: StoreService) async throws {
     }
 }
 
-/// Runs work until the process shuts down. Starts it again after a failure, such as a time without a majority.
+/// A service that runs `work` until the process shuts down, and restarts `work` after a failure such as a temporary
+/// loss of quorum.
 struct Background: Service {
     let store: StoreService
     let work: @Sendable (StoreService) async throws -> Void
@@ -50,7 +53,7 @@ struct Background: Service {
         while !Task.isShuttingDownGracefully, !Task.isCancelled {
             do { try await work(store) } catch let error as FlotillaError {
                 logger.warning("\(error)")
-                try await Task.sleep(for: .seconds(1))  // A back-off.
+                try await Task.sleep(for: .seconds(1))  // Back off before the restart.
             }
         }
     }

@@ -32,7 +32,8 @@ extension ClusterClient<Shop> {
 }
 
 extension RequestContext {
-    /// A part of the path. Users choose it, so it is checked before it becomes a cluster's name or goes into a log.
+    /// Returns a parameter of the URL path. The value is untrusted, so it is validated before it is used in a cluster
+    /// name or a log message.
     fileprivate func name(_ parameter: String) throws -> String {
         let text = try parameters.require(parameter)
         guard text.wholeMatch(of: /[a-z0-9]{1,32}/.matchingSemantics(.unicodeScalar)) != nil else {
@@ -42,7 +43,8 @@ extension RequestContext {
     }
 }
 
-/// Tells the caller whether a request that failed can be sent again: 503 means that nothing has changed.
+/// Converts a `FlotillaError` to an HTTP status. 503 means that the failed command was not applied and can be retried,
+/// and 504 means that the command may have been applied.
 private struct FlotillaErrors: RouterMiddleware {
     typealias Context = BasicRequestContext
 

@@ -1,7 +1,8 @@
 import FlotillaCoding
 import FlotillaMachine
 
-/// The stock and the orders of one tenant. Each tenant has a cluster of its own, so a busy one delays no other's log.
+/// A state machine with the stock and the orders of one tenant. Each tenant has its own cluster, so a busy tenant does
+/// not delay the Raft logs of other tenants.
 struct Shop: CodableMachine {
     enum Command: FlotillaCodable {
         case restock(item: String, count: UInt16)
@@ -16,7 +17,8 @@ struct Shop: CodableMachine {
 
     init(configuration: MachineConfiguration) {}
 
-    /// Returns the new stock, or the number of the order. Returns `nil` if the command is not possible.
+    /// Returns the item's new stock after `restock`, and the order's number after `order` or `ship`. Returns `nil` if
+    /// the command is rejected.
     mutating func apply(_ command: Command, at context: ApplyContext, effects: inout Effects) -> Int? {
         switch command {
         case .restock(let item, let count):

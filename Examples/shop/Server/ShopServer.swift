@@ -13,7 +13,7 @@ struct ShopServer: AsyncParsableCommand {
     func run() async throws {
         let store = try StoreService(at: at, among: among, in: data, machines: .shipped(and: Shop.self))
         var app = Application(router: routes(store), configuration: .init(address: .hostname(port: port)))
-        // On SIGTERM the server stops first, and then these in reverse order.
+        // On SIGTERM, the web server stops first, and then these services stop in reverse order.
         app.addServices(store, Background(store: store, work: dispatch), Background(store: store, work: ship))
         app.beforeServerStarts { try await store.waitUntilReady() }
         try await app.runService()

@@ -13,7 +13,8 @@ let package = Package(
         .executableTarget(name: "Visits", dependencies: [flotilla]),
         .executableTarget(name: "Mails", dependencies: [flotilla]),
         .target(name: "Hall", dependencies: [flotilla]),
-        // A smaller product instead of a kit, because outside-test builds this target again with a slow build system.
+        // Depend on a smaller product than `FlotillaKit`, because Tests/scripts/outside-test also builds this target
+        // with the slow `swiftbuild` build system.
         .target(name: "Commands", dependencies: [.product(name: "FlotillaCoding", package: "flotilla")]),
         .testTarget(
             name: "HallTests", dependencies: ["Hall", .product(name: "FlotillaTestKit", package: "flotilla")]),

@@ -19,7 +19,7 @@ let package = Package(
                 .product(name: "FlotillaEmbeddedKit", package: "flotilla"),
                 .product(name: "Hummingbird", package: "hummingbird"),
             ]),
-        // Written for release 0.1, and copied here from Tests/Released.
+        // Applications written for release 0.1. Tests/scripts/outside-test copies their sources from Tests/Released.
         .executableTarget(
             name: "Jobs",
             dependencies: [
@@ -38,7 +38,7 @@ let package = Package(
                 .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
                 .product(name: "UnixSignals", package: "swift-service-lifecycle"),
             ]),
-        // Written for release 0.2, and copied here too.
+        // Applications written for release 0.2, whose sources are copied from Tests/Released.
         .executableTarget(name: "Office", dependencies: [.product(name: "Flotilla", package: "flotilla")]),
         .executableTarget(
             name: "Stamps",
@@ -53,7 +53,7 @@ let package = Package(
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
             ]),
-        // Written for release 0.3.
+        // Applications written for release 0.3, whose sources are copied from Tests/Released.
         .executableTarget(name: "Warehouse", dependencies: [.product(name: "Flotilla", package: "flotilla")]),
         .executableTarget(
             name: "Library",
@@ -62,7 +62,7 @@ let package = Package(
                 .product(name: "FlotillaFoundation", package: "flotilla"),
                 .product(name: "Logging", package: "swift-log"),
             ]),
-        // Written for release 0.4.
+        // An application written for release 0.4, whose sources are copied from Tests/Released.
         .executableTarget(
             name: "Bakery",
             dependencies: [

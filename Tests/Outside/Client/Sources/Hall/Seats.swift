@@ -1,6 +1,6 @@
 import FlotillaKit
 
-/// The seats of a hall, each of which somebody can hold for a minute, and buy meanwhile.
+/// A state machine for seat reservations. A customer can hold a seat for a minute, and buy the seat during that time.
 public struct Seats: CodableMachine {
     public enum Command: FlotillaCodable {
         case hold(String, by: String)

@@ -1,7 +1,7 @@
 import FlotillaEmbeddedKit
 import Hummingbird
 
-// The port of this server, the address of its node, and the addresses of all nodes.
+// The arguments are the HTTP port, the address of the embedded node, and the addresses of all nodes.
 let arguments = CommandLine.arguments
 let store = try StoreService(at: arguments[2], among: Array(arguments[3...]), in: "data-\(arguments[1])")
 let kv = store.keyValue
