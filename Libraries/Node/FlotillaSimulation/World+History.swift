@@ -45,7 +45,8 @@ extension World {
                 case .stored(let index): .stored(index: index)
                 case .conflict(let current): .conflict(current: current, index: index)
                 case nil: nil
-                // The answer is of the wrong kind. Map it to an output that no order can explain.
+                // The response is not of a kind that a put can return. Map the response to an output that fails the
+                // linearizability check.
                 case .deleted, .absent, .item, .number, .list: .absent
                 }
             return (key, .put(value, ifIndex: ifIndex), output)

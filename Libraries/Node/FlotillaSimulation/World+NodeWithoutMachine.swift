@@ -76,9 +76,9 @@ extension World {
             && (waitsForMajority || kernel.bytesInMemory <= plan.options.memoryTableBytes)
     }
 
-    /// Waits until all nodes are within their limits for write-ahead log files and memory. A slow disk with three
-    /// entries per segment needs minutes to clear a backlog, so the timeout restarts as long as every node that is over
-    /// its limits keeps flushing entries.
+    /// Waits until all nodes are within their limits for write-ahead log files and memory. A node with a slow disk and
+    /// tiny segments may need minutes to flush its entries, so the timeout restarts as long as every node that is over
+    /// its limits keeps flushing.
     func allLetGo() -> Bool {
         func flushed(on computer: Computer) -> UInt64 {
             (computer.serving?.kernel?.hostedServers ?? []).reduce(0) { $0 + $1.log.flushed.rawValue }

@@ -123,14 +123,14 @@ extension World {
     func addMember(to cluster: Int, on host: Int, _ role: MemberRole) -> String? {
         guard let leader = leader(of: cluster), let process = computers[leader.host].serving, !computers[host].isDamaged
         else { return nil }
-        // Check that the majority holds without the node's existing member, because adding that member in another role
-        // would take away its vote.
+        // The node may already have a member of the cluster. Check that a majority stays on intact disks without that
+        // member, because adding the member again in another role would take away its vote.
         var after = leader.server.core.configuration
         after.members.removeAll { $0.id.node == computers[host].name }
         guard hasGoodMajority(after) else { return nil }
         var role = role
-        // A new voter counts towards the quorum immediately, so add it as a promotable member instead unless the
-        // majority would hold without it.
+        // A new voter counts towards the quorum immediately. If the cluster would lack a majority while that voter is
+        // unreachable, add a non-voter that is promoted once it has caught up instead.
         if role == .voter, !hasGoodMajority(leader.server.core.configuration, plusDeadVoters: 1) {
             role = .promotable(target: .zero)
         }

@@ -21,8 +21,8 @@ extension Checker {
         case (.awaitApplied(_, let entry, _), .done):
             let line = committed(at: entry.index, of: inquiry.cluster)
             if line == nil { return "nobody has committed that entry" }
-            // Accept the response if no log ever contained this entry, because a member whose log is compacted cannot
-            // detect that.
+            // Accept the successful `awaitApplied` response if no log ever contained the awaited entry. A member that
+            // has compacted its log cannot detect that the entry never existed.
             guard hasSeen(entry.index, entry.term, of: inquiry.cluster) else { return nil }
             return line?.term != entry.term ? "an entry of another term stands there" : nil
         case (.awaitApplied(_, let entry, _), .error(let error)) where error.code == .overwritten:

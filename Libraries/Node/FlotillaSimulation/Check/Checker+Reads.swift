@@ -52,8 +52,9 @@ extension Checker {
         // it stopped.
         let name = world.clusterNames[attempt.cluster]
         let configurations = configurations(of: name)
-        // Skip the check if the cluster has had a single voter at any time since the query was made. A single voter
-        // needs no read round, and its result may have been in flight for a long time.
+        // Skip the check for a confirmed leader if the cluster has had a single voter at any time since the query was
+        // made. A single voter needs no leadership confirmation, and its result may have been in flight for a long
+        // time.
         guard configurations.allSatisfy({ $0.voters.count > 1 }), lastAlone[name] ?? 0 < attempt.invoked,
             !confirmations.isConfirmed(cluster, since: attempt.invoked, others: configurations)
         else { return }

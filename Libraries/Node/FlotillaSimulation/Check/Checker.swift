@@ -176,8 +176,8 @@ package final class Checker {
         if let violation { throw violation }
     }
 
-    /// Returns the latest time that at least two computers' clocks have reached. Returns `nil` if the cluster has, or
-    /// once had, a single voter.
+    /// Returns the latest wall-clock time that at least two hosts' clocks have reached. Returns `nil` if the member's
+    /// cluster has, or once had, a single voter.
     private func latestOfTwoClocks(for server: HostedServer) -> UInt64? {
         let name = server.creation.clusterName.description
         guard lastAlone[name] == nil, server.core.configuration.voters.count > 1 else { return nil }
@@ -371,21 +371,24 @@ package final class Checker {
         acknowledged[cluster] = max(index, acknowledged[cluster] ?? .zero)
     }
 
-    /// Checks that a node has a valid reason to delete a member with its cluster: a log must contain the cluster's
-    /// deletion entry at `index` and `term`. The deletion entry of a rival history (see `RivalHistories`) is a valid
-    /// reason for every member except the voters of the history that the operator keeps.
+    /// Checks that a node has a valid reason to delete a member together with its cluster: a log must contain the
+    /// cluster's deletion entry at `index` and `term`.
+    ///
+    /// If `server shrink` has split the cluster into several histories, the deletion entry of a discarded history is a
+    /// valid reason for every member except the voters of the history that the operator keeps.
     func ends(
         _ server: ServerUID, of cluster: ClusterID, at index: LogIndex, in term: Term, on host: Int
     ) throws(Violation) {
-        // Prefer the member's own history, because several histories may have a deletion entry at the same index and
-        // term.
+        // If `server shrink` has split the cluster, prefer the history to which the member belongs, because several
+        // histories may have a deletion entry at the same index and term.
         let own = rivals.truth(of: server).flatMap { $0.hasEnd(at: index, in: term) ? $0 : nil }
         let rival =
             departures.isVoter(server, of: cluster) ? nil : own ?? rivals.truth(of: cluster, endingAt: index, in: term)
         try (rival ?? truth(of: cluster)).ends(at: index, in: term, on: host)
     }
 
-    /// Returns whether the entry that deletes the cluster is committed in the history to which the member belongs.
+    /// Returns whether the entry that deletes the cluster is committed. If `server shrink` has split the cluster into
+    /// several histories, only the history to which `server` belongs is considered.
     func hasEnded(_ server: ServerUID, of cluster: ClusterID) -> Bool {
         (rivals.truth(of: server) ?? truth(of: cluster)).hasEnded
     }

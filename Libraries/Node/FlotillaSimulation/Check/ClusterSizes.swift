@@ -36,8 +36,8 @@ struct ClusterSizes {
             after.size < before.size, !after.isManaged
         else { return }
         let gone = before.members.filter { after.member($0.uid) == nil }
-        // Allow requested removals, and also the rollback of a requested addition, which happens if the new voter's
-        // node rejects the member.
+        // Allow the cluster to become smaller if an operator requested a member's removal. Also allow the leader to
+        // undo an operator's addition of a voter, which happens if the new voter's node rejects the member.
         guard !gone.contains(where: { removals.contains($0.id) || !$0.isVoter && additions.contains($0.id) }) else {
             return
         }

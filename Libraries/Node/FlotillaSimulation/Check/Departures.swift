@@ -10,24 +10,25 @@ struct Departures {
     /// Each cluster's latest committed configuration, with the index that follows the configuration's entry. The index
     /// is zero while nothing is committed.
     private var members: [ClusterID: (index: LogIndex, configuration: ClusterConfiguration)] = [:]
-    /// The members that their nodes have marked as `lost`. These may be deleted, because other members replace them,
-    /// even though a replacement can be rolled back.
+    /// The members that their nodes have marked as `lost`. Deleting such a member is never a violation, because the
+    /// leader replaces the member. This holds even if the membership change that replaces the member is later rolled
+    /// back.
     private var lost: Set<ServerUID> = []
     /// The clusters in which an operator may delete any individual member.
     private var permitted: Set<ClusterID> = []
     /// The individual members that an operator may delete. The other members of their clusters must remain.
     private var condemned: Set<ServerUID> = []
-    /// The clusters that were split into several histories, of which the operator keeps one. No voter of the kept
-    /// history has a corrupted disk, so none may become `lost`.
+    /// The clusters that `server shrink` has split into several histories, of which the operator keeps one. No voter of
+    /// the kept history has a corrupted disk, so none of those voters may become `lost`.
     private var kept: Set<ClusterID> = []
 
     /// Records a member's committed configuration if it is newer than the recorded configuration.
     mutating func note(_ server: HostedServer) {
-        // Allow the deletion of catalogue members, because the fleet can replace the whole catalogue with a new one
-        // built from a census of the nodes.
+        // Allow the deletion of catalogue members, because the fleet can replace the whole catalogue with a new
+        // catalogue that it builds from the cluster names on all nodes.
         if server.isCatalogue { permit(server.creation.clusterID) }
-        // Two attempts to start a cluster may have different initial members. Rank an attempt that has committed an
-        // entry above an attempt that has not.
+        // Two attempts to start the same cluster may have different initial members. Use index zero while nothing is
+        // committed, so that the configuration of an attempt that has committed an entry takes precedence.
         let index = server.core.commitIndex > .zero ? server.core.committedConfigurationIndex.next : .zero
         if let known = members[server.creation.clusterID], known.index >= index { return }
         members[server.creation.clusterID] = (index, server.core.committedConfiguration)
@@ -39,12 +40,12 @@ struct Departures {
     /// Allows one member to be deleted. Called before an operator deletes that member.
     mutating func permit(_ server: ServerUID) { condemned.insert(server) }
 
-    /// Records that an operator keeps one of a cluster's several histories. Contact with another history must not cause
-    /// the kept history's voters to become `lost`.
+    /// Records that `server shrink` has split a cluster into several histories, of which an operator keeps one. Contact
+    /// with a discarded history must not cause the kept history's voters to become `lost`.
     mutating func keep(_ cluster: ClusterID) { kept.insert(cluster) }
 
-    /// Returns whether a member is a voter in the cluster's latest committed configuration, ignoring histories that the
-    /// operator discards.
+    /// Returns whether a member is a voter in the cluster's latest committed configuration. If `server shrink` has
+    /// split the cluster, the histories that the operator discards are ignored.
     func isVoter(_ server: ServerUID, of cluster: ClusterID) -> Bool {
         members[cluster]?.configuration.isVoter(server) ?? false
     }

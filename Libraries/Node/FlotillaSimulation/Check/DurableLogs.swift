@@ -30,8 +30,8 @@ struct DurableLogs {
             while UInt64(lines.count) + 1 < batch.first.rawValue { lines.append(.covered) }
             let start = Int(batch.first.rawValue) - 1
             let landed = batch.lines.prefix(count)
-            // Entries that are merely rewritten into a later write-ahead log file do not truncate the entries that
-            // follow them, even if only part of the batch is durable.
+            // Detect entries that the write-ahead log has only copied into a newer file. Unlike a conflicting append,
+            // such a copy does not truncate the entries that follow, even if only part of the batch is durable.
             let isRepeated =
                 start + count <= lines.count
                 && zip(lines[start...], landed).allSatisfy { $0 == $1 || $0 == .covered }

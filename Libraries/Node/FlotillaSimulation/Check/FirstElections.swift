@@ -59,13 +59,14 @@ struct FirstElections {
         guard server.core.role == .leader else { return }
         led.insert(creation.clusterID)
         let isPrivate = creation.initial.members.count == 1 && !publicSingles.contains(creation.clusterID)
-        // Skip private stores, which may share a name, and leaders created by `server shrink`, which skips many terms
-        // and holds no election.
+        // Skip the check for a unique name in two cases. A private store (a single-member cluster started in `.private`
+        // mode) may share its name. A leader that `server shrink` created has held no election, and is recognized by
+        // its very high term.
         guard !isPrivate, server.core.term.rawValue < RaftServer.termsSkipped, let began = campaigns[server.uid] else {
             return
         }
-        // Double the campaign's duration before comparing it with the timeout, because a node's clock may run at double
-        // speed.
+        // Double the duration of the election campaign before comparing it with the time after which a node considers a
+        // silent peer down, because the node's simulated clock may run at double speed.
         let isShort = 2 * (now - began) < world.plan.options.kernelConfiguration.suspicionCeiling.wholeNanoseconds
         for holder in holders[creation.id.name] ?? [] where holder.cluster != creation.clusterID && holder.since < began
         {

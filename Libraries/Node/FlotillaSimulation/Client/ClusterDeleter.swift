@@ -45,8 +45,8 @@ final class ClusterDeleter: ClientConnectionOwner {
         for _ in 0..<random.number(1...3) {
             world.scheduler.after(random.time(0...world.plan.options.activeNanoseconds / 2)) { [self] in start() }
         }
-        // Reuse names only if the plan destroys or corrupts no disk. A reused name looks like a membership change,
-        // after which the simulation must not lose a disk.
+        // Reuse the names of deleted clusters only if the plan destroys or corrupts no disk. To the simulator, a reused
+        // name looks like a membership change, after which the simulator must not destroy a disk.
         reusesNames = !losesDisks && luck.chance(perMille: 600)
         let pause = random.pick([100_000_000, 700_000_000, 3_000_000_000] as [UInt64])
         deletionInterval(pause)

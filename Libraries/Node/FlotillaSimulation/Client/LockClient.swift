@@ -244,7 +244,8 @@ final class LockClient: ClientConnectionOwner {
         case .released:
             claim = .none
             guard let token = command.token, token < index else { return }
-            // Exclude the index of the release, because the next session already holds the lock at that index.
+            // Record that the session held the lock until just before the log index of the release command, because the
+            // next waiting session already holds the lock at that index.
             try holds.note(lock, heldBy: session, from: token, through: LogIndex(index.rawValue - 1))
         case .notHeld: claim = .none
         case .full, .noSession: world.fail(.client, "session \(session) can't have lock \(lock)")

@@ -73,8 +73,9 @@ final class Operator: ClientConnectionOwner {
         }
         switch response {
         case .clusterStarted: pending[cluster] = nil
-        // Retry under the same name if the cluster has committed an entry. Members that the contacted node could not
-        // reach have elected a leader, and clients may already be using the cluster.
+        // Retry the start under the same name if the cluster has committed an entry despite the error. In that case,
+        // members that the contacted node could not reach have elected a leader, and clients may already be using the
+        // cluster.
         case .error where pending[cluster].map { world.checker.lastCommitted(of: $0.id) > .zero } == true:
             retry(cluster, correlation, after: 200_000_000)
         case .error(let error) where error.code == .clusterNotFormed || error.code == .deleted:

@@ -104,8 +104,8 @@ extension SimulatedClient {
 
     // MARK: Resending
 
-    /// Returns the commands of a burst that are to be sent now. The rest are sent later, when earlier commands may have
-    /// been answered, so that commands carry different values of `lowestOpenSerial`.
+    /// Returns the subset of the waiting commands that the client sends now. The other commands are sent later, when
+    /// earlier commands may have been answered, so that the commands carry different values of `lowestOpenSerial`.
     func partToSend(of waiting: [Attempt]) -> [Attempt] {
         guard !waiting[0].work.isQuery, sessions[cluster] != nil, sessionRandom.chance(perMille: 500) else {
             return waiting
@@ -178,7 +178,8 @@ extension SimulatedClient {
         world.report.expiredSessions += 1
         if attempt.place?.id == sessions[cluster]?.id { sessions[cluster] = nil }
         if attempt.copies == 0 {
-            // No other copy can take effect, so the command may be sent again in a new session.
+            // No copy of this command that was sent earlier can still take effect, so the client may send the command
+            // again in a new session.
             attempt.place = nil
         } else {
             attempt.givenUp()

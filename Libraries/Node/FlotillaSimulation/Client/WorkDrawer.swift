@@ -27,7 +27,8 @@ final class WorkDrawer {
         switch machine {
         case "counter":
             let used = amounts[cluster] ?? 0
-            // Only 60 distinct powers of two are available, so spread the additions over the whole run.
+            // Each addition to the counter needs a different power of two, and only 60 are available, so spread the
+            // additions over the whole simulation.
             guard die < 60, used < max(4, Self.amountsMax * progress / 1_000), used < Self.amountsMax else {
                 return .total
             }

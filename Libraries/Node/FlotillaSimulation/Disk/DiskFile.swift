@@ -20,7 +20,8 @@ final class DiskFile {
     private(set) var unreadable = SectorSet()
     /// The ranges that were written completely since the file was last zeroed or reused, in the order of writing.
     private(set) var writes: [Range<Int>] = []
-    /// The contents of the file before it was reused; empty if they were zeros.
+    /// The contents that the file had before it was recycled as a new write-ahead log file, which a simulated lost
+    /// write restores. Empty if the earlier contents were zeros.
     private var earlier: [UInt8] = []
     /// The descriptor of the open file that holds the lock on this file, or `nil` if the file is not locked.
     var lock: Int32?

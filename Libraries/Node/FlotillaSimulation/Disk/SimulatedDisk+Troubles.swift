@@ -32,7 +32,8 @@ extension SimulatedDisk {
     /// Whether a read fails, either at random or permanently because of a bad sector.
     func refusesToRead(_ range: Range<Int>, of handle: DiskHandle) -> Bool {
         if handle.file.unreadable.intersects(DiskFile.sectors(range)) { return true }
-        // A file gets no further random failure for 200 ms after each one, so that an immediate retry succeeds.
+        // After a random read failure, exempt the file from further random failures for 200 ms, so that an immediate
+        // retry of the read succeeds.
         guard troubles.refusedReads > 0, Self.isSegmentOrSnapshot(handle.path),
             scheduler.now >= sparedUntil[handle.path] ?? 0,
             troubleRandom.chance(perMille: troubles.refusedReads)

@@ -12,8 +12,8 @@ final class FleetOracle {
     private let stableAfter: UInt64
     /// The latest configuration that a leader of each cluster has had.
     private(set) var configurations: [ClusterID: ClusterConfiguration] = [:]
-    /// New members that were placed on a node that had to use its reserved memory or disk space, each with another host
-    /// that had enough free capacity.
+    /// The new members that were placed on a node that had to use its reserved memory or disk space. Each member maps
+    /// to the number of another host that had enough free capacity for the member.
     private var misplaced: [ServerUID: Int] = [:]
     /// When each node last had a member of each cluster. A leader may avoid a node for a while after it has cancelled a
     /// copy to that node.

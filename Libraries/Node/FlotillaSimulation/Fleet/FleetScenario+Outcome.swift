@@ -6,8 +6,8 @@ import FlotillaWire
 /// Checks that the fleet has healed once the temporary faults have ended.
 extension FleetScenario {
     func checkOutcome() -> Bool {
-        // If a partition remains, require more than a minute without changes, because a failed leadership transfer is
-        // retried after a minute.
+        // The fleet counts as stable once no leader or configuration has changed for `quietTime`. If a network
+        // partition remains, wait more than a minute, because a failed leadership transfer is retried after a minute.
         let quietTime = (truth.hosts.allSatisfy(truth.isWellConnected) ? 14 : 65) * FleetTruth.second
         var last = (changes: -1, at: world.scheduler.now)
         let isAtRest = world.advance(for: 400 * FleetTruth.second, every: FleetTruth.second) {

@@ -105,8 +105,8 @@ final class FleetScenario {
         return true
     }
 
-    /// Gives a host random memory and disk limits. With 96 MiB of memory, the largest state fits only if the node uses
-    /// its reserved memory.
+    /// Gives a host random memory and disk limits. With a memory limit of 96 MiB, the largest cluster state (50 MiB)
+    /// fits only if the node uses the half of its memory that it normally keeps in reserve.
     func drawLimits(of host: Int) {
         world.computers[host].memoryBytes = random.pick([nil, 512 << 20, 512 << 20, 128 << 20, 96 << 20, 64 << 20])
         world.computers[host].diskBytes = random.pick([nil, 1 << 30, 1 << 30, 1 << 30, 60 << 20, 16 << 20])

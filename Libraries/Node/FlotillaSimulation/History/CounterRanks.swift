@@ -16,7 +16,8 @@ struct CounterRanks {
 
     private struct Ranked {
         var total: Int64
-        /// Whether this is an unanswered addition, which comes before the operations that returned `total`.
+        /// Whether the operation is an addition that got no response, but whose amount is included in `total`. Such an
+        /// addition is ordered before the operations that returned `total`.
         var isShown: Bool
         var invoked: UInt64
         var place: Int

@@ -9,8 +9,8 @@ enum SearchResult<State> {
 struct DeadEnd<State> {
     var placed: [Int]
     var unplaced: [Int]
-    /// An operation that, according to the results, must precede the next unplaced operation, but that was invoked too
-    /// late. `nil` if there is none.
+    /// An operation that, according to the returned results, must precede the next operation to be linearized, but that
+    /// was invoked too late to do so. `nil` if there is no such operation.
     var awaited: Int?
     var state: State
 }
@@ -119,9 +119,10 @@ struct LinearizabilitySearch<Model: SequentialModel> {
         return nextOptional(from: cursor.optional, in: state)
     }
 
-    /// Returns the next required operation that can be linearized in `state`. On the first visit to a search state
-    /// (`isFresh`), scans all candidates for a matching read-only operation, which takes priority. Later visits cannot
-    /// have such an operation.
+    /// Returns the next operation that is known to have taken effect and that can be linearized in `state`.
+    ///
+    /// On the first visit to a search state (`isFresh`), all candidates are scanned for a read-only operation that
+    /// matches `state`, because such an operation takes priority. Later visits to the same search state skip that scan.
     private func nextRequired(from start: Int, in state: Model.State, isFresh: Bool) -> Move? {
         var event = start
         var first: Move?

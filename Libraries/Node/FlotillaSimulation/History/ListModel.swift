@@ -85,7 +85,8 @@ package struct ListModel: SequentialModel {
             if let element, let child = tree.child(of: node, element) {
                 return State(node: child, length: state.length + 1)
             }
-            // Reject the append if a longer list was read, because that read is still to be linearized and could never
+            // No read has returned the list that this append would produce. Reject the append if a read returned a
+            // different extension of the current list, because that read is still to be linearized and could never
             // match afterwards.
             return tree.hasChildren(node) ? nil : State(node: nil, length: state.length + 1)
         }

@@ -160,8 +160,8 @@ extension NodeProcess {
         endIfStopped()
     }
 
-    /// Schedules a call of `idle` after 20 ms without new records, so that the write-ahead log writes a seal after its
-    /// last batch.
+    /// Schedules a call of the write-ahead log's `idle` method after 20 ms without new records, so that the log marks
+    /// its last batch as complete (seals it).
     private func planIdle() {
         guard log?.wantsSeal == true else { return }
         idleNumber += 1

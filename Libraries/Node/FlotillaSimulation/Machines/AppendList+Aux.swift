@@ -20,8 +20,8 @@ extension AppendList {
         switch event {
         case .call: return Int64(context.index.rawValue)
         case .cast(let number):
-            // Use an element that no client command has, so that applying this echo command has no effect on the
-            // pending echoes.
+            // Submit a command with an element that no client uses. Applying this command then cannot be mistaken for
+            // one of the self-submitted (echo) commands that `ListEffects` is waiting for.
             effects.tryAppend(Command(key: Command.echo, element: UInt64(bitPattern: -1 - abs(number % 1_000))))
             watch(&aux, &effects)
         case .down(let session, _): aux.sessions.remove(session)

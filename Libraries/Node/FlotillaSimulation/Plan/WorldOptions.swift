@@ -92,8 +92,9 @@ package struct WorldOptions: Equatable, Sendable {
     /// options map to `KernelConfiguration`.
     package var flushBytes = 8 << 10
     package var logFilesBehind = 2
-    /// Whether the write-ahead log retains one full file, and further files up to `logFilesBehind` only while enough
-    /// members are writing. Members then take turns to flush their entries.
+    /// Whether the number of full write-ahead log files that a node retains depends on the load: one file, and up to
+    /// `logFilesBehind` files only while enough members are writing. Members then take turns to flush their entries to
+    /// segments.
     package var flushesInTurns = false
     package var carryBytes = 512
     package var snapshotBytes = 64 << 10
@@ -302,13 +303,14 @@ extension WorldOptions {
             clients = 2
             unhealedNode = nil
             nodeWithoutMachine = nil
-            // These settings make members write a lot of data into many segments.
+            // Use the following snapshot, segment and log settings to make members write a lot of data into many
+            // segments.
             snapshotBytes = random.pick([8 << 10, 1 << 30, 1 << 30])
             snapshotInterval = random.pick([snapshotInterval, 4_096])
             segmentLimits.maxEntries = random.pick([3, 3, 40])
             logTail = random.pick([0, 3])
-            // These settings make the write-ahead log copy the entries of members with little data into its newest
-            // file, instead of flushing them.
+            // In half of these simulations, make the write-ahead log copy the entries of members with little data into
+            // its newest file, instead of flushing those entries to segments.
             if random.chance(perMille: 500) { (flushBytes, carryBytes) = (16 << 10, 8 << 10) }
         }
         trials = Trial.draw(seed: seed, nodes: nodes, count: isForTrials ? 9 : 1, only: kind)
@@ -344,8 +346,9 @@ extension WorldOptions {
         if trials.contains(where: { $0.kind == .coveredRepair }) {
             segmentLimits.maxEntries = max(40, segmentLimits.maxEntries)
         }
-        // Let nodes discard the records of confirmed deletions. Nodes still keep each record for minutes, so the rest
-        // of the simulation is unaffected.
+        // For the `deletion` scenario, let nodes discard their record of a deleted cluster once all nodes have
+        // confirmed the deletion. Nodes still keep each record for minutes, so the rest of the simulation is
+        // unaffected.
         if trials.contains(where: { $0.kind == .deletion }) { deletionsMin = 0 }
         if trials.contains(where: { $0.kind == .manyDeletions }) { deletionsMax = random.pick([16, 24]) }
     }

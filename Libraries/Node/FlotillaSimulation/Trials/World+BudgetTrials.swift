@@ -88,7 +88,8 @@ extension World {
         return isRunning ? [small, first, second].map(\.cluster) : nil
     }
 
-    /// Keeps the disks full for 14 seconds, so that leaders reject all commands for longer than the tree's lease lasts.
+    /// Keeps the nodes' disks full for 14 seconds, so that leaders reject all commands for longer than the lifetime of
+    /// the lease that the scenario keeps renewing in a tree cluster.
     private func fillLogsForAWhile(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         guard let filler = hoarder("filler", "counter", nodes, trialClient, &random) else { return false }
         for node in nodes { computers[node].disk.isFull = true }

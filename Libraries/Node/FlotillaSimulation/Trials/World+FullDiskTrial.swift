@@ -44,8 +44,8 @@ extension World {
         return reached("write what was missed: \(state(of: cluster))", isWritten)
     }
 
-    /// Returns whether the cluster's leader answers a linearizable query within `healLimit`, or is excused by
-    /// `ranOutDuringHandover`.
+    /// Returns whether the cluster's leader answers a linearizable query within `healLimit`. Also returns `true` if a
+    /// new leader cannot serve because the disks filled up during the leadership transfer (see `ranOutDuringHandover`).
     private func isAnswering(_ request: ClientRequest.StartCluster, _ trialClient: TrialClient) -> Bool {
         var asked: UInt64?
         let isAnswered = advance(for: Self.healLimit) { [self] in

@@ -25,8 +25,8 @@ extension World {
         // Write more entries, which the lagging member will have only in the write-ahead log.
         guard write(2 * TrialClient.keys, to: request.cluster, from: trialClient) else { return false }
         _ = advance(for: Self.healLimit) { self.areLevel(request.cluster) }
-        // Move the leadership away from the member that is about to lag, which may have taken over from a node that was
-        // at capacity. A partitioned leader would keep its uncommitted entries in memory.
+        // Ensure that the member that is about to be partitioned is not the leader, because a partitioned leader would
+        // keep its uncommitted entries in memory. The member may have become leader when another node was at capacity.
         if leader(of: request.cluster)?.host == late { guard lead(request.cluster, other) else { return false } }
         let computer = computers[late]
         cut(late, from: [home, other])

@@ -13,7 +13,8 @@ extension World {
         let request = startRequest(&random, on: isStopped ? [home, other] : [home])
         guard start(request, by: trialClient, at: home) else { return false }
         if isStopped {
-            // Leave a stopped member of an earlier membership on the node, so that the node rejects the new member.
+            // Remove the node's member from the cluster and stop it without deleting it. This leftover member makes the
+            // node reject the new member that is added later.
             guard removeTrialMember(on: other, from: request.cluster) else { return false }
             let isStopped = advance(for: Self.healLimit) { self.stop(name, on: other) }
             guard reached("stop n\(other + 1)", isStopped) else { return false }

@@ -63,8 +63,9 @@ extension World {
         }
     }
 
-    /// Approves the highest format level that any node uses, if other nodes cannot adopt that level automatically. This
-    /// happens when no node knows any longer which level a lost disk supported.
+    /// Approves the highest format level that any node uses, if other nodes cannot adopt that level automatically. The
+    /// automatic upgrade is blocked if a node has lost its disk, and no other node still knows which format level that
+    /// node supported.
     func finishBlockedUpgrade(at host: Int, _ trialClient: TrialClient) {
         let rows = computers[host].serving?.kernel?.roster.nodes ?? []
         guard let level = rows.map(\.level).max(),

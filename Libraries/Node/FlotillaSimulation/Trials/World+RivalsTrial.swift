@@ -162,8 +162,8 @@ extension World {
         let deletions = rivals.map { Step.delete($0) }
         let joins = pairs(of: members, cuttingOff: isUndone ? rivals : members).map { Step.join($0, $1) }
         let restarts = (0..<random.number(0...2)).map { _ in Step.restart(random.pick(members)) }
-        // In this variant, delete the shrunk members before healing the partitions, because members that learn of a
-        // shrink abandon their own history.
+        // If only a minority of the members was shrunk (`isUndone`), delete the shrunk members before healing the
+        // partitions. Otherwise the other members would learn of the shrink and abandon their own history.
         if isUndone { return random.shuffled(deletions + restarts) + random.shuffled(joins + restarts) }
         return random.shuffled(deletions + joins + restarts + members[1...].map { Step.add($0) })
     }

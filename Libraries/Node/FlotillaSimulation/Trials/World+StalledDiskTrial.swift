@@ -15,7 +15,8 @@ extension World {
         computers[other].disk.standStill()
         let appended = trialClient.append(UInt64(random.number(1...3)), to: server.uid, on: home)
         _ = advance(for: Self.healLimit, every: 1_000_000) { trialClient.isOver(appended) }
-        // The append has set a timer in `AppendList`, which fires before this leadership transfer is abandoned.
+        // Start a leadership transfer to the member with the stalled disk. The command above has set a timer in
+        // `AppendList`, which fires before the leader abandons this transfer.
         _ = lead(request.cluster, other, within: 300_000_000)
         let isTold = advance(for: Self.healLimit) { [self] in
             leader(of: request.cluster).map { waitsForNothing($0.server.machine) } ?? false
