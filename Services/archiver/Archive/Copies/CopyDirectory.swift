@@ -41,6 +41,7 @@ final class CopyDirectory: Sendable {
         if FileManager.default.fileExists(atPath: inner) { try FileManager.default.removeItem(atPath: inner) }
     }
 
-    /// The copy needs a subdirectory, because creating an archive locks the directory that contains it.
+    /// The subdirectory in which a copy is staged. A subdirectory is needed because creating an archive file locks the
+    /// file's directory, and this object already holds the lock on the staging directory.
     private var inner: String { path + "/new" }
 }

@@ -78,8 +78,9 @@ extension ArchiveDatabase {
     func note(_ copy: ArchiveCopy) throws {
         let cluster = copy.snapshot.clusterID
         try writeAlone(adding: 0) { db in
-            // A snapshot copy resets the log position to the snapshot's index, even if later entries were copied
-            // before, because the copy command may now upload to a different destination.
+            // Record the index through which the log has been uploaded. Uploading a snapshot resets this index to the
+            // snapshot's index, even if later entries were uploaded before, because the copy command may now upload to
+            // a different destination.
             try db.execute(
                 sql: "INSERT OR REPLACE INTO copiedLog (clusterID, logIndex) VALUES (?, ?)",
                 arguments: [cluster, copy.lastIndex])

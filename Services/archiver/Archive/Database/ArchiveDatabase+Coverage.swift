@@ -12,15 +12,15 @@ struct ArchivedEnd: Sendable {
     /// The last time at which the archive was known to contain all committed entries of the cluster (see `Coverage`).
     var coveredTime: Date?
 
-    /// Whether the cluster has replaced an entry of the archived log with one of a later term.
+    /// Returns whether the cluster has overwritten an entry of the archived log with an entry of a later term.
     ///
-    /// - Parameter last: the last entry of the cluster's leader.
+    /// - Parameter last: the last log entry of the cluster's leader.
     func isContradicted(by last: AppliedEntry) -> Bool {
         guard let log else { return false }
         return last.term > log.term && last.index <= log.index
     }
 
-    /// Whether the cluster can be restored through this entry or a later one.
+    /// Returns whether the archived snapshots and log can restore the cluster through `entry` or a later entry.
     func includes(_ entry: AppliedEntry) -> Bool {
         guard let snapshot else { return false }
         return snapshot.includes(entry) || log?.includes(entry) == true
@@ -66,8 +66,8 @@ extension ArchiveDatabase {
         }
     }
 
-    /// Records, for each cluster, that its backup was complete at the time of the given mark. The archive must already
-    /// contain each mark's entry.
+    /// Records, for each cluster, that its backup contained all committed entries at the time in the given `LogMark`.
+    /// The archive must already contain the log entry that each `LogMark` names.
     func cover(_ marks: [(ClusterID, LogMark)]) throws {
         guard !marks.isEmpty else { return }
         try writeAlone(adding: marks.count * 128) { db in

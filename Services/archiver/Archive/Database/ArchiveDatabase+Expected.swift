@@ -33,8 +33,8 @@ extension ArchiveDatabase {
                 try db.execute(
                     sql: "INSERT OR REPLACE INTO expected (clusterID, cluster, nodes) VALUES (?, ?, ?)",
                     arguments: [view.id.description, view.name.description, nodes])
-                // The cluster exists, so clear any recorded deletion. A member may have continued the cluster alone
-                // before it learned of the deletion.
+                // The cluster exists, so clear any record of its deletion. An operator may have run `server shrink` on
+                // a member that had not learnt of the deletion, which keeps the cluster alive.
                 try db.execute(sql: "DELETE FROM deleted WHERE clusterID = ?", arguments: [view.id.description])
             }
             for id in gone {

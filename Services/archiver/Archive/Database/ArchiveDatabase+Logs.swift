@@ -176,7 +176,8 @@ extension ArchiveDatabase {
 }
 
 extension EntryRange {
-    /// The range that a row describes; `nil` if the row has a negative number.
+    /// Creates the range of entries that a log chunk's database row describes. Returns `nil` if an index, term or
+    /// timestamp in the row is negative.
     fileprivate init?(_ log: ArchivedLog) {
         guard let first = UInt64(exactly: log.firstIndex), let last = UInt64(exactly: log.lastIndex),
             let firstTerm = UInt64(exactly: log.firstTerm), let lastTerm = UInt64(exactly: log.lastTerm),

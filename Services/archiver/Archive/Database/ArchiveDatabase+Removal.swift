@@ -73,15 +73,16 @@ extension ArchiveDatabase {
         return free > 0
     }
 
-    /// Runs a transaction that adds no data. If the disk is nearly full, it releases the reserve first.
+    /// Runs a write transaction that adds no data. If the disk is nearly full, first frees the disk space that
+    /// `DiskReserve` has set aside for deletions.
     private func removing<Value>(_ body: (Database) throws -> Value) throws -> Value {
         if try reserve.space().free < 2 * DiskReserve.bytes {
             try reserve.releaseIfShort()
             try emptyWriteAheadLog()
         }
         return try alone {
-            // Check again under the lock, because a running archiver may have refilled the reserve file in the
-            // meantime.
+            // Check the free disk space again while holding the write lock, because a running archiver may have
+            // refilled the file that reserves disk space (`DiskReserve`) in the meantime.
             try reserve.releaseIfShort()
             return try pool.write(body)
         }

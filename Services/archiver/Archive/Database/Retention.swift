@@ -105,7 +105,8 @@ package struct Retention: Equatable, Sendable {
     }
 
     private func isClose(_ snapshot: Candidate, after before: Candidate?, within spacing: Int64) -> Bool {
-        // If the clock was set back, the distance may be negative or of any size.
+        // Compare the absolute difference and guard against overflow, because the two archiving times may be in any
+        // order and arbitrarily far apart if the clock was set back.
         before.map { before in
             let (distance, isFar) = snapshot.archivedAt.subtractingReportingOverflow(before.archivedAt)
             return !isFar && distance.magnitude < UInt64(clamping: spacing)

@@ -71,7 +71,8 @@ struct ArchiverPages: Sendable {
     }
 
     private func addReach(of clusters: [FollowedCluster], to text: inout MetricsText) async {
-        // If the archive is unreadable, the series are absent, and the other metrics report the failure.
+        // If the archive is unreadable, omit the metric for each cluster's oldest restorable time. The other metrics
+        // report the failure.
         guard let times = try? await database.reading({ try $0.oldestRestorableTimes() }) else { return }
         let namesakes = Dictionary(grouping: clusters, by: \.name)
         for cluster in clusters {

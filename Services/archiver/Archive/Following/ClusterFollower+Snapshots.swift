@@ -24,8 +24,9 @@ extension ClusterFollower {
         var pause = Self.pause
         while !cluster.isRetired {
             try Task.checkCancellation()
-            // A retry keeps the target index of the failed attempt, because a large snapshot that includes that index
-            // may have been completed in the meantime.
+            // When retrying, require the snapshot to include only the same log index as in the failed attempt, not the
+            // cluster's latest index. The member may have completed a large snapshot through that index in the
+            // meantime.
             let latest = cluster.view
             let view = failed.flatMap { $0.mark != nil && $0.goal.term == latest.goal.term ? $0 : nil } ?? latest
             do {

@@ -89,7 +89,8 @@ final class FollowedCluster: Sendable {
 
     // MARK: Snapshots
 
-    /// Notes that the archive has a snapshot that includes the mark's entry.
+    /// Records that the archive has a snapshot that includes `mark.entry`, and therefore includes everything that the
+    /// cluster had committed at `mark.time`.
     func noteSnapshot(at mark: LogMark) {
         state.withLock { $0.freshness.snapshot = max($0.freshness.snapshot, mark.time) }
     }
@@ -121,7 +122,8 @@ final class FollowedCluster: Sendable {
         }
     }
 
-    /// Notes that the log can't be archived now. The flag is cleared when more is read.
+    /// Records that the cluster's next log entries can't be archived now. `noteRead(through:)` clears this state when
+    /// more entries have been read.
     func noteLogIsStuck() { state.withLock { $0.reading.isStuck = true } }
 
     // MARK: Members

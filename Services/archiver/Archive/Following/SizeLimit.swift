@@ -33,7 +33,8 @@ struct SizeLimit {
 
     private func usedBytes() async throws -> Int { try await database.reading { try $0.size().bytes } }
 
-    /// The times to which the start of each cluster's window can advance, the earliest first.
+    /// Returns the times to which each cluster's earliest restorable time can be advanced to free disk space, earliest
+    /// first. Each step makes one more snapshot removable.
     private func steps(of retention: Retention) async throws -> [(since: Int64, cluster: String)] {
         var steps: [(since: Int64, cluster: String)] = []
         for cluster in try await database.reading({ try $0.identities() }) {

@@ -236,8 +236,9 @@ struct FleetRestoration: Sendable {
         guard !configuration.isManaged else { return }
         let old: ClusterConfiguration
         do { old = try await verify(name, id).old } catch let error as ArchiveError {
-            // An unusable backup is not a failure here, because an operator may have restored the cluster individually,
-            // to a point before the corruption.
+            // The cluster is already restored, so an unusable backup only prevents the check of the cluster's size and
+            // is not a failure. An operator may have restored this cluster individually, to a point before the
+            // corruption in the backup.
             outcome.note = "its size can't be checked: \(error)"
             return
         }

@@ -29,8 +29,9 @@ struct NameHistory {
         begun = archived.filter { beginning(of: $0) <= time }
         nextBeginning = archived.map(beginning).filter { $0 > time }.min()
         var undeleted = begun.filter { $0.deletedAt.map { $0 > time } ?? true }
-        // Use deletions that only the nodes know of to choose between clusters with the same name, but never to exclude
-        // all of them. A backup from before a deletion can therefore still undo that deletion.
+        // Exclude the clusters whose deletion the nodes confirm but the backup does not record, unless that would
+        // exclude every cluster with this name. A backup from before a deletion can therefore still restore the deleted
+        // cluster.
         if moment == nil, !undeleted.allSatisfy(\.isDeletedOnNodes) { undeleted.removeAll(where: \.isDeletedOnNodes) }
         living = undeleted.filter { !descendants(of: $0).contains(where: undeleted.contains) }
     }

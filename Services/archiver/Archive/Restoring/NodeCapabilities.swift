@@ -68,7 +68,8 @@ extension NodeCapabilities {
         do { try await client.restoreServer(request, at: address, timeout: .seconds(10)) } catch let error
             as FlotillaError where error.code == .invalidArgument
         {
-            // The request has passed the permission check.
+            // The node has rejected the deliberately invalid arguments, which proves that the client has passed the
+            // permission check.
         }
     }
 }

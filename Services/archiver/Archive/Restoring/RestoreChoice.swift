@@ -108,8 +108,9 @@ private struct Rules {
     func choose(beside holder: Holder) -> RestoreChoice {
         let others = history.living.filter { $0.id != holder.id }
         let isArchived = history.living.count > others.count
-        // Consider deleted and superseded clusters as sources too, because a running archiver may already have archived
-        // the restored cluster, or the deletion of the original cluster.
+        // When looking for the archived cluster from which the existing cluster was restored, include deleted and
+        // superseded clusters. A running archiver may already have archived the restored cluster, or the deletion of
+        // the original cluster.
         let sources = moment == nil && (isArchived || others.isEmpty) ? history.begun : others
         if let source = sources.first(where: { holder.id.isRestored(from: $0.id) }) {
             return choose(beside: holder, restoredFrom: source)
@@ -137,8 +138,9 @@ private struct Rules {
         if isWanted { return .finish(source.id, holder: holder.id) }
         let reason = "it was restored to a different point in time"
         guard isDeleted else { return replace(holder, with: source, because: reason) }
-        // Never replace the existing cluster here. If the replacement were interrupted, the next run would find only
-        // deleted clusters, and would skip the name.
+        // The original cluster is recorded as deleted, so never replace the existing cluster. If the replacement were
+        // interrupted, the next `restore --all` would find only deleted clusters with this name, and would skip the
+        // name.
         return history.hasSuperseded(holder.id, source)
             ? choose(survivor: holder) : failWithoutReplacing(source, "\(reason), and the original was deleted")
     }

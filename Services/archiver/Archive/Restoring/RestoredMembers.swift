@@ -82,7 +82,8 @@ struct RestoredMembers {
             do { return try await cluster.addMember(on: node, timeout: Self.patience).member } catch let error
                 as FlotillaError where error.code == .clusterChangeNotPermitted && ContinuousClock.now < giveUp
             {
-                // The previous member's promotion to voter may not be committed yet.
+                // Wait and retry, because the leader rejects a membership change until the previously added member's
+                // promotion to voter is committed.
                 try await Task.sleep(for: .milliseconds(50))
             } catch let error as FlotillaError where shortages.contains(error.message) && .now < freedBy {
                 report("waiting, because \(error.message)")

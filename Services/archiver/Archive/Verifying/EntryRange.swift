@@ -10,10 +10,10 @@ struct EntryRange: Equatable, Sendable {
     var lastTerm: Term
     var lastTime: UInt64
 
-    /// Verifies concatenated encoded entries: the checksums match, the indexes are consecutive, and neither terms nor
-    /// times decrease.
+    /// Verifies concatenated encoded log entries: the checksums match, the indexes are consecutive, and neither terms
+    /// nor timestamps decrease.
     ///
-    /// - Returns: their range; `nil` if `entries` is empty.
+    /// - Returns: the bounds of the entries; `nil` if `entries` is empty.
     /// - Throws: `ArchiveError` with `damaged`.
     static func verify(_ entries: ByteBuffer, _ place: @autoclosure () -> String) throws(ArchiveError) -> EntryRange? {
         var stretch: EntryRange?
