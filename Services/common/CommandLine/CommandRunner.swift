@@ -5,7 +5,8 @@ package protocol ControlCommand: ParsableCommand {
     func execute(_ context: ControlContext) async throws
 }
 
-/// Thrown when a child process fails. Its status becomes the exit code, and only JSON output reports it.
+/// Thrown when a child process fails. The child's exit status becomes this process's exit code. An error message is
+/// printed only if the output format is JSON.
 package struct ProgramEnded: Error {
     let status: Int32
 

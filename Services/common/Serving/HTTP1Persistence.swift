@@ -69,8 +69,8 @@ final class HTTP1Persistence: ChannelDuplexHandler {
         if error is HTTPParserError {
             // Ignore parser errors in input that follows the last request, so that they do not abort the last response.
             guard !input.isDiscarding else { return }
-            // Expect one more response if the error is in a request head, because the application responds to it with
-            // status 400.
+            // If the parser error is in a request's headers and not in its body, expect one more response, because the
+            // application responds to the malformed request with status 400.
             if !exchange(&isReadingBody, with: false) { unanswered.append(Framing()) }
             refuseFurtherRequests()
         }

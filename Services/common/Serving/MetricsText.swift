@@ -115,7 +115,8 @@ package struct MetricsText: Sendable {
         return value == .infinity ? "+Inf" : String(value)
     }
 
-    /// Escapes byte by byte, because a quote followed by a combining mark is one `Character` that is not a quote.
+    /// Escapes line feeds, backslashes and, if `quotes` is set, double quotes. Works on bytes, because Swift treats a
+    /// quote followed by a combining mark as one `Character` that does not equal a quote.
     private static func escaped(_ text: String, quotes: Bool) -> String {
         var bytes: [UInt8] = []
         for byte in text.utf8 {
