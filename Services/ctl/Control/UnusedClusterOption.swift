@@ -10,7 +10,8 @@ enum UnusedClusterOption {
 
     static func note(on arguments: [String]) -> String? {
         let typed = TypedArguments(arguments)
-        // Together with --id, the option selects one of several clusters of the same name.
+        // Return no note if `--id` is given too, because the two options together select one of several clusters with
+        // the same name.
         guard let command = withoutCluster.first(where: { arguments.starts(with: $0) }),
             let cluster = typed.values(of: "--cluster").last, typed.values(of: "--id").isEmpty
         else { return nil }

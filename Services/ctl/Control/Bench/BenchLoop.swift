@@ -77,9 +77,11 @@ final class BenchLoop<Work: BenchWork>: BenchLane {
 
     /// Runs the `--rate` timer, which submits operations as they become due until the measurement window ends.
     ///
-    /// - Parameter last: when operations were last submitted. Operations that exceeded the in-flight limit then are
-    ///   submitted when a response arrives, not by the timer. If many connections retried continuously, their shared
-    ///   event loop would never read that response.
+    /// The timer does not fire again for operations that the in-flight limit has held back. Those operations are
+    /// submitted when a response arrives, because many connections that retried continuously would keep their shared
+    /// event loop from reading responses.
+    ///
+    /// - Parameter last: the time at which operations were last submitted.
     private func tick(after last: NIODeadline) {
         guard let next = state.withLock({ $0.ledger.pace?.next(after: last) }) else { return }
         // Wait at least 100 µs between ticks, so that the event loop has time for other work at high rates.

@@ -15,7 +15,7 @@ struct BenchPlan: Sendable {
         mix = command.mix
         consistency = command.consistency ?? .consistent
         clients = command.connections
-        // Random bytes, so that compression can't shorten them.
+        // Fill the benchmark's value with random bytes, so that compression can't shorten the value.
         var generator = SystemRandomNumberGenerator()
         value = ByteBuffer(bytes: (0..<command.valueSize).map { _ in UInt8.random(in: 0...255, using: &generator) })
     }

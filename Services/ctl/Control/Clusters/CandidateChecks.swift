@@ -3,9 +3,10 @@ import FlotillaCommandLine
 import FlotillaFleet
 import FlotillaWire
 
-// A candidate disk is a data directory other than the one that the fleet expects for a node, for example because a
-// volume is not mounted. Nodes accept new members and private stores there, because `Store.join` needs both. Anything
-// created there disappears when the expected directory is mounted, so the commands check first.
+// Checks for a *candidate* data directory: a directory other than the one that the fleet expects for a node, for
+// example because a volume is not mounted. A node on such a directory accepts new members and single-node stores,
+// because `Store.join` needs both. That data disappears when the expected directory is mounted again, so CLI commands
+// check the directory before they create a member or a store.
 
 extension FlotillaClient {
     /// Throws if the new member's node is running with a data directory other than the one that the fleet expects. An

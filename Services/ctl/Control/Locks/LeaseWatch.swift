@@ -24,8 +24,8 @@ struct LeaseWatch: Sendable {
             let end = await expiry()
             try Task.checkCancellation()
             if let end, end > .now {
-                // The lease's length is unknown here if the nodes chose it, so use the longest remaining time seen so
-                // far as a lower bound.
+                // The safety margin is a tenth of the session lease, but the lease's length is unknown here if the
+                // nodes chose it. Use the longest remaining lease time seen so far as a lower bound for that length.
                 margin = max(margin, min((end - .now) / 10, .seconds(1)))
                 return ChildProcess.Deadline(terminate: end - margin * 2, kill: end - margin)
             }

@@ -95,7 +95,8 @@ struct NodeStatus: Encodable {
     var missing: Int
     var troubled: [Member]
 
-    /// A member that lags by at most this many entries is reported only if it does not get them within a second.
+    /// A member that lags by at most this many log entries is reported as lagging only if it still lacks those entries
+    /// a second later.
     private static let toleratedLag: UInt64 = 1_000
 
     var line: String {
