@@ -54,7 +54,8 @@ struct FleetCluster: Sendable {
         max(0, Int(clamping: servers.compactMap { $0.server["members"] }.max() ?? 0) - servers.count)
     }
 
-    /// Whether no member knows of a leader. Always `false` for a cluster that has been replaced.
+    /// Whether no member knows of a leader. Always `false` if only `lost` or removed members remain and another working
+    /// cluster now has the same name (`isReplaced`).
     var lacksLeader: Bool { leader == nil && !isReplaced }
 
     /// Whether the cluster has a member that is running or can be restarted.
