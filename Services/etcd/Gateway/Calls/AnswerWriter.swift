@@ -29,8 +29,9 @@ struct AnswerWriter {
         }
     }
 
-    /// Writes the responses of a transaction's executed branch. A response's header has the revision from before the
-    /// transaction until the first write, and the revision `made` from then on.
+    /// Writes the responses to the operations in a transaction's executed branch. Responses before the transaction's
+    /// first write carry the revision from before the transaction. All later responses carry `made`, the revision that
+    /// the transaction created.
     private mutating func writeBranch(
         _ succeeded: Bool, _ outcomes: ArraySlice<Tree.Outcome>, at revision: inout Int64, making made: Int64
     ) throws {
@@ -63,8 +64,8 @@ struct AnswerWriter {
     mutating func writeInTransaction(range: ByteBuffer) { writeInTransaction(range, as: 1) }
 
     private mutating func writeInTransaction(_ response: ByteBuffer, as field: UInt8) {
-        // `ProtobufFields.add` would omit empty bytes, but a response always contains a header and is therefore never
-        // empty.
+        // This length assumes that `ProtobufFields.add` writes the nested response below. That method omits empty byte
+        // strings, but a response always contains a header and is therefore never empty.
         let length = ProtobufFields.size(ofLength: response.readableBytes)
         append(atMost: length) { fields in
             fields.begin(3, length: length)

@@ -24,8 +24,9 @@ extension Call {
     func range(_ read: Tree.Read, mayBeStale: Bool, header: ResponseHeader? = nil) async throws -> ByteBuffer {
         func answer() async throws -> ByteBuffer {
             do { return try await collect(read, mayBeStale: mayBeStale, header, hasTurn: false) } catch is NeedsTurn {
-                // The range needs several pages while the store's buffer is busy. Wait for a permit and start again, so
-                // that no page occupies memory during the wait.
+                // The range needs several pages, and the store is already buffering a lot of data. Wait for a permit
+                // from `longRanges` and read the range again from the start, so that no page occupies memory during the
+                // wait.
                 return try await link.longRanges.withPermit {
                     try await collect(read, mayBeStale: mayBeStale, header, hasTurn: true)
                 }
@@ -74,8 +75,9 @@ extension Call {
                 // truncates the result.
                 if next.limit > 0 { next.limit = max(1, next.limit - answer.reply.itemCount) }
             } else if next.content != .count, pairs.isComplete || read.hasFilters {
-                // etcd reports the total key count, but the limit or the filters hid some keys. Use the concurrent
-                // count if it is available, and otherwise count the range now.
+                // etcd reports the total number of keys in the range, but the limit or the filters have excluded some
+                // keys from the pages. Use the count that `EarlyCount` requested alongside the first page if it has
+                // arrived, and otherwise count the range now.
                 if let all = early?.keys(at: next.revision) { return pairs.finish(header: first, count: all) }
                 (next, count) = (Tree.Read(read.range, .count, at: next.revision), 0)
             } else {

@@ -14,8 +14,8 @@ enum EtcdVersion {
 extension Call {
     func members(_: EmptyRequest) async throws -> MemberListResponse {
         let port = caller.tenant.port
-        // A member list that comes from the settings does not require a successful status query, which would add only
-        // the peer URLs.
+        // Ignore a failed status query unless the member list is built from the gateways' announcements in the store.
+        // If the list comes from the settings, the status would add only the peer URLs.
         let status =
             port.members == .announced
             ? try await link.ask(.status, mayBeStale: true).answer.status() : await caller.tenant.recentStatus()?.status
@@ -32,8 +32,8 @@ extension Call {
     }
 
     func status(_: EmptyRequest) async throws -> StatusResponse {
-        // If the leader does not respond within 2 seconds, ask any member, and report "no leader" in the status. A
-        // permanent error is thrown by the second query.
+        // If the leader does not respond within 2 seconds, ask any member, and report "no leader" in the status. The
+        // leader's error can be ignored, because a permanent error also makes the query to any member throw.
         let current = try? await link.ask(.status, timeout: .seconds(2))
         let result = if let current { current } else { try await link.ask(.status, mayBeStale: true) }
         let revision = try result.answer.revision

@@ -1,8 +1,8 @@
 import Flotilla
 import NIOCore
 
-/// How the gateway executes a unary call. Common calls run without a Swift task, because a task would cost more than
-/// all the rest of a put.
+/// How the gateway executes a unary call. Common calls run without a Swift task, because creating a task would cost
+/// more than all the other work of handling a put.
 enum CallPlan: Sendable {
     typealias Finish = @Sendable (Call, Tree.Reply) throws -> ByteBuffer
 

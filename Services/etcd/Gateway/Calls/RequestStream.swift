@@ -29,7 +29,8 @@ final class RequestStream: Sendable {
         signal.raise()
     }
 
-    /// Removes and returns the oldest requests. The signal is raised again if more requests are waiting.
+    /// Removes and returns up to 1,000 of the oldest requests. If more requests are waiting, raises `signal` so that
+    /// the call's task fetches those too.
     func popBatch() -> (requests: [Encoded], isLast: Bool) {
         let (requests, hasMore, isFinished) = state.withLock { state in
             let requests = Array(state.waiting.prefix(1_000))

@@ -1,7 +1,9 @@
 import Flotilla
 import Foundation
 
-/// The keys of a lock or an election, as etcd's Go client writes them: `NAME/LEASE`, with the lease in hex. The oldest key wins.
+/// The keys of the clients that hold or wait for one lock or election. As in etcd's Go client, each key has the form
+/// `NAME/LEASE`, with the lease ID in hexadecimal. The client with the oldest key holds the lock or is the election's
+/// leader.
 struct ClaimQueue: Sendable {
     let range: Tree.KeyRange
 

@@ -2,7 +2,7 @@ import Flotilla
 import Synchronization
 
 /// Counts the unsent response bytes of one connection's streams. Above a limit, the connection's watches pause, so that
-/// a client that does not read cannot fill the store's buffer.
+/// a client that does not read cannot use up the store's memory allowance in the gateway (`buffer-max-bytes`).
 final class Backlog: Sendable {
     /// A channel pipeline event that tells the connection's handlers that a watch has paused.
     struct PauseEvent {}

@@ -69,8 +69,8 @@ final class EtcdClient: Sendable {
 
     private static func reserve(_ answer: ByteBuffer, in memory: Reservation) throws -> ByteBuffer {
         guard answer.readableBytes > Reservation.callBytes else { return answer }
-        // If the response does not fit, report a timeout and not "too many requests", because a write has already taken
-        // effect.
+        // If the response exceeds the gateway's memory limits, report a timeout, which means an unknown outcome. "Too
+        // many requests" would be wrong, because the call may be a write that has already taken effect.
         do { try memory.add(answer.readableBytes - Reservation.callBytes) } catch { throw EtcdError.timedOut }
         return answer
     }

@@ -18,8 +18,9 @@ final class GatewayMemory: Service {
         bufferLimit = limit.map { $0 / 6 } ?? .max
     }
 
-    /// Adds bytes to the total, even if they exceed the limit. A sixteenth of the limit is reserved for stores that use
-    /// little memory, so that a busy store cannot block them.
+    /// Adds `bytes` to the memory that all stores' buffers use, even if the total then exceeds `bufferLimit`. A
+    /// sixteenth of that limit is reserved for stores that use little memory, so that a busy store cannot block those
+    /// stores.
     ///
     /// - Parameter held: The store's buffer usage, including `bytes`.
     /// - Returns: Whether the total is within the limit. If not, the caller must call `remove`.

@@ -27,9 +27,10 @@ final class StoreLink: Sendable {
     let members: MemberList
     let alarm = SpaceAlarm()
     let events = EventCache()
-    /// Limits the multi-page ranges that a busy store collects concurrently, because they could otherwise fill the
-    /// buffer before any response is complete. `longRevisions` does the same for large revisions in watches. A permit
-    /// passes on after one second, so a slow client cannot keep it.
+    /// Limits how many multi-page range reads run concurrently while the store is buffering a lot of data. These reads
+    /// could otherwise reach `buffer-max-bytes` before any response is complete. `longRevisions` does the same for
+    /// watches that deliver a large revision. Each permit expires after one second, so a slow client cannot block other
+    /// clients.
     let longRanges: AsyncSemaphore
     let longRevisions: AsyncSemaphore
     /// Limits concurrent scans, which are requests that may read many keys. A scan can have a large response, which

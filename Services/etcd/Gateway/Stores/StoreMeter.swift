@@ -31,7 +31,8 @@ final class StoreMeter: Sendable {
         self.bufferLimit = min(bufferLimit, memory.bufferLimit)
     }
 
-    /// Whether the store's buffer usage is so low that multi-page ranges can run concurrently without a permit.
+    /// Whether the store buffers so little data that range reads of several pages can run without waiting for the
+    /// `StoreLink.longRanges` semaphore.
     var isNearlyEmpty: Bool { bufferBytes.load(ordering: .relaxed) < min(bufferLimit / 16, 16 << 20) }
 
     /// Records the status code and the duration of a finished call.

@@ -182,8 +182,9 @@ final class Tenant: Sendable {
                 .unknownCluster, "another cluster has the name, and its revision is below \(known.revision)")
         }
         let server = try await leader(of: tree)
-        // Accept a cluster that was restored from an archive, or that an operator created on explicitly named nodes.
-        // Any application could have created a managed cluster by accident.
+        // Accept the new cluster only if it was restored from an archive, or if an operator created it on explicitly
+        // named nodes. Reject any other managed cluster, because any application could have created that cluster by
+        // accident.
         guard server?.isRestored == true || server?.intent?.isManaged != true else {
             throw FlotillaError(
                 .unknownCluster, "another cluster has the name, and it was not restored from an archive")

@@ -149,8 +149,9 @@ final class GRPCConnection: ChannelInboundHandler {
             var failure: EtcdError?
             do {
                 try await caller.serve(requests, of: head, memory: memory) { answers in
-                    // If the stream has already closed, `sent` is never raised, but this task is cancelled, which ends
-                    // the wait.
+                    // Queue the responses, and wait until the `sent` signal reports that they were written. If the
+                    // stream has already closed, the signal never comes, but the wait ends because this task is
+                    // cancelled.
                     connection.value.answer(id) { $0.add(answers, sent: sent) }
                     guard await sent.wait() else { throw CancellationError() }
                 }

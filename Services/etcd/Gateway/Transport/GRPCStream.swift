@@ -115,8 +115,9 @@ final class GRPCStream {
         let total = min(room, prefixBytes + rest.readableBytes)
         var left = total
         while left > 0 {
-            // Send without copying only for unary calls. A streaming call releases its memory reservation when `sent`
-            // is raised, so its bytes must be copied before then.
+            // Send without copying only for unary calls. A streaming call releases its memory reservation as soon as
+            // the `sent` signal reports that its response was written, so the response's bytes must be copied before
+            // then.
             if left >= HTTP2Limits.frameBytes, prefixBytes == 0, sent == nil {
                 writer.share(left / HTTP2Limits.frameBytes, of: &rest, on: id, owner: memory)
                 left %= HTTP2Limits.frameBytes

@@ -80,10 +80,11 @@ struct GRPCStreams {
         for id in Array(open.keys) { try widen(id, by: 0) }
     }
 
-    /// Returns the streaming calls whose clients have stopped reading. Call it at most once per second.
+    /// Returns the streaming calls whose clients have stopped reading, so that the stream's own flow-control window has
+    /// stayed exhausted. Call this method at most once per second.
     ///
-    /// A stream that waits for the socket or for the connection's window is not frozen, because ending the stream would
-    /// not help the other streams.
+    /// A stream that waits for the socket or for the connection's window is not returned, because ending that stream
+    /// would not help the other streams.
     func checkForFrozenStreams() -> [GRPCStream] {
         let stalled = open.values.filter { $0.holdsBacklog && streamWindow + $0.credit <= 0 }
         for stream in stalled { stream.stalledChecks = isSocketFull ? 0 : stream.stalledChecks + 1 }

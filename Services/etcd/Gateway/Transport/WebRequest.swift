@@ -20,7 +20,7 @@ final class WebRequest {
     }
 
     /// The number of concurrent streams per connection that reserve no memory for their headers, so that health probes
-    /// and metrics remain available while the store's buffer is full.
+    /// and metrics remain available while the store is at its memory limit (`buffer-max-bytes`).
     private static let freeStreams = 8
 
     let memory: Reservation
