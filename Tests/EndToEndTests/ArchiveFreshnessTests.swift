@@ -69,8 +69,7 @@ import Testing
         }
     }
 
-    @Test func `a cluster that reuses a deleted name is archived immediately, and both can be restored`() async throws
-    {
+    @Test func `a cluster that reuses a deleted name is archived immediately, and both can be restored`() async throws {
         try await ArchiverStage.with(1) { stage in
             func identities(_ count: Int) async throws -> [String] {
                 try await eventually("\(count) clusters are archived") { () -> [String]? in

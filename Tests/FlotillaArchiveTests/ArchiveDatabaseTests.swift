@@ -199,8 +199,7 @@ import Testing
         #expect(code("archive.db", .archiving) == .notAnArchive)
     }
 
-    @Test func `a half-created archive is completed only when it is opened for archiving`() throws
-    {
+    @Test func `a half-created archive is completed only when it is opened for archiving`() throws {
         let shelf = try Shelf()
         let path = shelf.directory.appending(path: "unfinished.db").path(percentEncoded: false)
         let unfinished = try DatabaseQueue(path: path)

@@ -67,8 +67,7 @@ import Testing
         }
     }
 
-    @Test func `commands without a correlation number are applied in order, and failures are counted`() async throws
-    {
+    @Test func `commands without a correlation number are applied in order, and failures are counted`() async throws {
         try await Bench.with {
             [$0.leads(Adder())]
         } _: { bench in

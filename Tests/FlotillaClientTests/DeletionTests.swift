@@ -36,7 +36,8 @@ struct DeletionTests {
     }
 
     /// `unknownCluster` alone does not prove the deletion, because the cluster's members may only be stopped.
-    @Test("After a lost response, deletion succeeds only if a node has recorded the deletion", arguments: [true, false])
+    @Test(
+        "After a lost response, deletion succeeds only if a node has recorded the deletion", arguments: [true, false])
     func goneAfterwards(isEndStored: Bool) async throws {
         let isAsked = Counted(false)
         try await Bench.with { cluster in

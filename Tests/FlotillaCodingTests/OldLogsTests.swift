@@ -38,8 +38,7 @@ import Testing
         return try machine.readCommand(from: &reader, at: version)
     }
 
-    @Test func `adding an optional field keeps old commands decodable and their encoding unchanged`() throws
-    {
+    @Test func `adding an optional field keeps old commands decodable and their encoding unchanged`() throws {
         let old = bytes(of: Shelf.Command.put(book: "Emma"))
         let digits = "d9d9f7 a1 63707574 a1 64626f6f6b 64456d6d61"
         #expect(old == bytes(inHexadecimal: digits), "the bytes of logs stay as they are")

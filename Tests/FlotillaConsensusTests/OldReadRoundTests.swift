@@ -8,8 +8,7 @@ import Testing
 @Suite struct OldReadRoundTests {
     /// - Parameter isOldVersion: Whether member 2 echoes the old round number in its reply, as the first release does.
     @Test(arguments: [false, true])
-    func `a reply to a read round from an earlier term does not confirm a later leadership`(isOldVersion: Bool) throws
-    {
+    func `a reply to a read round from an earlier term does not confirm a later leadership`(isOldVersion: Bool) throws {
         let fleet = Fleet(3)
         fleet.elect(1)
 

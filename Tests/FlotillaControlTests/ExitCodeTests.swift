@@ -27,7 +27,8 @@ struct ExitCodeTests {
     }
 
     @Test(
-        "Help goes to standard output and exits with 0", arguments: [["--help"], ["bench", "--help"], ["help", "put"]])
+        "Help goes to standard output and exits with 0",
+        arguments: [["--help"], ["bench", "--help"], ["help", "put"]])
     func help(_ arguments: [String]) async {
         let ran = await flotilla(arguments)
         #expect(ran.exitCode == 0)

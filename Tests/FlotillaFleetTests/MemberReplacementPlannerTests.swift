@@ -87,8 +87,7 @@ struct MemberReplacementPlannerTests {
     }
 
     @Test(arguments: [3, 4], [Eligibility.Verdict.usesReserve(.memory), .refused(.lacks(.disk))])
-    func `a move waits for a node with free capacity`(tight: Int, verdict: Eligibility.Verdict) throws
-    {
+    func `a move waits for a node with free capacity`(tight: Int, verdict: Eligibility.Verdict) throws {
         var scene = try Scene(zones: "aaaaa", on: [0, 1, 2])
         scene.kill(2)
         scene.cluster.verdicts[Scene.id(tight)] = verdict

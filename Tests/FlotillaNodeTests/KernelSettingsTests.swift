@@ -83,8 +83,7 @@ import Testing
     }
 
     @Test(arguments: [(460, [0, 0, 2]), (3_072, [4, 2, 7]), (100_000, [4, 8, 7])])
-    func `a small disk limits the numbers of retained and preallocated WAL files`(mebibytes: Int, files: [Int]) throws
-    {
+    func `a small disk limits the numbers of retained and preallocated WAL files`(mebibytes: Int, files: [Int]) throws {
         let configuration = try EmbeddedNode.make("n1", in: "/none", machines: MachineRegistry()) {
             $0.kernel = KernelConfiguration()
         }.configuration

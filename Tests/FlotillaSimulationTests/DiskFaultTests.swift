@@ -13,8 +13,7 @@ import Testing
 
 @Suite("The faults of a simulated disk")
 struct DiskFaultTests {
-    @Test func `a process exit keeps completed writes and randomly applies writes in flight`() throws
-    {
+    @Test func `a process exit keeps completed writes and randomly applies writes in flight`() throws {
         var outcomes: Set<String> = []
         for seed in 1...60 as ClosedRange<UInt64> {
             let world = DiskWorld(seed: seed)

@@ -194,8 +194,7 @@ import Testing
     }
 
     /// Joining discards the node's own store, so at most one of the two concurrent joins may proceed.
-    @Test(arguments: 1...5) func `two nodes that join each other discard at most one store`(round: Int) async throws
-    {
+    @Test(arguments: 1...5) func `two nodes that join each other discard at most one store`(round: Int) async throws {
         try await withNodes(2) { nodes in
             for node in nodes { try await put(node.store.node.name.description, "precious", node) }
             let joins = await withTaskGroup(of: (Int, FlotillaError?).self) { group in

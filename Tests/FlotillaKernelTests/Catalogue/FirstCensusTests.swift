@@ -4,8 +4,7 @@ import Testing
 @testable import FlotillaKernel
 
 @Suite struct FirstCensusTests {
-    @Test func `a cluster created during the first census is registered before the client gets its reply`() throws
-    {
+    @Test func `a cluster created during the first census is registered before the client gets its reply`() throws {
         let fleet = try KernelFleet.healing("a")
         _ = try fleet.beginStart(id: 1, on: [1], .named)
         try #require(fleet.run { !fleet[1].kernel.servers.catalogues.isEmpty } && !fleet[1].kernel.isFounded)

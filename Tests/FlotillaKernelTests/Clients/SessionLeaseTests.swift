@@ -73,8 +73,7 @@ import Testing
         #expect(try session().leaseMilliseconds == 2_000)
     }
 
-    @Test func `with members of an earlier release, no lease is stored and the leader's default applies`() throws
-    {
+    @Test func `with members of an earlier release, no lease is stored and the leader's default applies`() throws {
         fleet.olderNodes = Set(fleet.nodes.map(\.name))
         try fleet.start("c", on: [1, 2, 3])
         let opened = try session(lease: 2_000)

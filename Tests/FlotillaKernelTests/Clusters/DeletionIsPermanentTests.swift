@@ -52,8 +52,7 @@ import Testing
 
     /// One member is replaced by a member on node 4 while another member is down, and then the cluster is deleted. No
     /// node is removed with `node forget`.
-    @Test func `a returning member of a deleted cluster cannot recreate a previously deleted member`() throws
-    {
+    @Test func `a returning member of a deleted cluster cannot recreate a previously deleted member`() throws {
         let fleet = try KernelFleet(4)
         try fleet.start("c", on: [1, 2, 3])
         let leader = try #require(fleet.leader(of: "c"))

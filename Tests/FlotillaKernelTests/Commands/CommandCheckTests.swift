@@ -109,8 +109,7 @@ private struct Till<Release: Code>: StateMachine {
         #expect(fleet.server("c", on: node)?.failure == nil)
     }
 
-    @Test func `a release that halts every member does not raise the version, so a rollback works`() throws
-    {
+    @Test func `a release that halts every member does not raise the version, so a rollback works`() throws {
         try fleet.start("c", machine: "till", on: [1, 2, 3])
         #expect(try fleet.add(7, at: fleet.servingLeader().node) == 7)
         for number in 1...3 { try restart(number, with: Till<ForgetfulLater>.registry) }

@@ -8,8 +8,7 @@ import Testing
 /// Tests a member that learns of its exclusion by a shrink, and whose node restarts before the member's last entries
 /// are flushed to segments. At that time, only the write-ahead log has those entries.
 @Suite(.serialized) struct ExcludedMemberRestartTests {
-    @Test func `an excluded member loses no entries if its node restarts during its final flush`() async throws
-    {
+    @Test func `an excluded member loses no entries if its node restarts during its final flush`() async throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", machine: "kv", on: [1, 2, 3])
         let files = try await FleetFiles(fleet)

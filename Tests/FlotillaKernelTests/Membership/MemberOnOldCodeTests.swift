@@ -6,8 +6,7 @@ import Testing
 
 /// Tests adding a member on a node whose code is too old for the cluster's state machine version.
 @Suite struct MemberOnOldCodeTests {
-    @Test func `no member is added on a node until it supports the cluster's state machine version`() throws
-    {
+    @Test func `no member is added on a node until it supports the cluster's state machine version`() throws {
         let fleet = try KernelFleet(4, machines: .versioned(SecondCode.self))
         fleet.kill(fleet[4])
         fleet.machinesOfNodes[fleet[4].name] = .versioned(FirstCode.self)

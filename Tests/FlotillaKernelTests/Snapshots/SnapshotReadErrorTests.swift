@@ -43,8 +43,7 @@ import Testing
         return server
     }
 
-    @Test func `a member that cannot read a received snapshot stores entries and frees WAL files`() async throws
-    {
+    @Test func `a member that cannot read a received snapshot stores entries and frees WAL files`() async throws {
         let server = try await sendUnreadable()
         for sequence in UInt64(1)...12 {
             for _ in 0..<20 { await files.put("l", String(repeating: "x", count: 5_000)) }

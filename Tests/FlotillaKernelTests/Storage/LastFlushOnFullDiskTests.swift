@@ -10,8 +10,7 @@ import Testing
 /// Tests a member that a shrink has excluded, and that returns with a full disk. The member's entries exist only in its
 /// node's write-ahead log, and possibly on no other member.
 @Suite(.serialized) struct LastFlushOnFullDiskTests {
-    @Test func `WAL files are retained until the disk has space for an excluded member's entries`() async throws
-    {
+    @Test func `WAL files are retained until the disk has space for an excluded member's entries`() async throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", machine: "kv", on: [1, 2, 3])
         let files = try await FleetFiles(fleet)

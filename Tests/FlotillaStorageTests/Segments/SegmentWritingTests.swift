@@ -49,8 +49,7 @@ import Testing
         #expect(loaded.set.terms(behind: 32) == [Segment.TermRun(first: 33, term: 2)])
     }
 
-    @Test func `a flush of entries that a snapshot covers writes only needed entries and the last`() async throws
-    {
+    @Test func `a flush of entries that a snapshot covers writes only needed entries and the last`() async throws {
         let disk = try await SegmentDisk.make()
         // Write older entries first. The flush must hide entries 11 to 20, although it writes no entries at those
         // indexes.
