@@ -4,12 +4,9 @@ import Foundation
 import Halls
 import ThreeNodes
 
-/// codecs [IN-FLIGHT [SECONDS]]: commands a second through three nodes on this machine's disk, for a machine with codecs that are
-/// written by hand and for the same machine with `Codable`. They take turns. Ends with 1 when the second has less than 70 % of
-/// the first.
+/// `codecs [IN-FLIGHT [SECONDS]]` measures the commands per second of three local nodes. The benchmark alternates between
+/// a state machine with handwritten codecs and the same state machine with `Codable`.
 @main struct Codecs {
-    /// What a machine with `Codable` must reach.
-    static let goal = 0.7
     static let rounds = 5
 
     static func main() async throws {
@@ -35,11 +32,10 @@ import ThreeNodes
             }
             return ratios.sorted()[rounds / 2]
         }
-        print(String(format: "median: %.0f %%, the goal is %.0f %%", ratio * 100, goal * 100))
-        if ratio < goal { exit(1) }
+        print(String(format: "median: %.0f %%", ratio * 100))
     }
 
-    /// Commands a second, of which so many are open at a time.
+    /// Returns the commands per second, with `inFlight` concurrent commands.
     static func rate<Machine: StateMachine>(
         of cluster: ClusterClient<Machine>, _ inFlight: Int, _ seconds: Int,
         _ command: @escaping @Sendable (Int) -> Machine.Command

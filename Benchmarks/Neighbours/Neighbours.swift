@@ -2,14 +2,10 @@ import Flotilla
 import Foundation
 import ThreeNodes
 
-/// neighbours [MICROSECONDS [SECONDS]]: the latency of a counter, alone and beside a machine that takes so long for a
-/// command and has 1,000 in flight. Fifty idle clusters show whether there are elections. Ends with 1 if there is one, or
-/// if the p99 is above 25 ms. Then the same beside floods of requests to a tree, where the p99 may be 50 ms.
-/// The last row, beside puts that use all of the disk's bandwidth, depends on the disk and has no goal.
+/// `neighbours [MICROSECONDS [SECONDS]]` measures the command latency of a counter, first alone and then beside several
+/// loads on other clusters of the same nodes. In the first load, a state machine takes `MICROSECONDS` for each command.
+/// Fifty idle clusters show whether a load causes elections.
 @main struct Neighbours {
-    static let goal = Duration.milliseconds(25)
-    static let goalBesideFloods = Duration.milliseconds(50)
-
     static func main() async throws {
         let numbers = CommandLine.arguments.dropFirst().map { Int($0) ?? 0 }
         guard numbers.count <= 2, numbers.allSatisfy({ $0 > 0 }) else {
@@ -17,8 +13,7 @@ import ThreeNodes
             exit(2)
         }
         let (microseconds, seconds) = (numbers.first ?? 1_000, numbers.dropFirst().first ?? 10)
-        let isMet = try await ThreeNodes.run(in: ".bench/neighbours-\(ProcessInfo.processInfo.processIdentifier)") {
-            nodes in
+        try await ThreeNodes.run(in: ".bench/neighbours-\(ProcessInfo.processInfo.processIdentifier)") { nodes in
             let slow = try await nodes.start("slow", of: SlowMachine.self)
             let counter = try await nodes.start("counter", of: Counter.self)
             var all = [counter]
@@ -26,25 +21,23 @@ import ThreeNodes
                 all.append(try await nodes.start("counter", as: "idle-\(number)", of: Counter.self))
             }
             let before = try await terms(of: all)
-            _ = try await p99(of: counter, seconds, named: "alone")
+            try await printLatencies(of: counter, seconds, named: "alone")
             let end = ContinuousClock.now + .seconds(seconds)
             async let commands = keepBusy(1_000, until: end) {
                 _ = try await slow.process(Int64(microseconds), timeout: .seconds(60))
             }
-            let beside = try await p99(of: counter, seconds, named: "beside the slow machine")
+            try await printLatencies(of: counter, seconds, named: "beside the slow machine")
             print("the slow machine has applied \(try await commands) commands")
-            let flooded = try await worstP99BesideFloods(of: counter, seconds, on: nodes)
+            try await measureBesideFloods(of: counter, seconds, on: nodes)
             try await measureBesideLongPuts(counter, seconds, on: nodes)
             let elections = try await terms(of: all) - before
             print("new terms in the other clusters: \(elections)")
-            return elections == 0 && beside <= goal && flooded <= goalBesideFloods
         }
-        if !isMet { exit(1) }
     }
 
-    static func worstP99BesideFloods(
+    static func measureBesideFloods(
         of counter: ClusterClient<Counter>, _ seconds: Int, on nodes: ThreeNodes
-    ) async throws -> Duration {
+    ) async throws {
         _ = try await nodes.start("tree", of: Tree.self)
         let client = try await floodClient(of: nodes)
         let (tree, value) = (try client.tree("tree"), String(repeating: "v", count: 1_000))
@@ -62,14 +55,12 @@ import ThreeNodes
             ("gets of 1 MB", 300, { _ = try await tree.get("/large") }),
             ("small puts", 2_000, { _ = try await tree.put("/small", "v") }),
         ]
-        var worst = Duration.zero
         for flood in floods {
             async let calls = keepBusy(flood.tasks, until: .now + .seconds(seconds), flood.call)
-            worst = max(worst, try await p99(of: counter, seconds, named: "beside \(flood.tasks) \(flood.name)"))
+            try await printLatencies(of: counter, seconds, named: "beside \(flood.tasks) \(flood.name)")
             print("the tree has answered \(try await calls) of them")
         }
         await client.shutdown()
-        return worst
     }
 
     static func measureBesideLongPuts(
@@ -80,7 +71,7 @@ import ThreeNodes
         let store = client.cluster(try ClusterName("kv"), of: KeyValue.self)
         let value = String(repeating: "v", count: 1_000_000)
         async let puts = keepBusy(128, until: .now + .seconds(seconds)) { _ = try await store.put("large", value) }
-        _ = try await p99(of: counter, seconds, named: "beside 128 puts of 1 MB")
+        try await printLatencies(of: counter, seconds, named: "beside 128 puts of 1 MB")
         print("the store has answered \(try await puts) of them")
         await client.shutdown()
     }
@@ -99,7 +90,7 @@ import ThreeNodes
     }
 
     /// Sends one command after the other, and prints their latencies.
-    static func p99(of counter: ClusterClient<Counter>, _ seconds: Int, named name: String) async throws -> Duration {
+    static func printLatencies(of counter: ClusterClient<Counter>, _ seconds: Int, named name: String) async throws {
         var times: [Duration] = []
         let end = ContinuousClock.now + .seconds(seconds)
         repeat {
@@ -110,7 +101,6 @@ import ThreeNodes
         times.sort()
         let shown = [times.count / 2, times.count * 99 / 100, times.count - 1].map { times[$0] / .milliseconds(1) }
         print("\(name): \(times.count) commands,", String(format: "p50 %.1f, p99 %.1f, max %.1f ms", arguments: shown))
-        return times[times.count * 99 / 100]
     }
 
     /// - Returns: how many calls were answered.

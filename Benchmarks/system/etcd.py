@@ -1,8 +1,9 @@
 """Three members of etcd on this machine, and h2load in front of their leader."""
-import base64, json, os, shutil, subprocess, time, urllib.request
+import base64, json, os, re, shutil, subprocess, time, urllib.request
 
 from fleet import DATA, remove_data
 from processes import Process, Usage, free_ports
+from timing import WARM_UP_SECONDS
 
 KEY = b"benchmark/key-000000"
 
@@ -19,6 +20,12 @@ def field(number, value):
 def grpc(message):
     """A message as gRPC sends it: not compressed, with its length before it."""
     return b"\0" + len(message).to_bytes(4, "big") + message
+
+
+def matches_writes(revisions: int, count: int, in_flight: int) -> bool:
+    """Whether the new revisions account for `count` answered writes. Writes that were still in flight at the end of the
+    warm-up or of the measurement may add revisions."""
+    return count <= revisions <= count + 2 * in_flight
 
 
 class Etcd:
@@ -77,48 +84,49 @@ class Etcd:
         return int(answer["header"]["revision"])
 
     def bench(self, mix, in_flight, seconds, value_size=256):
-        """The same as `flotilla bench` reports. First a second of it tells how many operations the measurement takes."""
+        """The same as `flotilla bench` reports, after the same warm-up."""
         value = os.urandom(value_size)
         put, get = field(1, KEY) + field(2, value), field(1, KEY)
-        self.load("Put", put, 1, 1)
+        self.ask(self.leader, "/v3/kv/put", key=base64.b64encode(KEY).decode(), value=base64.b64encode(value).decode())
         method, message = ("Put", put) if mix == "put" else ("Range", get)
-        trial = self.load(method, message, in_flight, in_flight * 20)
-        trial = self.load(method, message, in_flight, max(in_flight, int(trial["throughput"])))
-        count = max(in_flight, int(trial["throughput"] * seconds))
+        self.load(method, message, in_flight, WARM_UP_SECONDS)
         before = self.revision()
         begin = time.monotonic_ns()
         with Usage(member.pid for member in self.members) as usage:
-            report = self.load(method, message, in_flight, count)
+            report = self.load(method, message, in_flight, seconds)
+        count = report["operations"]
         report["cpu_s_per_million"] = usage.between(begin, time.monotonic_ns()) / (count / 1e6)
         report["memory_mib"] = max(member.memory("VmHWM") for member in self.members)
         written = self.revision() - before
-        if written != (count if mix == "put" else 0):
+        if not (matches_writes(written, count, in_flight) if mix == "put" else written == 0):
             raise RuntimeError("etcd: the revision rose by %d after %d operations" % (written, count))
         # What was read has come back.
         if mix == "get" and report["bytes"] < count * value_size:
             raise RuntimeError("etcd: %d answers have %d bytes only" % (count, report["bytes"]))
         return report | {"mix": mix, "in_flight": in_flight, "value_size": value_size}
 
-    def load(self, method, message, in_flight, count):
-        """So many requests over up to four connections, with `in_flight` of them open."""
+    def load(self, method, message, in_flight, seconds):
+        """Sends requests for `seconds` over up to four connections, with `in_flight` of them open."""
         body, log = os.path.join(DATA, "body"), os.path.join(DATA, "latencies")
         with open(body, "wb") as file:
             file.write(grpc(message))
         if os.path.exists(log):
             os.remove(log)
         connections = min(4, in_flight)
-        command = ["h2load", "--requests", str(count), "--clients", str(connections)]
+        command = ["h2load", "--duration", "%dms" % (seconds * 1000), "--clients", str(connections)]
         command += ["--max-concurrent-streams", str(in_flight // connections), "--data", body, "--log-file", log]
         command += ["--header", "content-type: application/grpc", "--header", "te: trailers"]
         command += ["%s/etcdserverpb.KV/%s" % (self.leader, method)]
-        output = subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True, timeout=300).stdout
-        return self.read(output, log, count) | {"command": " ".join(command)}
+        output = subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True, timeout=seconds + 300).stdout
+        return self.read(output, log) | {"command": " ".join(command)}
 
     @staticmethod
-    def read(output, log, count):
+    def read(output, log):
         """What h2load has printed, and the latency of each request, in microseconds the third field of its log."""
-        if " %d succeeded" % count not in output:
+        counts = re.search(r" ([1-9][0-9]*) succeeded, 0 failed, 0 errored", output)
+        if not counts:
             raise RuntimeError("h2load: %s" % output)
+        count = int(counts[1])
         finished = next(line for line in output.splitlines() if line.startswith("finished in"))
         rate = float(finished.split(", ")[1].split()[0])
         data = next(line for line in output.splitlines() if line.startswith("traffic:")).rsplit("(", 1)[1]

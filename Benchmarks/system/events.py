@@ -4,6 +4,7 @@ import argparse, json, resource, signal, statistics, subprocess, tempfile, time
 
 from fleet import Fleet
 from processes import Usage, cpu_seconds, end_with_parent
+from timing import SECONDS
 
 
 class Failover:
@@ -138,7 +139,7 @@ class LargeStore:
         self.keys, self.name = millions * 1_000_000, "store/%dm" % millions
 
     def run(self, options: argparse.Namespace, tls: bool = False) -> dict[str, float]:
-        with Fleet(None, tls=tls, count=1) as fleet:
+        with Fleet(tls=tls, count=1) as fleet:
             fleet.start_cluster("bench", "kv")
             # The factor has no divisor in common with the number of keys, so each key comes once.
             fleet.import_named("bench", (b"bench/%d" % (number * 7_368_787 % self.keys) for number in range(self.keys)))
@@ -148,7 +149,7 @@ class LargeStore:
             fleet.read_segments()
             # The first million numbers are spread over the whole tree, which sorts keys as text.
             gets = fleet.bench("--cluster", "bench", "--mix", "get", "--keys", 1_000_000, "--keys-exist", "--warm-up", 3,
-                               "--seconds", options.seconds)
+                               "--seconds", options.seconds or SECONDS)
             fleet.read_segments()
             before = cpu_seconds(fleet.nodes["n1"].pid)
             fleet.run("list", "--cluster", "bench", "--limit", self.listed)
@@ -168,7 +169,6 @@ class ReturningClients:
         resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
         with Fleet(tls=tls) as fleet, tempfile.NamedTemporaryFile(prefix="flotilla-samples-") as samples:
             fleet.run("cluster", "start", "bench", "--machine", "kv", "--members", "n1")
-            fleet.await_files()
             fleet.addresses = {"n1": fleet.addresses["n1"]}
             node = fleet.nodes["n1"]
             memory = node.memory()

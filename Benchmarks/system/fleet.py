@@ -6,8 +6,6 @@ from processes import ROOT, Process, Usage, end_with_parent, free_ports, written
 
 BIN = os.environ.get("FLOTILLA_BIN", os.path.join(ROOT, ".build/release"))
 DATA = os.environ.get("FLOTILLA_DATA", os.path.join(ROOT, ".bench"))
-# What is measured is the way of a command, so no bound should be met while segments are written beside it.
-FLAGS = ["--log-level", "warning", "--memory-table-max-bytes", "5000000000", "--wal-max-total-bytes", "30000000000"]
 
 
 def remove_data():
@@ -19,19 +17,15 @@ def remove_data():
 class Fleet:
     """A fresh fleet; as a context it is stopped at the end, and its data removed. With `tls` it requires certificates.
 
-    With `prepared=None` its nodes have the default settings, and not those for measuring the way of a command.
+    The nodes have the default settings, except for `flags`.
     """
 
-    def __init__(self, prepared=2, flags=(), tls=False, count=3):
+    def __init__(self, flags=(), tls=False, count=3):
         self.tls = tls
         ports = os.environ.get("FLOTILLA_PORTS", "").split()[:count] or free_ports(count)
         self.addresses = {"n%d" % (place + 1): "127.0.0.1:%s" % port for place, port in enumerate(ports)}
         self.endpoints = ",".join(self.addresses.values())
-        self.flags = list(flags)
-        if prepared is not None:
-            self.prepared = int(os.environ.get("FLOTILLA_BENCH_PREPARED", prepared))
-            self.flags = FLAGS + ["--wal-prepared-files", str(self.prepared), *flags]
-        self.flags += os.environ.get("FLOTILLA_NODE_FLAGS", "").split()
+        self.flags = list(flags) + os.environ.get("FLOTILLA_NODE_FLAGS", "").split()
         self.nodes = {}
 
     def __enter__(self):
@@ -102,14 +96,14 @@ class Fleet:
         """The name of the node that leads a cluster."""
         return self.run("leader", "--wait", "--cluster", name).strip().split("@")[1]
 
-    def await_files(self, limit=120):
-        """Waits until the files of the log are made ready: that happens once, and is not what is measured."""
+    def await_files(self, count, limit=120):
+        """Waits until every node has `count` write-ahead log files."""
         until = time.monotonic() + limit
         for name in self.addresses:
             directory = os.path.join(DATA, name, "wal")
-            while sum(file.endswith(".wal") for file in os.listdir(directory)) < self.prepared:
+            while sum(file.endswith(".wal") for file in os.listdir(directory)) < count:
                 if time.monotonic() > until:
-                    raise RuntimeError("%s has not made %d files ready" % (name, self.prepared))
+                    raise RuntimeError("%s has not made %d files ready" % (name, count))
                 time.sleep(0.05)
 
     def segment_count(self) -> int:

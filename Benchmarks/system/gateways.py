@@ -7,6 +7,7 @@ import os
 import re
 import signal
 import statistics
+import threading
 import time
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
@@ -16,6 +17,7 @@ from distance import Distance
 from grpc_client import Connection, encode
 from hosts import EtcdHosts, FlotillaHosts, Group, Program, free_address, until
 from json_client import Client, Refused, b64, revision
+from timing import WARM_UP_SECONDS
 
 # These have no type annotations.
 etcd, processes = importlib.import_module("etcd"), importlib.import_module("processes")
@@ -36,36 +38,43 @@ def cpu(programs: Iterable[Program]) -> float:
     return sum(time.clock_gettime(~each.process.pid << 3 | 2) for each in programs)
 
 
-def load(group: Group, method: str, fields: Fields, in_flight: int, answer_bytes: int = 0) -> Figures:
-    """One request again and again for three seconds. Each must make a revision, or get an answer of that length."""
+def load(group: Group, seconds: float, method: str, fields: Fields, in_flight: int, answer_bytes: int = 0,
+         warm: threading.Event | None = None) -> Figures:
+    """Repeats one request. Each request must create a revision, or receive a response of `answer_bytes`.
+
+    Sets `warm` when the warm-up is over."""
     driver, client, message = etcd.Etcd(), group.client(), encode(fields)
     driver.leader = group.urls[group.leader()]
-    count = max(100, 20 * in_flight)
-    for seconds in (1, 3):
-        count = max(in_flight, int(driver.load(method, message, in_flight, count)["throughput"] * seconds))
+    driver.load(method, message, in_flight, WARM_UP_SECONDS)
     first, used = revision(client.get("key")), cpu(group.programs)
-    report = driver.load(method, message, in_flight, count)
-    used = cpu(group.programs) - used
-    assert report["bytes"] > count * answer_bytes if answer_bytes else revision(client.get("key")) == first + count
+    if warm:
+        warm.set()
+    report = driver.load(method, message, in_flight, seconds)
+    used, count = cpu(group.programs) - used, report["operations"]
+    if answer_bytes:
+        assert report["bytes"] > count * answer_bytes, report
+    else:
+        revisions = revision(client.get("key")) - first
+        assert etcd.matches_writes(revisions, count, in_flight), (revisions, count)
     return {"a second": report["throughput"], "p50 ms": report["latency_ms"]["p50"], "cpu µs": used / count * 1e6}
 
 
-def puts(in_flight: int, group: Group) -> Figures:
-    return load(group, "Put", PUT, in_flight)
+def puts(in_flight: int, group: Group, seconds: float) -> Figures:
+    return load(group, seconds, "Put", PUT, in_flight)
 
 
-def gets(group: Group) -> Figures:
+def gets(group: Group, seconds: float) -> Figures:
     group.client().put("key", VALUE.decode())
-    return load(group, "Range", {1: b"key"}, 64, len(VALUE))
+    return load(group, seconds, "Range", {1: b"key"}, 64, len(VALUE))
 
 
-def pages(group: Group) -> Figures:
+def pages(group: Group, seconds: float) -> Figures:
     """The first 500 of 10,000 objects, as Kubernetes lists them."""
     fill(group.client(), 10_000, value=OBJECT)
-    return load(group, "Range", PAGE, 4, 500 * len(OBJECT))
+    return load(group, seconds, "Range", PAGE, 4, 500 * len(OBJECT))
 
 
-def updates(group: Group) -> Figures:
+def updates(group: Group, seconds: float) -> Figures:
     """Kubernetes' update: compare a revision, and put or else get. One watcher takes each event with the old value.
 
     h2load repeats one request, so the compare is for any revision above 1."""
@@ -76,7 +85,7 @@ def updates(group: Group) -> Figures:
     with contextlib.closing(watcher), ThreadPoolExecutor(1) as pool:
         # The last event has a short old value, so its new one is near the end of its message.
         seen = pool.submit(any, (b"the end" in message[-100:] for _, message in watcher.messages))
-        figures = load(group, "Txn", update, 64)
+        figures = load(group, seconds, "Txn", update, 64)
         for value in ("", "the end"):
             group.client().put("key", value)
         assert seen.result()
@@ -107,23 +116,28 @@ def failover(how: signal.Signals, group: Group) -> Figures:
     return {"ms": statistics.median(times) * 1_000}
 
 
-def neighbour(group: Group) -> Figures:
+def neighbour(group: Group, seconds: float) -> Figures:
     """Single puts to a store while another has 1,000 in flight. For etcd the other is a second cluster."""
     with contextlib.ExitStack() as stack, ThreadPoolExecutor(1) as pool:
         if isinstance(group, FlotillaHosts):
             leader, address = group.leader(), free_address()
-            group.hosts[leader][1].kill()
+            # A killed gateway would remain in the list of members for a minute.
+            replaced = group.hosts[leader][1]
+            replaced.process.terminate()
+            replaced.process.wait()
+            group.programs.remove(replaced)
             group.urls[leader], _ = group.gateway("--home", f"n{leader}", "--cluster=etcd", f"--store=quiet={address}")
-            group.programs.remove(group.hosts[leader][1])
             quiet = Client(f"http://{address}")
         else:
             quiet = stack.enter_context(EtcdHosts(parent=etcd.DATA)).client()
         quiet.put("key")
-        # The killed gateway may be named as the leader for a minute. The load waits for that, so the timing must too.
-        group.leader()
-        busy, times = pool.submit(puts, 1_000, group), []
-        while not busy.done():
-            start = time.monotonic()
+        warm, times = threading.Event(), []
+        busy = pool.submit(load, group, seconds, "Put", PUT, 1_000, warm=warm)
+        busy.add_done_callback(lambda _: warm.set())
+        warm.wait()
+        # Stop with the load. The other thread then evaluates h2load's output, and would delay this thread.
+        end = time.monotonic() + seconds
+        while (start := time.monotonic()) < end:
             quiet.put("key", VALUE.decode())
             times.append(time.monotonic() - start)
             time.sleep(0.01)
@@ -213,28 +227,31 @@ def stores(group: Group) -> Figures:
         return {"MiB": memory(programs) * scale, "% of a core": share * 100 * scale}
 
 
-ROWS: dict[str, Callable[[Group], Figures]] = {
+# The rows that run for a given number of seconds.
+LOADS: dict[str, Callable[[Group, float], Figures]] = {
     **{f"gateway-put/{number}": functools.partial(puts, number) for number in (1, 64, 1_000)},
     "gateway-get/64": gets, "gateway-page/4": pages, "gateway-update/64": updates,
     **{f"gateway-distant/{number}": functools.partial(puts, number) for number in (1, 1_000)},
+    "gateway-neighbour": neighbour,
+}
+EVENTS: dict[str, Callable[[Group], Figures]] = {
     "gateway-failover": functools.partial(failover, signal.SIGKILL),
-    "gateway-silent-host": functools.partial(failover, signal.SIGSTOP), "gateway-neighbour": neighbour,
+    "gateway-silent-host": functools.partial(failover, signal.SIGSTOP),
     "gateway-memory": history, "gateway-fan-out": fan_out, "gateway-idle-watches": idle_watches,
     "gateway-stores": stores,
 }
+ROWS = [*LOADS, *EVENTS]
 
 
-def run(row: str, kind: type[EtcdHosts | FlotillaHosts]) -> Figures:
+def run(row: str, kind: type[EtcdHosts | FlotillaHosts], seconds: float) -> Figures:
+    """Runs a row on fresh hosts with default settings, as soon as all hosts serve clients."""
     os.makedirs(etcd.DATA, exist_ok=True)
     with Distance(round_trip=0.03) as far, kind(parent=etcd.DATA, way=far.to if "distant" in row else str) as group:
-        # New nodes fill their first log files. That happens once, and is not what is measured.
-        time.sleep(3)
-        os.sync()
-        figures = ROWS[row](group)
+        figures = LOADS[row](group, seconds) if row in LOADS else EVENTS[row](group)
     etcd.remove_data()
     return figures
 
 
-def measure(row: str) -> dict[str, Figures]:
+def measure(row: str, seconds: float) -> dict[str, Figures]:
     """One pair of runs."""
-    return {"etcd": run(row, EtcdHosts), "flotilla": run(row, FlotillaHosts)}
+    return {"etcd": run(row, EtcdHosts, seconds), "flotilla": run(row, FlotillaHosts, seconds)}

@@ -3,6 +3,12 @@ import argparse, contextlib, os, signal, threading, time
 from dataclasses import dataclass
 
 from fleet import Fleet
+from timing import LONG_SECONDS, SECONDS, WARM_UP_SECONDS
+
+# The settings of the row `put-raised/1000`, which shows how much throughput the default settings cost.
+PREPARED_FILES = 24
+RAISED_SETTINGS = ["--memory-table-max-bytes", "5000000000", "--wal-max-total-bytes", "30000000000",
+                   "--wal-prepared-files", str(PREPARED_FILES)]
 
 
 @dataclass
@@ -16,43 +22,43 @@ class Load:
     clusters: int = 0
     # Something that goes on while it is measured.
     beside: object = None
-    # Files of the log that are ready before it begins. A longer run also writes those that replace the used ones.
-    prepared: int = 0
-    # The shortest measurement that shows what the row is about.
-    least_seconds: float = 0
+    # Whether the nodes have `RAISED_SETTINGS`, and have prepared their log files before the load begins.
+    is_raised: bool = False
+    default_seconds: float = SECONDS
 
     @property
     def in_flight(self):
         return int(self.name.rsplit("/", 1)[1])
 
     def seconds(self, options: argparse.Namespace) -> float:
-        return max(options.seconds, self.least_seconds)
+        return options.seconds or self.default_seconds
 
     def run(self, options, tls=False):
         machine = "counter" if self.mix == "command" else "kv"
-        with Fleet(self.prepared or prepared(self.in_flight), tls=tls) as fleet:
+        with Fleet(RAISED_SETTINGS if self.is_raised else [], tls=tls) as fleet:
             fleet.start_cluster("bench", machine, self.clusters or None)
-            fleet.await_files()
+            if self.is_raised:
+                fleet.await_files(PREPARED_FILES)
             with (self.beside or no_disturbance)(fleet) as notes:
                 report = fleet.bench(*self.arguments(self.seconds(options)))
             return report | notes | {"segments": fleet.segment_count()}
 
     def arguments(self, seconds):
         arguments = ["--cluster", "bench", "--mix", self.mix, "--in-flight", self.in_flight, "--seconds", seconds]
-        arguments += ["--connections", min(self.in_flight, 4), "--value-size", self.value_size]
+        arguments += ["--connections", min(self.in_flight, 4), "--value-size", self.value_size, "--warm-up", WARM_UP_SECONDS]
         if self.consistency != "consistent":
             arguments += ["--consistency", self.consistency]
         return arguments + (["--clusters", self.clusters] if self.clusters else [])
 
 
 def spread_over(clusters: int, in_flight: int) -> Load:
-    """Puts over many clusters. It takes a minute, because small servers write no segment until several log files are full."""
-    return Load("clusters-%d/%d" % (clusters, in_flight), clusters=clusters, prepared=4, least_seconds=60)
+    """Puts over many clusters."""
+    return Load("clusters-%d/%d" % (clusters, in_flight), clusters=clusters, default_seconds=LONG_SECONDS)
 
 
-def prepared(in_flight):
-    """More is written with more in flight; files that are never used cost time only."""
-    return 4 if in_flight <= 64 else 8 if in_flight <= 256 else 24
+def puts_to_one_cluster(in_flight: int) -> Load:
+    """With 1,000 or more puts in flight, the row runs as long as the rows with many clusters that it is compared with."""
+    return Load("put/%d" % in_flight, default_seconds=LONG_SECONDS if in_flight >= 1000 else SECONDS)
 
 
 @contextlib.contextmanager
@@ -98,12 +104,13 @@ def snapshots(fleet):
 
 IN_FLIGHT = [1, 16, 64, 256, 1000, 5000]
 LOADS = [
-    *(Load("put/%d" % number) for number in IN_FLIGHT),
+    *(puts_to_one_cluster(number) for number in IN_FLIGHT),
+    Load("put-raised/1000", is_raised=True, default_seconds=LONG_SECONDS),
     *(Load("command/%d" % number, mix="command") for number in IN_FLIGHT),
     Load("put-1k/64", value_size=1 << 10),
-    Load("put-1k/1000", value_size=1 << 10, prepared=32),
-    Load("put-16k/64", value_size=16 << 10, prepared=32),
-    Load("put-1m/16", value_size=1 << 20, prepared=48),
+    Load("put-1k/1000", value_size=1 << 10),
+    Load("put-16k/64", value_size=16 << 10),
+    Load("put-1m/16", value_size=1 << 20),
     *(Load("get/%d" % number, mix="get") for number in IN_FLIGHT),
     *(Load("get-leader/%d" % number, mix="get", consistency="leader") for number in [64, 1000]),
     *(Load("get-local/%d" % number, mix="get", consistency="local") for number in [64, 1000]),
@@ -112,7 +119,6 @@ LOADS = [
     spread_over(1000, 1000),
     spread_over(1000, 5000),
     spread_over(10_000, 10_000),
-    # The node counts as down after three seconds: both what is before and what is after belong to it.
-    *(Load("slow-follower/%d" % number, beside=one_follower_stopped, least_seconds=6) for number in [64, 1000]),
-    *(Load("snapshots/%d" % number, beside=snapshots, prepared=32, least_seconds=12) for number in [64, 1000]),
+    *(Load("slow-follower/%d" % number, beside=one_follower_stopped) for number in [64, 1000]),
+    *(Load("snapshots/%d" % number, beside=snapshots) for number in [64, 1000]),
 ]

@@ -13,6 +13,8 @@ import time
 from pathlib import Path
 from typing import Any
 
+from timing import WARM_UP_SECONDS
+
 # These two have no annotations, and an import statement would have mypy check them along with this file.
 fleet = importlib.import_module("fleet")
 processes = importlib.import_module("processes")
@@ -24,10 +26,9 @@ PACKAGES = ["rabbitmq-server=4.2.5", "erlang=27"]
 LIBRARIES = ["ra", "aten", "gen_batch_server", "seshat"]
 # As RabbitMQ runs Ra: idle schedulers don't spin, which would count as processor time, and much may wait to be sent.
 MACHINE_FLAGS = ["+sbwt", "none", "+sbwtdcpu", "none", "+sbwtdio", "none", "+zdbbl", "128000"]
-# These three are the defaults of `flotilla bench`.
+# These two are the defaults of `flotilla bench`.
 KEYS = 10_000
 VALUE_SIZE = 256
-WARM_UP_SECONDS = 1
 # A cluster releases its log after so many bytes of values, which is Flotilla's default snapshot-interval-bytes.
 RELEASE_BYTES = 64 << 20
 
