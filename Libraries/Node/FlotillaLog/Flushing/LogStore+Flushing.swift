@@ -82,11 +82,9 @@ extension LogStore {
         start(.flush(order), of: server, .flush(order, through: last))
     }
 
-    /// Whether entries should bypass the page cache: either the state machine needs few of them, or they are so large
-    /// that a disk read costs little more than a cached read.
+    /// Whether entries should bypass the page cache, because the state machine needs few of them.
     private func isSeldomRead(_ regions: [MemoryTable.Region], of server: Server) -> Bool {
-        let (count, bytes) = regions.reduce((0, 0)) { ($0.0 + $1.count, $0.1 + $1.bytes.readableBytes) }
-        return host.liveData(of: server).bytes < bytes / 8 || bytes / max(count, 1) >= 256 << 10
+        host.liveData(of: server).bytes < regions.reduce(0) { $0 + $1.bytes.readableBytes } / 8
     }
 
     /// Returns the snapshot that determines which compacted entries a flush may omit. Returns `nil` if the flush must

@@ -29,15 +29,8 @@ package struct SegmentWriter: Sendable {
     package func write(
         _ regions: [MemoryTable.Region], from number: UInt64, salt: UInt64, behind earlier: [UInt64] = []
     ) async throws(StorageError) -> [Segment] {
-        // Size the write buffer to fit the entries, because most members flush little data. Allow a larger buffer for
-        // writes that bypass the page cache, because such a write costs about the same regardless of its length.
-        let need = regions.reduce(0) { $0 + $1.bytes.readableBytes + $1.count * SegmentIndex.recordBytes }
-        var sequence = SegmentSequence(
-            files, kind: .flushed, limits: limits, from: number, salt: salt,
-            chunkBytes: min(need + 2 * SegmentFormat.entriesOffset, SegmentSequence.chunkBytes * (isSeldomRead ? 8 : 1))
-        )
+        var sequence = makeSequence(.flushed, for: regions, isSeldomRead: isSeldomRead, from: number, salt: salt)
         sequence.earlier = earlier
-        sequence.isSeldomRead = isSeldomRead
         for region in regions { try await sequence.append(region.bytes) }
         return try await sequence.finish()
     }
@@ -53,14 +46,34 @@ package struct SegmentWriter: Sendable {
         _ regions: [MemoryTable.Region], neededBy live: LiveIndexes, from number: UInt64, salt: UInt64
     ) async throws(StorageError) -> [Segment] {
         guard let first = regions.first?.first, let last = regions.last?.last else { return [] }
-        var sequence = SegmentSequence(files, kind: .thinned, limits: limits, from: number, salt: salt)
+        var sequence = makeSequence(.thinned, for: regions, isSeldomRead: false, from: number, salt: salt)
         sequence.hiding = Segment.Hiding(from: first)
         for region in regions {
             var wanted = live.within(region.first, through: region.last)
             if region.last == last, wanted.last != last { wanted.append(last) }
-            if !wanted.isEmpty { try await sequence.append(region.entries(at: wanted)) }
+            guard !wanted.isEmpty else { continue }
+            try await sequence.append(wanted.count == region.count ? region.bytes : region.entries(at: wanted))
         }
         return try await sequence.finish()
+    }
+
+    /// Returns a sequence for flushing all or some of the entries in `regions`.
+    ///
+    /// Large entries always bypass the page cache, because reading such an entry from the disk costs little more than
+    /// reading it from the cache.
+    private func makeSequence(
+        _ kind: Segment.Kind, for regions: [MemoryTable.Region], isSeldomRead: Bool, from number: UInt64, salt: UInt64
+    ) -> SegmentSequence {
+        let (count, bytes) = regions.reduce((0, 0)) { ($0.0 + $1.count, $0.1 + $1.bytes.readableBytes) }
+        let bypassesCache = isSeldomRead || bytes / max(count, 1) >= 256 << 10
+        // Size the write buffer to fit the entries, because most members flush little data. Allow a larger buffer for
+        // writes that bypass the page cache, because such a write costs about the same regardless of its length.
+        let needed = bytes + count * SegmentIndex.recordBytes + 2 * SegmentFormat.entriesOffset
+        var sequence = SegmentSequence(
+            files, kind: kind, limits: limits, from: number, salt: salt,
+            chunkBytes: min(needed, SegmentSequence.chunkBytes * (bypassesCache ? 8 : 1)))
+        sequence.isSeldomRead = bypassesCache
+        return sequence
     }
 
     /// Returns a sequence that writes the entries that are received together with a snapshot. Their indexes need not be
