@@ -130,6 +130,7 @@ public final class FlotillaNode: Service {
         var walConfiguration = WALThread.Configuration(
             settings: storage.settings, mode: storage.mode, nodeID: storage.directory.nodeID, start: storage.start)
         walConfiguration.files = storage.files
+        walConfiguration.zeroFillPace = storage.zeroFillPace
         // Record a failure of the write-ahead log separately from the `ended` promise. The log can also fail during
         // shutdown, when that promise has already completed.
         let logFailure = Mutex<StorageError?>(nil)

@@ -8,6 +8,8 @@ import Synchronization
 struct NodeStorage: Sendable {
     let directory: DataDirectory
     let files: AsyncFiles
+    /// The pace at which `files` fills new write-ahead log files.
+    let zeroFillPace: ZeroFillPace
     let settings: WALSettings
     let segmentLimits: SegmentLimits
     let mode: WALWriteMode
@@ -45,7 +47,8 @@ struct NodeStorage: Sendable {
         applyMarkFailed: @escaping @Sendable (any Error) -> Void
     ) async throws -> NodeStorage {
         try configuration.kernel.validate()
-        let files = AsyncFiles()
+        let zeroFillPace = ZeroFillPace()
+        let files = AsyncFiles(zeroFillPace: zeroFillPace)
         let limits = configuration.segmentLimits
         try limits.validate()
         for settings in configuration.kernel.clusters.values { try configuration.segmentLimits(settings).validate() }
@@ -76,7 +79,8 @@ struct NodeStorage: Sendable {
                 in: directory.path, atTraps: configuration.handlesTraps, applyMarkFailed: applyMarkFailed)
             if let damage { report.harmless.append(damage) }
             return NodeStorage(
-                directory: directory, files: files, settings: settings, segmentLimits: limits, mode: mode, start: start,
+                directory: directory, files: files, zeroFillPace: zeroFillPace, settings: settings,
+                segmentLimits: limits, mode: mode, start: start,
                 report: report, recovered: OneTimeBox(recovered), applyMark: OneTimeBox(applyMark),
                 applyMarkThread: applyMarkThread)
         } catch {

@@ -11,6 +11,7 @@ final class WALLoop {
     private let completions = CompletionQueue()
     private let log: WriteAheadLog
     private let fileJobs: LogFileJobs
+    private let zeroFillPace: ZeroFillPace
     /// The timer for retrying a write that failed for lack of disk space.
     private let retryTimer = RetryTimer()
     private var isStopping = false
@@ -22,6 +23,7 @@ final class WALLoop {
     ) {
         self.inbox = inbox
         self.progress = progress
+        zeroFillPace = configuration.zeroFillPace
         idleNanoseconds = configuration.idleNanoseconds
         let fileJobs = LogFileJobs(configuration, inbox: inbox, background: background)
         self.fileJobs = fileJobs
@@ -113,6 +115,7 @@ final class WALLoop {
     /// another operation.
     private func drive() {
         while true {
+            zeroFillPace.isUrgent = !log.hasFileInReserve
             let arrived = completions.take()
             if arrived.isEmpty { return }
             progress.operations.wrappingAdd(UInt64(arrived.count), ordering: .relaxed)

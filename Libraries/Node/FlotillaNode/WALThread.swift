@@ -23,6 +23,8 @@ public final class WALThread: Sendable {
         public var idleNanoseconds: UInt64 = 50_000_000
         /// Creates and removes the log's files.
         var files = AsyncFiles()
+        /// The pace at which `files` fills new files with zeros.
+        var zeroFillPace = ZeroFillPace()
 
         /// Creates a configuration with the default idle time.
         public init(settings: WALSettings, mode: WALWriteMode, nodeID: NodeID, start: WALStart) {

@@ -56,9 +56,14 @@ public final class AsyncFiles: Sendable {
     }
 
     /// Creates an instance that uses the operating system's file system.
-    public convenience init() {
+    public convenience init() { self.init(zeroFillPace: ZeroFillPace()) }
+
+    /// Creates an instance that uses the files of the operating system, and fills files with zeros at a variable pace.
+    package convenience init(zeroFillPace: ZeroFillPace) {
         // Ignore the cancellation error from `sleep`, because a shortened pause is harmless.
-        self.init(pause: { try? await Task.sleep(nanoseconds: $0) }, { PosixFileSystem(handler: $0) })
+        self.init(
+            pause: { try? await Task.sleep(nanoseconds: $0) },
+            { PosixFileSystem(zeroFillPace: zeroFillPace, handler: $0) })
     }
 
     /// The number of completed operations; `nil` while no operation is running. If the number stays the same for a long

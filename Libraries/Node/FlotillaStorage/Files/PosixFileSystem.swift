@@ -18,13 +18,19 @@ public final class PosixFileSystem: FileSystem {
     private static let spareDescriptors = SpareDescriptors()
 
     private let handler: FileCompletionHandler
+    private let zeroFillPace: ZeroFillPace
     /// The paths of open files, for error messages.
     private let paths = Mutex<[Int32: String]>([:])
     /// The open files whose long writes bypass the page cache.
     private let uncached = Mutex<Set<OpenFile>>([])
 
     /// Creates a file system that passes its completions to `handler`.
-    public init(handler: @escaping FileCompletionHandler) {
+    public convenience init(handler: @escaping FileCompletionHandler) {
+        self.init(zeroFillPace: ZeroFillPace(), handler: handler)
+    }
+
+    init(zeroFillPace: ZeroFillPace, handler: @escaping FileCompletionHandler) {
+        self.zeroFillPace = zeroFillPace
         self.handler = handler
         // Reserve the descriptors now. Swift initializes a static property at its first use, and by then the process
         // may have run out of descriptors.
@@ -231,12 +237,18 @@ extension PosixFileSystem {
             // The writes below don't depend on preallocation.
             if ![0, EOPNOTSUPP, EINVAL, EINTR].contains(refused) { throw SystemError(number: refused) }
         #endif
-        let zeros = AlignedMemory(capacity: 1 << 20)
+        let zeros = AlignedMemory(capacity: ZeroFillPace.urgentBytes)
         var done: UInt64 = 0
         while done < count {
-            let part = Int(min(UInt64(zeros.capacity), count - done))
+            let part = Int(min(UInt64(zeroFillPace.nextWriteBytes), count - done))
+            let began = flotilla_monotonic_nanoseconds()
             try write(file, at: done, count: part, from: zeros)
+            // In the buffered write modes, the final sync would otherwise write all the zeros in one burst.
+            if !zeroFillPace.isUrgent { try writeOut(file, at: done, count: part) }
             done += UInt64(part)
+            let pause = zeroFillPace.pause(after: flotilla_monotonic_nanoseconds() &- began)
+            // A signal ends the pause early, which is harmless.
+            if pause > 0 { _ = usleep(useconds_t(pause / 1_000)) }
         }
     }
 

@@ -127,6 +127,12 @@ extension WriteAheadLog {
         handlers.remove(removing, 0)
     }
 
+    /// Whether the log has a prepared file to continue in, so that the next file is not needed soon. Always `false` if
+    /// the log is stopping or has failed, because the shutdown waits for the file that is being prepared.
+    package var hasFileInReserve: Bool {
+        !position.prepared.isEmpty && !status.waitingForFile && !stopping && failure == nil
+    }
+
     var needsPreparedFile: Bool { position.prepared.count < settings.preparedFiles }
 
     /// Requests the preallocation of a file if too few files are prepared and the log's size limit allows another file.
