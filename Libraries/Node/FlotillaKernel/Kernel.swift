@@ -141,6 +141,7 @@ public final class Kernel {
     var unrecordedServers: [HostedServer] = []
     var deadlines = DeadlineHeap()
     var budget = TurnBudget()
+    var appendWindow: AppendWindow
     var eventLoopLoad = EventLoopLoad()
     var prefetcher = Prefetcher()
     /// The time at which the periodic checks run next.
@@ -358,6 +359,7 @@ public final class Kernel {
             number: numbers.number, previous: numbers.previous, lastBatch: recovered.start.lastBatch)
         walStatus = recovered.start.status
         self.configuration = configuration
+        appendWindow = AppendWindow(bytes: configuration.appendWindowBytes)
         storagePolicies = StoragePolicies(configuration)
         capacity = NodeCapacity(configuration)
         entryMemory = EntryMemory(limit: configuration.memoryTableBytes)

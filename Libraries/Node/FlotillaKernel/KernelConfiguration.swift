@@ -76,6 +76,8 @@ public struct KernelConfiguration: Sendable {
     /// The size up to which a frame of commands is appended even if the member's time budget is used up. Appending such
     /// a frame takes about as long as queueing it.
     package var shortFrameBytes = 4 << 10
+    /// The range of the limit on a leader's entries that are not durable yet, in bytes. See `AppendWindow`.
+    package var appendWindowBytes = (32 << 10)...(8 << 20)
     /// The maximum time that a query waits on the node before being rejected, for example while a consistent query
     /// waits for a majority.
     ///

@@ -1,38 +1,55 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Queues frames of commands, in order, while the event loop has no time or too many of the member's entries are not
-/// durable yet.
+/// Queues frames of commands, in order, while the event loop has no time or the member has used up its
+/// `AppendWindow`.
 extension Kernel {
-    /// The size of a member's non-durable entries above which its large frames are delayed. All members share one
-    /// write-ahead log, so this limit bounds how long one member can delay the others.
-    private static let undurableBytes = 8 << 20
-
     /// Appends the commands of a frame to the log, or adds the frame to the member's `delayed` queue.
     @inline(__always)
     func appendOrDelay(_ items: ByteBuffer, count: Int, for server: HostedServer, from link: Link) throws(WireError) {
         let isNext = server.isPlain || server.delayed.isEmpty
         let isShort = items.readableBytes <= configuration.shortFrameBytes
-        guard isNext, isShort || budget.allowsStep(of: server.flow) && !isAheadOfDisk(server) else {
-            return hold(items, count: count, from: link, in: &server.delayed)
-        }
+        guard isNext, isShort ? mayAppendShortFrame(of: count, to: server) : mayAppend(items, count: count, to: server)
+        else { return hold(items, count: count, from: link, in: &server.delayed) }
         let began = isShort ? nil : stopwatch()
         _ = try appendCommands(items, count: count, for: server, from: link)
         if let began { endStep(of: server, since: began) }
     }
 
-    private func isAheadOfDisk(_ server: HostedServer) -> Bool {
-        let (first, last) = (server.core.durableIndex.next, server.table.lastIndex)
-        guard server.table.byteCount > Self.undurableBytes, server.table.contains(first) else { return false }
-        return server.table.extent(from: first, through: last, bytes: Self.undurableBytes).through < last
+    /// Checks only the number of entries, because adding up their sizes would cost more than appending a short frame.
+    @inline(__always)
+    private func mayAppendShortFrame(of count: Int, to server: HostedServer) -> Bool {
+        let entries = server.core.lastIndex - server.core.durableIndex + count
+        return entries <= appendWindow.guaranteedEntries
+            || entries <= appendWindow.size(for: server.slot, isFlushBehind: false, at: now).entries
+    }
+
+    private func mayAppend(_ items: ByteBuffer, count: Int, to server: HostedServer) -> Bool {
+        budget.allowsStep(of: server.flow)
+            && freeWindow(of: server).commandsThatFit(of: count, bytes: items.readableBytes) == count
+    }
+
+    /// Returns the part of the member's window that its non-durable entries do not occupy.
+    private func freeWindow(of server: HostedServer) -> AppendWindow.Size {
+        let (table, first) = (server.table, server.core.durableIndex.next)
+        let isFlushBehind = server.log.work.isWritingSegments && table.byteCount > 2 * configuration.logFileBytes
+        var free = appendWindow.size(for: server.slot, isFlushBehind: isFlushBehind, at: now)
+        free.entries -= server.core.lastIndex - server.core.durableIndex
+        if table.contains(first) {
+            let extent = table.extent(from: first, through: table.lastIndex, bytes: free.bytes)
+            free.bytes = extent.through < table.lastIndex ? 0 : free.bytes - extent.bytes
+        }
+        if open.server === server { free.bytes -= open.bytes.readableBytes }
+        return free
     }
 
     /// Returns whether the first delayed frame can be appended as soon as the event loop has time. Rejects all delayed
     /// frames if the member no longer accepts commands.
     func isDelayedFrameReady(of server: HostedServer) -> Bool {
-        admitDelayedCommands(server) && !isAheadOfDisk(server)
+        admitDelayedCommands(server) && !freeWindow(of: server).isEmpty
     }
 
     private func admitDelayedCommands(_ server: HostedServer) -> Bool {
@@ -42,13 +59,13 @@ extension Kernel {
         return false
     }
 
-    /// Appends the first delayed frame of `server` to the log, if the frame is ready.
+    /// Appends as much of the first delayed frame of `server` as the member's window allows, if the frame is ready.
     ///
-    /// - Returns: whether a frame was appended.
+    /// - Returns: whether any command was appended.
     func appendDelayedFrame(of server: HostedServer) -> Bool {
         guard isDelayedFrameReady(of: server), let frame = server.delayed.first else { return false }
         let began = stopwatch()
-        append(frame.count, from: \.delayed, of: server)
+        append(freeWindow(of: server).commandsThatFit(of: frame.count, bytes: frame.bytes), from: \.delayed, of: server)
         endStep(of: server, since: began)
         return true
     }

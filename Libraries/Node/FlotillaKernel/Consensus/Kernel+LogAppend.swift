@@ -111,6 +111,7 @@ extension Kernel {
         entryMemory.append(bytes, first: first, count: count, to: server.table)
         noteTail(of: server, after: bytes.readableBytes)
         capacity.backlog.add(bytes.readableBytes)
+        appendWindow.recordWrite(by: server.slot, at: now)
         let written = bytes.readableBytes < MemoryTable.smallBatchBytes ? recordBytes.copy(bytes) : bytes
         output.records.append(
             .entries(

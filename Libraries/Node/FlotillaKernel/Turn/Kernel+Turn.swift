@@ -67,6 +67,7 @@ extension Kernel {
         // If the disk is full, remove the retained files of deleted members within a second.
         if status.diskFull { discarded.tidy(by: now + .seconds(1)) }
         disk.completed(status, at: now, limit: configuration.diskStallLimit)
+        appendWindow.recordSync(nanoseconds: status.lastSyncNanoseconds, at: now)
         capacity.backlog.note(status, isIdle: disk.settled >= disk.submitted)
         if !durableWaiters.isEmpty { checkDurableChanges() }
         expectServers(of: notices)

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaMemory
 
 /// Shares the event loop's time fairly among *flows*. Each member is a flow, and so is the node itself.
 ///
@@ -13,9 +14,6 @@ struct TurnBudget {
     /// The time after which a step that processes many small items yields.
     static let stepNanoseconds: UInt64 = 500_000
     private static let longestRestNanoseconds: UInt64 = 10_000_000
-    /// How long a flow (a member, or the node itself) is considered active after it last ran a short step of work.
-    /// Flows with slow steps pause only while another flow is active.
-    private static let activeTime = Duration.milliseconds(200)
 
     private var queue = FairQueue(headStart: Int(stepNanoseconds))
     private var spent: UInt64 = 0
@@ -36,10 +34,8 @@ struct TurnBudget {
     private var slow: Set<Int> = []
     private var resting: Set<Int> = []
     private(set) var restEnd: Instant?
-    /// The flow (a member, or the node itself) that most recently ran a step of work shorter than an event loop turn,
-    /// and the time of that step. `otherShortAt` is the time of the last such step of any other flow.
-    private var lastShort: (flow: Int, at: Instant)?
-    private var otherShortAt: Instant?
+    /// The flows that have recently run a step that was shorter than a turn.
+    private var active = RecentActivity()
 
     // MARK: Steps
 
@@ -64,8 +60,7 @@ struct TurnBudget {
         if !queue.isEmpty || hasServedQueue { queue.charge(Int(nanoseconds), to: flow) }
         guard nanoseconds < Self.turnNanoseconds else { return rest(flow, after: nanoseconds, now: now) }
         if !slow.isEmpty { slow.remove(flow) }
-        if lastShort?.flow != flow { otherShortAt = lastShort?.at }
-        lastShort = (flow, now)
+        active.record(flow, at: now.nanoseconds)
     }
 
     /// Charges the current turn for the time that the socket will need to send a response, estimated at one millisecond
@@ -74,9 +69,7 @@ struct TurnBudget {
 
     private mutating func rest(_ flow: Int, after nanoseconds: UInt64, now: Instant) {
         slow.insert(flow)
-        guard let other = lastShort?.flow == flow ? otherShortAt : lastShort?.at, now < other + Self.activeTime else {
-            return
-        }
+        guard active.hasUser(otherThan: flow, at: now.nanoseconds) else { return }
         restEnd = now + .nanoseconds(nanoseconds + min(nanoseconds, Self.longestRestNanoseconds))
     }
 

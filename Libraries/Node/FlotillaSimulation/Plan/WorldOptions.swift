@@ -151,6 +151,8 @@ package struct WorldOptions: Equatable, Sendable {
     package var acceptsLargeCommands = false
     var sendWindowBytes = KernelConfiguration().sendWindowBytes
     var shortFrameBytes = KernelConfiguration().shortFrameBytes
+    /// Whether leaders may append only a few entries per sync, so that even a light load makes them split frames.
+    var hasSmallAppendWindow = false
     package var appendBytes = 4 << 10
     package var followerWindowEntries = 1_024
 
@@ -165,6 +167,7 @@ package struct WorldOptions: Equatable, Sendable {
         if !acceptsLargeCommands { configuration.commandBytes = commandBytes }
         configuration.sendWindowBytes = sendWindowBytes
         configuration.shortFrameBytes = shortFrameBytes
+        if hasSmallAppendWindow { configuration.appendWindowBytes = 512...1_024 }
         configuration.machineUpgrade = upgradesByQuorum ? .quorum : .all
         if let sessions { configuration.sessionLease = .milliseconds(sessions.leaseMilliseconds) }
         configuration.readPatience = .seconds(5)
@@ -246,6 +249,7 @@ extension WorldOptions {
         var others = Randomness.of("rebuilding", seed: seed)
         rebuildMilliseconds = others.pick([nil, 1_000, 3_000, 6_000])
         keepsCatalogue = others.chance(perMille: 600)
+        hasSmallAppendWindow = others.chance(perMille: 200)
         electionTimeoutMilliseconds = random.pick([300, 500, 500, 1_000])
         appendBytes = random.pick([200, 1 << 10, 64 << 10, 256 << 10])
         followerWindowEntries = random.pick([4, 64, 32_768])

@@ -1,0 +1,64 @@
+import FlotillaConsensus
+import FlotillaWire
+import Testing
+
+@testable import FlotillaKernel
+
+/// Tests how much of a busy cluster's load is written to the write-ahead log before the command of a quiet cluster.
+@Suite struct BusyNeighbourTests {
+    private let fleet: KernelFleet
+    private let busy: HostedServer
+    private let quiet: HostedServer
+    private let client: TestClient
+
+    init() throws {
+        fleet = try KernelFleet(1)
+        try fleet.start("busy", machine: "kv", on: [1])
+        try fleet.start("quiet", machine: "counter", on: [1])
+        busy = try #require(fleet.server("busy", on: 1))
+        quiet = try #require(fleet.server("quiet", on: 1))
+        client = fleet.client(of: fleet[1])
+        fleet.run(milliseconds: 2_000)
+        fleet[1].hasPromptDisk = false
+    }
+
+    private var entriesBeforeSync: Int { busy.core.lastIndex - busy.core.durableIndex }
+
+    private func sync() {
+        fleet.sync(fleet[1])
+        fleet.settle()
+    }
+
+    private func useQuietCluster() {
+        _ = client.add(1, to: quiet.uid)
+        fleet.settle()
+        sync()
+    }
+
+    @Test func `a cluster that writes alone appends all of its commands`() {
+        _ = client.put(1_000, ofBytes: 10, to: busy.uid)
+        fleet.settle()
+        #expect(entriesBeforeSync == 1_000)
+    }
+
+    @Test(arguments: [(count: 500, bytes: 10, window: 128), (count: 4, bytes: 1 << 20, window: 1)])
+    func `a quiet cluster waits for one window of the busy cluster`(count: Int, bytes: Int, window: Int) {
+        useQuietCluster()
+        let puts = client.put(count, ofBytes: bytes, to: busy.uid)
+        let addition = client.add(1, to: quiet.uid)[0]
+        fleet.settle()
+        #expect(entriesBeforeSync == window)
+        sync()
+        #expect(client.number(addition) == 2 && entriesBeforeSync == window)
+        for _ in 0..<3 { sync() }
+        #expect(puts.map { client.results[$0]?.index } == (2..<count + 2).map { LogIndex(UInt64($0)) })
+        #expect(client.link.flatMap { fleet[1].kernel.links[$0] }?.openCommandBytes == 0)
+    }
+
+    @Test func `short frames also count against the window`() {
+        useQuietCluster()
+        for _ in 0..<300 { _ = client.put(ofBytes: 10, to: busy.uid) }
+        fleet.settle()
+        #expect(entriesBeforeSync == 128 && busy.delayed.count == 172)
+    }
+}
