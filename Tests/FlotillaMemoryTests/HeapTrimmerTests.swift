@@ -16,6 +16,11 @@ import Testing
         #expect(trims(limit: 1 << 30) { $0 < 15 ? 880 : 0 } == Array(stride(from: 15, to: 60, by: 3)))
     }
 
+    @Test func `the allocator keeps at most a sixteenth of the memory limit`() {
+        let retained = [nil, 8 << 30, 2 << 30, 1 << 30].map { HeapTrimmer(limit: $0).retainedBytes }
+        #expect(retained == [256 << 20, 256 << 20, 128 << 20, nil])
+    }
+
     @Test func `a successful trim does not delay the next trim`() {
         var trimmer = HeapTrimmer(limit: nil)
         let due = [(10, 900), (11, 30), (20, 900)].map {

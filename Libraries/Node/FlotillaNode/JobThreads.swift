@@ -4,18 +4,21 @@ import Synchronization
 /// The threads that perform blocking file operations. Reads have a separate thread, because clients are waiting for
 /// them.
 final class JobThreads: Sendable {
-    /// The thread for all storage jobs except urgent reads.
+    /// The thread for all storage jobs that have no thread of their own.
     let background = BackgroundThread(name: "flotilla-io")
     /// The thread that creates and removes files of the write-ahead log. The whole node depends on these operations, so
     /// they must not queue behind a snapshot.
     let logFiles = BackgroundThread(name: "flotilla-files")
     private let reading = BackgroundThread(name: "flotilla-read")
+    /// The thread that encodes states for snapshots and checksums. It has a low priority, so that it does not take the
+    /// processor from the threads that serve commands.
+    private let encoding = BackgroundThread(name: "flotilla-encode", hasLowPriority: true)
     private let running = Monitor(0)
     private let identification = Mutex<Task<Void, Never>?>(nil)
 
     /// Runs a job, and passes the outcome to `then` on the job's thread.
     func run(_ job: StorageJob, by worker: StorageWorker, then: @escaping @Sendable (StorageOutcome) -> Void) {
-        let thread = job.isUrgent ? reading : background
+        let thread = job.isUrgent ? reading : job.encodesState ? encoding : background
         running.withLock { $0 += 1 }
         Task(executorPreference: thread.executor) { [running] in
             then(await worker.run(job))
@@ -52,5 +55,6 @@ final class JobThreads: Sendable {
         background.stop()
         logFiles.stop()
         reading.stop()
+        encoding.stop()
     }
 }

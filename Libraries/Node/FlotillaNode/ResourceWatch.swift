@@ -40,6 +40,7 @@ final class ResourceWatch {
         directories = (storage.directory.path, storage.settings.directory)
         limit = configuration.ownsProcess ? configuration.kernel.memoryMaxBytes : nil
         trimmer = configuration.ownsProcess ? HeapTrimmer(limit: limit) : nil
+        if let bytes = trimmer?.retainedBytes { flotilla_keep_freed_buffers(bytes) }
         measure()
     }
 

@@ -21,10 +21,12 @@ void flotilla_share_heap(void) {
 #endif
 }
 
-void flotilla_keep_freed_buffers(void) {
+void flotilla_keep_freed_buffers(long bytes) {
 #if defined(__GLIBC__)
-    mallopt(M_MMAP_THRESHOLD, 8 << 20);
-    mallopt(M_TRIM_THRESHOLD, 32 << 20);
+    mallopt(M_MMAP_THRESHOLD, bytes / 4 < 32 << 20 ? (int)(bytes / 4) : 32 << 20);
+    mallopt(M_TRIM_THRESHOLD, (int)bytes);
+#else
+    (void)bytes;
 #endif
 }
 

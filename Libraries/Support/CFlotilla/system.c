@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <pthread.h>
+#include <sched.h>
 #include <sys/resource.h>
 #include <time.h>
 
@@ -14,6 +15,15 @@ void flotilla_name_thread(const char *name) {
     pthread_setname_np(name);
 #endif
 }
+
+void flotilla_lower_thread_priority(void) {
+#if defined(__linux__)
+    // If a sandbox forbids the change, the thread keeps its priority, which only affects latency.
+    (void)setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + 10);
+#endif
+}
+
+void flotilla_yield(void) { sched_yield(); }
 
 int flotilla_open_flag_direct(void) {
 #if defined(O_DIRECT)

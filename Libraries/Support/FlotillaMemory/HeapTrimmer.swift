@@ -16,6 +16,16 @@ package struct HeapTrimmer: Sendable {
 
     package init(limit: Int?) { self.limit = limit }
 
+    /// How many freed bytes the allocator should keep between trims, or `nil` if the memory limit is too low to keep more
+    /// than the allocator's own maximum of 64 MiB.
+    ///
+    /// A flush frees the entries of one or more write-ahead log files at once. If the allocator returned that memory,
+    /// page faults for the next entries would take a third of the processor time of a large command.
+    package var retainedBytes: Int? {
+        let bytes = min(256 << 20, (limit ?? .max) / 16)
+        return bytes > 64 << 20 ? bytes : nil
+    }
+
     /// Records the current memory use, and returns whether the caller should trim the heap now.
     ///
     /// - Parameters:

@@ -119,7 +119,7 @@ package struct EtcdCommand: AsyncParsableCommand {
         let settings = try GatewaySettings(self, source)
         flotilla_raise_open_files_limit()
         // Make the allocator keep freed buffers. Otherwise page faults take 40% of the time for a large response.
-        flotilla_keep_freed_buffers()
+        flotilla_keep_freed_buffers(32 << 20)
         let security = try await GatewaySecurity(settings, logger: logger)
         let manager = ServiceManager(logger: logger)
         let readiness = Readiness(of: "etcd", under: manager)

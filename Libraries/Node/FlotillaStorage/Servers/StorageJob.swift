@@ -82,6 +82,14 @@ package struct StorageJob: Sendable {
         default: false
         }
     }
+
+    /// Whether the job encodes a whole state, which can take seconds of processor time.
+    package var encodesState: Bool {
+        switch work {
+        case .snapshot, .sumUp: true
+        default: false
+        }
+    }
 }
 
 /// The parameters for flushing entries from the memory table to segments.

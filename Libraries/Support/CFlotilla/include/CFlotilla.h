@@ -23,6 +23,12 @@ uint32_t flotilla_crc32c(uint32_t crc, const void *bytes, size_t count);
 /// Names the calling thread, for debuggers and `top -H`; at most 15 bytes are kept.
 void flotilla_name_thread(const char *name);
 
+/// Gives the calling thread a smaller share of a busy processor. Only for Linux, where each thread has its own priority.
+void flotilla_lower_thread_priority(void);
+
+/// Lets other threads that are waiting for the calling thread's processor run first.
+void flotilla_yield(void);
+
 /// `open(2)` flags that Glibc's Swift overlay leaves out; 0 where the system has none.
 int flotilla_open_flag_direct(void);
 int flotilla_open_flag_data_sync(void);
@@ -96,8 +102,9 @@ uint64_t flotilla_resident_bytes(void);
 /// Has all threads that start from now on share one heap, so that each can reuse what another has allocated. Only for glibc.
 void flotilla_share_heap(void);
 
-/// Has the heap keep freed buffers of a few megabytes for the next ones. Only for glibc.
-void flotilla_keep_freed_buffers(void);
+/// Makes the allocator keep up to `bytes` of freed memory for reuse, including buffers of up to a quarter of that size
+/// or 32 MiB, whichever is less. `bytes` must be below 2 GiB. Only for glibc.
+void flotilla_keep_freed_buffers(long bytes);
 
 /// Gives the free pages of the heap back to the system. Only for glibc.
 void flotilla_trim_heap(void);
