@@ -21,6 +21,7 @@ final class Tenant: Sendable {
     let name: ClusterName
     let settings: GatewaySettings
     let meter: StoreMeter
+    let processor: ProcessorSharing
     let port: GatewaySettings.Port
     private let client: FlotillaClient
     let logger: Logger
@@ -28,7 +29,7 @@ final class Tenant: Sendable {
 
     init(
         _ name: ClusterName, at port: GatewaySettings.Port, on loop: any EventLoop, _ settings: GatewaySettings,
-        _ memory: GatewayMemory, _ logger: Logger
+        _ memory: GatewayMemory, _ processor: ProcessorSharing, _ logger: Logger
     ) throws {
         var configuration = ClientConfiguration()
         (configuration.timeout, configuration.eventLoopGroup) = (Duration(RequestLimits.time), loop)
@@ -38,7 +39,7 @@ final class Tenant: Sendable {
         self.logger = configuration.logger
         configuration.logger.logLevel = max(logger.logLevel, .notice)
         client = try FlotillaClient(endpoints: settings.endpoints, configuration: configuration)
-        (self.name, self.port, self.settings) = (name, port, settings)
+        (self.name, self.port, self.settings, self.processor) = (name, port, settings, processor)
         meter = StoreMeter(bufferLimit: settings.bufferBytes, in: memory)
     }
 

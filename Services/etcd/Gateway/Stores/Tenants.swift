@@ -14,6 +14,7 @@ final class Tenants: Sendable {
     }
 
     let memory: GatewayMemory
+    private let processor = ProcessorSharing()
     private let settings: GatewaySettings
     private let logger: Logger
     private let entries = Mutex<[ClusterName: Entry]>([:])
@@ -33,7 +34,8 @@ final class Tenants: Sendable {
     func open(_ name: ClusterName, at port: GatewaySettings.Port, for user: any Channel) throws -> Tenant {
         let loop = user.eventLoop
         let tenant = try entries.withLock { entries in
-            var entry = try entries[name] ?? start(Tenant(name, at: port, on: loop, settings, memory, logger))
+            var entry =
+                try entries[name] ?? start(Tenant(name, at: port, on: loop, settings, memory, processor, logger))
             entry.users += 1
             entry.closing.take()?.cancel()
             entries[name] = entry

@@ -75,8 +75,15 @@ final class GRPCConnection: ChannelInboundHandler {
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         reader.append(unwrapInboundIn(data))
+        let tenant = caller.tenant
+        tenant.processor.recordRequest(to: tenant)
         do {
-            while let frame = try reader.next() { try handle(frame) }
+            var frames = 0
+            while let frame = try reader.next() {
+                try handle(frame)
+                frames += 1
+                if frames.isMultiple(of: ProcessorSharing.batchFrames) { tenant.processor.endBatch(of: tenant) }
+            }
             guard unreadBytes <= Self.unreadBytesMax else {
                 throw HTTP2Error(.excessiveLoad, "the client keeps sending, and reads nothing")
             }
@@ -324,12 +331,14 @@ final class GRPCConnection: ChannelInboundHandler {
         if streams.open.isEmpty { stop.noteNoCalls(&streams.writer) }
         // Count at least 256 bytes for each flush, because each queued buffer occupies that much memory.
         if streams.isSocketFull, streams.writer.byteCount > 0 { unreadBytes += max(256, streams.writer.byteCount) }
+        let isBatch = streams.writer.byteCount >= ProcessorSharing.batchBytes
         for (bytes, owner) in streams.writer.drain() {
             let written = owner == nil ? nil : loop.makePromise(of: Void.self)
             written?.futureResult.assumeIsolated().whenComplete { _ in withExtendedLifetime(owner) {} }
             context.write(wrapOutboundOut(bytes), promise: written)
         }
         context.flush()
+        if isBatch { caller.tenant.processor.endBatch(of: caller.tenant) }
         if stop.isOver { context.close(promise: nil) } else if streams.canWrite { planFlush() }
     }
 }

@@ -25,7 +25,9 @@ struct JSONResponder: Sendable {
         server.setup(channel: channel, logger: logger).whenComplete { result in
             let connection: HTTP1Channel.Value
             do { connection = try result.get() } catch { return accepted.close(after: error) }
-            let task = Task { await server.handle(value: connection, logger: logger) }
+            let task = Task(executorPreference: LoopExecutor(channel.eventLoop)) {
+                await server.handle(value: connection, logger: logger)
+            }
             // Cancel the task when the connection closes. An idle watch would otherwise never notice that its client
             // has disconnected.
             channel.closeFuture.whenComplete { _ in task.cancel() }
@@ -76,6 +78,7 @@ struct JSONResponder: Sendable {
     private func call(_ head: CallHead, _ parts: RequestBody) async throws -> Response {
         let (method, limits) = (head.method, caller.tenant.settings.limits)
         try caller.require(method.right)
+        caller.tenant.processor.recordRequest(to: caller.tenant)
         let memory = try Reservation(of: caller.tenant.meter)
         var body: [UInt8] = []
         for try await part in parts {
@@ -83,19 +86,26 @@ struct JSONResponder: Sendable {
             try memory.add(part.readableBytes)
             body += part.readableBytesView
         }
-        let requests = try JSONRequest.split(body).map { try JSONRequest.encode($0, as: method.request) }
+        let requests = try await convert(byteCount: body.count) {
+            try JSONRequest.split(body).map { try JSONRequest.encode($0, as: method.request) }
+        }
         for request in requests { try limits.check(byteCount: request.count) }
         if method.isStream {
             let stream = RequestStream(memory: memory)
             try requests.forEach(stream.append)
             stream.finish()
-            return response { try await serve(stream, of: head, memory: memory, to: &$0) }
+            return response { writer in
+                // The responses of a stream can be large, so they are converted outside the event loop.
+                try await withTaskExecutorPreference(globalConcurrentExecutor) {
+                    try await serve(stream, of: head, memory: memory, to: &writer)
+                }
+            }
         }
         guard requests.count == 1 else { throw EtcdError(.invalidArgument, "\(method.name) takes only one request") }
-        let text = try method.json(
-            of: await head.withDeadline {
-                Encoded(buffer: try await caller.answer(requests[0], to: head, memory: memory))
-            })
+        let answer = try await head.withDeadline {
+            Encoded(buffer: try await caller.answer(requests[0], to: head, memory: memory))
+        }
+        let text = try await convert(byteCount: answer.count) { try method.json(of: answer) }
         caller.tenant.meter.noteEnd(of: head, with: nil)
         return response(length: text.count) { writer in
             // Write the response in 64 KiB chunks, so that the memory reservation lasts until the client has read most
@@ -105,6 +115,13 @@ struct JSONResponder: Sendable {
             }
             withExtendedLifetime(memory) {}
         }
+    }
+
+    /// Runs a conversion to or from JSON. A small message is converted on the current executor, which for HTTP/1 is the
+    /// event loop, to save two thread switches. A large message would delay the other connections of that loop.
+    private func convert<Value>(byteCount: Int, _ body: () throws -> Value) async throws -> Value {
+        guard byteCount > 4 << 10 else { return try body() }
+        return try await withTaskExecutorPreference(globalConcurrentExecutor) { try body() }
     }
 
     private func response(

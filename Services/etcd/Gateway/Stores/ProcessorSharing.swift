@@ -1,0 +1,32 @@
+import CFlotilla
+import FlotillaMemory
+import NIOCore
+import Synchronization
+
+/// Makes a busy store yield the processor between batches of requests while another store of the gateway is in use.
+///
+/// A busy store keeps its thread running for milliseconds. If the host has no idle core, the operating system lets the
+/// other stores' threads and a node on the same host wait until its next timer tick. A request passes through several of
+/// these threads, and would wait each time.
+final class ProcessorSharing: Sendable {
+    /// The number of received HTTP/2 frames that make a batch. A unary call has two frames.
+    static let batchFrames = 64
+    /// The number of bytes of responses that make a batch.
+    static let batchBytes = 2_000
+
+    private let activity = Mutex(RecentActivity())
+    private let yield: @Sendable () -> Void
+
+    init(yield: @escaping @Sendable () -> Void = { flotilla_yield() }) { self.yield = yield }
+
+    /// Records that a client of `store` has sent a request.
+    func recordRequest(to store: AnyObject, at now: NIODeadline = .now()) {
+        activity.withLock { $0.record(Int(bitPattern: ObjectIdentifier(store)), at: now.uptimeNanoseconds) }
+    }
+
+    /// Called after `store` has processed a batch of requests or responses.
+    func endBatch(of store: AnyObject, at now: NIODeadline = .now()) {
+        let user = Int(bitPattern: ObjectIdentifier(store))
+        if activity.withLock({ $0.hasUser(otherThan: user, at: now.uptimeNanoseconds) }) { yield() }
+    }
+}
