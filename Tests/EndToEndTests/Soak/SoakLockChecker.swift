@@ -50,8 +50,8 @@ struct SoakLockChecker {
         let isSuspended = suspended.contains(grant.process)
         defer { working[grant] = isSuspended }
         if let last = latest[grant.lock], grant.token <= last.token {
-            // An older token may start late only if its process was suspended between the grant and the start of its
-            // work.
+            // A holder may start its work after the holder of a newer token only if its process was suspended between
+            // receiving the lock and starting the work.
             guard isSuspended, grant.token < last.token else { throw failure("\(grant) begins after \(last)", grant) }
             overtaken.insert(grant)
             return

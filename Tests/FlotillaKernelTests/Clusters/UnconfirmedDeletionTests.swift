@@ -12,7 +12,7 @@ import Testing
             uid: ServerUID(high: number, low: 1), clusterID: ClusterID(high: number, low: 2), index: 9, term: 3)
     }
 
-    /// A node may never acknowledge a deletion, because its member trusts none of the remaining nodes.
+    /// An acknowledgement can be missing permanently, if a member accepts the deletion from no node that still runs.
     @Test func `a deletion that a node never acknowledges does not block discarding other tombstones`() {
         var tombstones = Tombstones(Tombstones.Limits(all: 100, least: 0, time: .seconds(10)))
         var progress = DeletionProgress()

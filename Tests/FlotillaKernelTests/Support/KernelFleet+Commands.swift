@@ -5,7 +5,7 @@ import Testing
 @testable import FlotillaKernel
 
 extension KernelFleet {
-    /// Sends a command that adds `amount` to a counter to the member on the node `number`.
+    /// Adds `amount` to a counter. The command is sent to the member on the node with the given number.
     ///
     /// - Returns: The counter's new value, or `nil` if no reply arrives within one second.
     func add(_ amount: Int64, at number: Int, of cluster: String = "c") throws -> Int64? {

@@ -46,8 +46,9 @@ extension LogStore {
         return overflows || distance <= expected
     }
 
-    /// Flushes the entries that a new snapshot refers to, so that the other covered entries can be removed from memory.
-    /// If the member has few entries in memory, they are flushed only when the member is reclaiming disk space.
+    /// Flushes the live entries of a new snapshot, which are the entries that its state still refers to. All entries up
+    /// to the snapshot's index can then be removed from memory. A member with few entries in memory is flushed only
+    /// while it is reclaiming disk space.
     func flushLiveEntries(of server: Server) {
         let log = server.log
         guard let floor = log.floor, floor.liveCount > 0 else { return }

@@ -47,7 +47,7 @@ extension Tree {
         case leases(from: Lease, limit: Int)
         /// Reads one page of the keys that are attached to a lease, without their values.
         case keys(of: Lease, from: Key)
-        /// Reads the tree's size, settings and announcements.
+        /// Reads the size and settings of the tree, and the data that clients have published with `announce`.
         case status
     }
 }
