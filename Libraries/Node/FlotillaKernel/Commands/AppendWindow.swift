@@ -25,8 +25,8 @@ struct AppendWindow {
 
     /// Processing a small entry costs about as much as writing this many bytes.
     private static let bytesPerEntry = 256
-    /// The narrow window has one byte for this many nanoseconds of a sync, or about 60 MB per second. A disk with slow
-    /// syncs therefore keeps its throughput.
+    /// The narrow window has one byte for this many nanoseconds of a sync, so a member can write up to about 60 MB
+    /// per second through the narrow window, even on a disk with slow syncs.
     private static let nanosecondsPerByte: UInt64 = 16
     /// The window of a member whose flush is behind. A flush writes this much at a time.
     private static let flushBytes = 1 << 20
