@@ -44,7 +44,11 @@ let package = Package(
             dependencies: ["Halls", "ThreeNodes", .product(name: "FlotillaClient", package: "flotilla")],
             path: "Codecs", swiftSettings: swift),
         .executableTarget(
-            name: "neighbours", dependencies: ["ThreeNodes", .product(name: "Flotilla", package: "flotilla")],
+            name: "neighbours",
+            dependencies: [
+                "ThreeNodes", .product(name: "NIOPosix", package: "swift-nio"),
+                .product(name: "Flotilla", package: "flotilla"), .product(name: "FlotillaNode", package: "flotilla"),
+            ],
             path: "Neighbours", swiftSettings: swift),
         .executableTarget(
             name: "trees",

@@ -1,11 +1,18 @@
 import Flotilla
+import FlotillaNode
 import Foundation
+import NIOPosix
 import ThreeNodes
 
 /// `neighbours [MICROSECONDS [SECONDS]]` measures the command latency of a counter, first alone and then beside several
 /// loads on other clusters of the same nodes. In the first load, a state machine takes `MICROSECONDS` for each command.
 /// Fifty idle clusters show whether a load causes elections.
 @main struct Neighbours {
+    /// The thread of the counter's caller, which would otherwise wait behind the tasks of a load in Swift's thread pool.
+    static let counterThread = BackgroundThread(name: "counter")
+    /// The event loop of the loads' clients, which is separate from the event loop of the counter's client.
+    static let floodLoop = MultiThreadedEventLoopGroup(numberOfThreads: 1)
+
     static func main() async throws {
         let numbers = CommandLine.arguments.dropFirst().map { Int($0) ?? 0 }
         guard numbers.count <= 2, numbers.allSatisfy({ $0 > 0 }) else {
@@ -76,10 +83,10 @@ import ThreeNodes
         await client.shutdown()
     }
 
-    /// A flood has its own client, or the counter's replies would wait behind its answers.
+    /// Connects a separate client for a load, so that the counter's replies do not wait behind the load's replies.
     static func floodClient(of nodes: ThreeNodes) async throws -> FlotillaClient {
         var configuration = ClientConfiguration()
-        configuration.timeout = .seconds(60)
+        (configuration.timeout, configuration.eventLoopGroup) = (.seconds(60), floodLoop)
         return try await FlotillaClient.connect(to: nodes.addresses, configuration: configuration)
     }
 
@@ -93,11 +100,13 @@ import ThreeNodes
     static func printLatencies(of counter: ClusterClient<Counter>, _ seconds: Int, named name: String) async throws {
         var times: [Duration] = []
         let end = ContinuousClock.now + .seconds(seconds)
-        repeat {
-            let start = ContinuousClock.now
-            _ = try await counter.process(Counter.Command(amount: 1), timeout: .seconds(60))
-            times.append(ContinuousClock.now - start)
-        } while ContinuousClock.now < end
+        try await withTaskExecutorPreference(counterThread.executor) {
+            repeat {
+                let start = ContinuousClock.now
+                _ = try await counter.process(Counter.Command(amount: 1), timeout: .seconds(60))
+                times.append(ContinuousClock.now - start)
+            } while ContinuousClock.now < end
+        }
         times.sort()
         let shown = [times.count / 2, times.count * 99 / 100, times.count - 1].map { times[$0] / .milliseconds(1) }
         print("\(name): \(times.count) commands,", String(format: "p50 %.1f, p99 %.1f, max %.1f ms", arguments: shown))
