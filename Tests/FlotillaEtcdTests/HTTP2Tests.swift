@@ -30,7 +30,7 @@ struct HTTP2Tests {
         ])
         let expected: [HTTP2Frame] = [
             .settings(streamWindow: 256, changesHeaderTable: true),
-            .headers(3, [":method": "POST", ":path": "/"], isLast: false),
+            .headers(3, RequestHeaders([":method": "POST", ":path": "/"]), isLast: false),
             .data(3, ByteBuffer(bytes: [42]), counted: 3, isLast: true), .windowUpdate(1, 5),
         ]
         #expect(found == expected)

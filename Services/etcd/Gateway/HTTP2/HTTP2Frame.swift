@@ -1,6 +1,5 @@
 import FlotillaWire
 import NIOCore
-import NIOHPACK
 
 /// An HTTP/2 frame received from a client (RFC 9113, section 6).
 ///
@@ -12,7 +11,7 @@ enum HTTP2Frame: Equatable {
     ///
     /// - Parameter counted: The payload length including padding, which counts towards the flow-control windows.
     case data(StreamID, ByteBuffer, counted: Int, isLast: Bool)
-    case headers(StreamID, HPACKHeaders, isLast: Bool)
+    case headers(StreamID, RequestHeaders, isLast: Bool)
     case reset(StreamID)
     case settings(streamWindow: Int?, changesHeaderTable: Bool)
     case ping(UInt64)

@@ -1,5 +1,4 @@
 import NIOCore
-import NIOHPACK
 
 /// Parses the bytes from a client into HTTP/2 frames, and performs all protocol checks that do not depend on a stream's
 /// state.
@@ -12,9 +11,7 @@ struct HTTP2Reader {
     private var lastStream: StreamID = 0
     /// An incomplete header block, whose last CONTINUATION frame has not arrived yet.
     private var block: (stream: StreamID, bytes: ByteBuffer, isLast: Bool)?
-    private var decoder = HPACKDecoder(
-        allocator: ByteBufferAllocator(), maxDynamicTableSize: HPACKDecoder.maxDynamicTableSize,
-        maxHeaderListSize: HTTP2Limits.headerListBytes)
+    private var decoder = HeaderDecoder()
 
     mutating func append(_ bytes: ByteBuffer) {
         if rest.readableBytes == 0 { rest = bytes } else { rest.writeImmutableBuffer(bytes) }
@@ -117,9 +114,8 @@ struct HTTP2Reader {
         guard block?.bytes.readableBytes ?? 0 <= 2 * HTTP2Limits.headerListBytes else {
             throw HTTP2Error(.excessiveLoad, "the headers have more than \(HTTP2Limits.headerListBytes) bytes")
         }
-        guard flags.contains(.endHeaders), var whole = block.take() else { return nil }
-        do { return .headers(whole.stream, try decoder.decodeHeaders(from: &whole.bytes), isLast: whole.isLast) } catch
-        {
+        guard flags.contains(.endHeaders), let whole = block.take() else { return nil }
+        do { return .headers(whole.stream, try decoder.decode(whole.bytes), isLast: whole.isLast) } catch {
             throw HTTP2Error(.compression, "the headers can't be read: \(error)")
         }
     }

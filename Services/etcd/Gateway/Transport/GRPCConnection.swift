@@ -129,11 +129,11 @@ final class GRPCConnection: ChannelInboundHandler {
 
     // MARK: Requests
 
-    private func open(_ id: StreamID, _ headers: HPACKHeaders) {
+    private func open(_ id: StreamID, _ headers: RequestHeaders) {
         lastStream = id
         guard streams.open.count < HTTP2Limits.streams else { return streams.writer.reset(id, .refusedStream) }
-        let fields = GRPCRequestFields(headers)
-        guard fields.isGRPC else { return openWebRequest(id, headers) }
+        let fields = headers.grpc
+        guard fields.isGRPC else { return openWebRequest(id, headers.all) }
         if let status = fields.refusingStatus {
             return streams.writer.headers(ByteBuffer(headers: [":status": status]), on: id, isLast: true)
         }
