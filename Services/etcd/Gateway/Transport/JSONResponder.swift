@@ -86,7 +86,7 @@ struct JSONResponder: Sendable {
             try memory.add(part.readableBytes)
             body += part.readableBytesView
         }
-        let requests = try await convert(byteCount: body.count) {
+        let requests = try await Self.convert(byteCount: body.count) {
             try JSONRequest.split(body).map { try JSONRequest.encode($0, as: method.request) }
         }
         for request in requests { try limits.check(byteCount: request.count) }
@@ -105,8 +105,10 @@ struct JSONResponder: Sendable {
         let answer = try await head.withDeadline {
             Encoded(buffer: try await caller.answer(requests[0], to: head, memory: memory))
         }
-        let text = try await convert(byteCount: answer.count) { try method.json(of: answer) }
+        let text = try await Self.convert(byteCount: answer.count) { try method.json(of: answer) }
         caller.tenant.meter.noteEnd(of: head, with: nil)
+        // A short response is sent in one write, together with its headers.
+        if text.count <= Reservation.callBytes { return response(ResponseBody(byteBuffer: ByteBuffer(bytes: text))) }
         return response(length: text.count) { writer in
             // Write the response in 64 KiB chunks, so that the memory reservation lasts until the client has read most
             // of the response.
@@ -119,7 +121,7 @@ struct JSONResponder: Sendable {
 
     /// Runs a conversion to or from JSON. A small message is converted on the current executor, which for HTTP/1 is the
     /// event loop, to save two thread switches. A large message would delay the other connections of that loop.
-    private func convert<Value>(byteCount: Int, _ body: () throws -> Value) async throws -> Value {
+    static func convert<Value>(byteCount: Int, _ body: () throws -> Value) async throws -> Value {
         guard byteCount > 4 << 10 else { return try body() }
         return try await withTaskExecutorPreference(globalConcurrentExecutor) { try body() }
     }
@@ -131,7 +133,11 @@ struct JSONResponder: Sendable {
             try await write(&writer)
             try await writer.finish(nil)
         }
-        return Response(status: .ok, headers: [.contentType: Self.json], body: body)
+        return response(body)
+    }
+
+    private func response(_ body: ResponseBody) -> Response {
+        Response(status: .ok, headers: [.contentType: Self.json], body: body)
     }
 
     /// Serves a streaming call as newline-delimited JSON. Each response is written as one HTTP chunk, because some
