@@ -4,6 +4,7 @@ import NIOEmbedded
 import Synchronization
 import Testing
 
+@testable import FlotillaClient
 @testable import FlotillaEtcd
 
 struct CommandWindowTests {
@@ -21,20 +22,54 @@ struct CommandWindowTests {
         var isOpen: Bool { complete.withLock { $0 != nil } }
         func send(_ complete: @escaping StoreRequest.Complete) { self.complete.withLock { $0 = complete } }
         func end() { complete.withLock { $0.take() }?(.failure(FlotillaError(.refused, "no"))) }
+        func succeed() {
+            let result = RawResult(reply: ByteBuffer(), index: 1, term: 1, server: ServerUID(high: 1, low: 1))
+            complete.withLock { $0.take() }?(.success(result))
+        }
     }
 
     @Test(arguments: [(1, 1_024), (4_096, 512), (1 << 20, 256)])
     func `commands wait in order while the command window is full`(bytes: Int, fitting: Int) {
-        let window = CommandWindow<Command>(on: EmbeddedEventLoop())
+        let window = CommandWindow<Command>(on: EmbeddedEventLoop()) { false }
         let commands = (0..<fitting + 2).map { _ in Command(in: window, bytes: bytes) }
         #expect(commands.suffix(3).map(\.isOpen) == [true, false, false])
         commands[0].end()
         #expect(commands.suffix(3).map(\.isOpen) == [true, true, false])
     }
 
+    @Test(arguments: [(1, 128), (9, 128), (18, 500), (100, 1_024)])
+    func `beside another store, the window follows the latency of a command`(milliseconds: Int64, fitting: Int) {
+        let loop = EmbeddedEventLoop()
+        let window = CommandWindow<Command>(on: loop) { true }
+        let (first, refused) = (Command(in: window), Command(in: window))
+        refused.end()
+        loop.advanceTime(by: .milliseconds(milliseconds))
+        first.succeed()
+        #expect((0..<2_000).map { _ in Command(in: window) }.count(where: \.isOpen) == fitting)
+    }
+
+    @Test func `a full narrow window adapts to a change of latency within two seconds`() {
+        let loop = EmbeddedEventLoop()
+        let window = CommandWindow<Command>(on: loop) { true }
+        var commands: [Command] = []
+        func inFlight(after rounds: Int, ofMilliseconds milliseconds: Int64) -> Int {
+            for _ in 0..<rounds {
+                commands += (commands.count..<1_000).map { _ in Command(in: window) }
+                let open = Set(commands.filter(\.isOpen).map(ObjectIdentifier.init))
+                loop.advanceTime(by: .milliseconds(milliseconds))
+                for command in commands where open.contains(ObjectIdentifier(command)) { command.succeed() }
+                commands.removeAll { open.contains(ObjectIdentifier($0)) }
+            }
+            return commands.count(where: \.isOpen)
+        }
+        #expect(inFlight(after: 2, ofMilliseconds: 1) == 128)
+        #expect(inFlight(after: 115, ofMilliseconds: 18) == 500)
+        #expect(inFlight(after: 2, ofMilliseconds: 1) == 128)
+    }
+
     @Test func `a waiting command that is cancelled or times out fails without being sent`() {
         let loop = EmbeddedEventLoop()
-        let window = CommandWindow<Command>(on: loop)
+        let window = CommandWindow<Command>(on: loop) { false }
         let open = (0..<1_024).map { _ in Command(in: window) }
         let late = Command(in: window)
         loop.advanceTime(by: RequestLimits.time + .seconds(1))

@@ -30,15 +30,13 @@ struct AppendWindow {
     private static let nanosecondsPerByte: UInt64 = 16
     /// The window of a member whose flush is behind. A flush writes this much at a time.
     private static let flushBytes = 1 << 20
-    private static let syncPeriod = Duration.seconds(10)
 
     private let bounds: ClosedRange<Int>
     private var writers = RecentActivity()
 
-    /// The shortest syncs of the current and the previous period, in nanoseconds. Longer syncs include the time for the
-    /// data, and the time spent waiting for other writers.
-    private var shortestSyncs = (current: UInt64.max, previous: UInt64.max)
-    private var periodEnd = Instant(nanoseconds: 0)
+    /// The duration of the shortest recent sync. Longer syncs include the time for the data, and the time spent waiting
+    /// for other writers.
+    private var shortestSync = RecentMinimum(periodSeconds: 10)
     private var narrowBytes: Int
 
     /// - Parameter bytes: The smallest size of the narrow window, and the size of the wide window.
@@ -51,9 +49,8 @@ struct AppendWindow {
     /// Records how long the write-ahead log took to make its latest batch durable.
     mutating func recordSync(nanoseconds: UInt64, at now: Instant) {
         guard nanoseconds > 0 else { return }
-        if now >= periodEnd { (shortestSyncs, periodEnd) = ((.max, shortestSyncs.current), now + Self.syncPeriod) }
-        shortestSyncs.current = min(shortestSyncs.current, nanoseconds)
-        let bytes = min(shortestSyncs.current, shortestSyncs.previous) / Self.nanosecondsPerByte
+        shortestSync.record(nanoseconds: nanoseconds, at: now.nanoseconds)
+        let bytes = (shortestSync.nanoseconds ?? 0) / Self.nanosecondsPerByte
         narrowBytes = min(max(Int(clamping: bytes), bounds.lowerBound), bounds.upperBound)
     }
 

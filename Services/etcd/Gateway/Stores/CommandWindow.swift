@@ -1,5 +1,6 @@
 import DequeModule
 import Flotilla
+import FlotillaMemory
 import NIOCore
 
 /// A command that can wait in a `CommandWindow`.
@@ -12,30 +13,60 @@ protocol WaitingCommand: Sendable {
 /// Limits the number of a store's commands in flight, and queues further commands in order. More concurrent commands
 /// would not increase throughput, and would delay lease renewals.
 ///
+/// While another store of the gateway is in use, the window is narrow. The busy store's commands then move through the
+/// gateway and the nodes in short batches, so that the other store's calls never wait behind a long batch.
+///
 /// `@unchecked Sendable` is safe because the state is accessed only on the event loop.
 final class CommandWindow<Command: WaitingCommand>: @unchecked Sendable {
+    /// The size of the wide window. Each command in flight uses one to four units, depending on its size.
+    private static var wideUnits: Int { 1_024 }
+    /// The smallest size of the narrow window.
+    private static var narrowUnits: Int { 128 }
+    /// The part of a command's latency that the processing on a busy host can explain. Widening the window for this part
+    /// would only lengthen the queues, and with them the latency.
+    private static var processingNanoseconds: UInt64 { 6_000_000 }
+    /// The narrow window has one unit for this many nanoseconds of further latency, so that a store with distant
+    /// members or slow disks keeps its throughput.
+    private static var nanosecondsPerUnit: UInt64 { 24_000 }
+
     private let loop: any EventLoop
-    /// The remaining capacity of the window. Each command in flight uses one to four units, depending on its size.
-    private var room = 1_024
+    private let isOtherStoreInUse: @Sendable () -> Bool
+    private var usedUnits = 0
+    /// The shortest latency of the commands of the last one or two seconds.
+    private var shortestLatency = RecentMinimum(periodSeconds: 1)
     private var waiting = Deque<(request: Command, complete: StoreRequest.Complete, deadline: NIODeadline)>()
     private var isSending = false
 
     /// Creates an empty window.
     ///
     /// - Parameter loop: The event loop of the store's Flotilla client.
-    init(on loop: any EventLoop) { self.loop = loop }
+    init(on loop: any EventLoop, isOtherStoreInUse: @escaping @Sendable () -> Bool) {
+        (self.loop, self.isOtherStoreInUse) = (loop, isOtherStoreInUse)
+    }
 
     func add(_ request: Command, _ complete: @escaping StoreRequest.Complete) {
         guard loop.inEventLoop else { return loop.execute { self.add(request, complete) } }
-        if room > 0, waiting.isEmpty { return send(request, complete) }
+        if waiting.isEmpty, hasCapacity { return send(request, complete) }
         waiting.append((request, complete, loop.now + RequestLimits.time))
     }
 
+    private var hasCapacity: Bool {
+        guard usedUnits >= Self.narrowUnits else { return true }
+        guard usedUnits < Self.wideUnits else { return false }
+        let latencyOfUsedUnits = Self.processingNanoseconds + UInt64(usedUnits) * Self.nanosecondsPerUnit
+        return latencyOfUsedUnits < shortestLatency.nanoseconds ?? 0 || !isOtherStoreInUse()
+    }
+
     private func send(_ request: Command, _ complete: @escaping StoreRequest.Complete) {
-        let places = min(4, 1 + request.byteCount >> 12)
-        room -= places
+        let units = min(4, 1 + request.byteCount >> 12)
+        let start = loop.now
+        usedUnits += units
         request.send { [self] result in
-            room += places
+            usedUnits -= units
+            if case .success = result {
+                let now = loop.now.uptimeNanoseconds
+                shortestLatency.record(nanoseconds: now &- start.uptimeNanoseconds, at: now)
+            }
             complete(result)
             sendWaiting()
         }
@@ -46,7 +77,7 @@ final class CommandWindow<Command: WaitingCommand>: @unchecked Sendable {
         // this method again.
         guard !exchange(&isSending, with: true) else { return }
         defer { isSending = false }
-        while room > 0, let (request, complete, deadline) = waiting.popFirst() {
+        while !waiting.isEmpty, hasCapacity, let (request, complete, deadline) = waiting.popFirst() {
             if request.isCancelled {
                 complete(.failure(CancellationError()))
             } else if deadline < loop.now {

@@ -24,9 +24,13 @@ final class ProcessorSharing: Sendable {
         activity.withLock { $0.record(Int(bitPattern: ObjectIdentifier(store)), at: now.uptimeNanoseconds) }
     }
 
+    /// Returns whether a store other than `store` has received a request recently.
+    func isUsed(besides store: ObjectIdentifier, at now: NIODeadline = .now()) -> Bool {
+        activity.withLock { $0.hasUser(otherThan: Int(bitPattern: store), at: now.uptimeNanoseconds) }
+    }
+
     /// Called after `store` has processed a batch of requests or responses.
     func endBatch(of store: AnyObject, at now: NIODeadline = .now()) {
-        let user = Int(bitPattern: ObjectIdentifier(store))
-        if activity.withLock({ $0.hasUser(otherThan: user, at: now.uptimeNanoseconds) }) { yield() }
+        if isUsed(besides: ObjectIdentifier(store), at: now) { yield() }
     }
 }

@@ -47,15 +47,14 @@ final class StoreLink: Sendable {
     /// Creates a link to a store's cluster.
     ///
     /// - Parameter tree: A handle that `pinned()` has bound to the cluster's ID.
-    init(to tree: ClusterClient<Tree>, _ members: MemberList) {
+    init(to tree: ClusterClient<Tree>, _ members: MemberList, isOtherStoreInUse: @escaping @Sendable () -> Bool) {
         (self.tree, self.members, memberID, clusterID) = (tree, members, members.own.memberID, members.own.clusterID)
         let loop = tree.client.eventLoop
         (longRanges, longRevisions) = (
             AsyncSemaphore(2, longest: .seconds(1), on: loop), AsyncSemaphore(1, longest: .seconds(1), on: loop)
         )
-        (scans, staleScans, commands) = (
-            AsyncSemaphore(8, on: loop), AsyncSemaphore(8, on: loop), CommandWindow(on: loop)
-        )
+        (scans, staleScans) = (AsyncSemaphore(8, on: loop), AsyncSemaphore(8, on: loop))
+        commands = CommandWindow(on: loop, isOtherStoreInUse: isOtherStoreInUse)
     }
 
     /// The highest revision that this gateway knows of.

@@ -149,7 +149,8 @@ final class Tenant: Sendable {
             logger.warning("home: the cluster has no member on \(home)")
         }
         let link = StoreLink(
-            to: tree, MemberList(port.members, own: own, inherited: try await inheritedAnnouncements(in: tree)))
+            to: tree, MemberList(port.members, own: own, inherited: try await inheritedAnnouncements(in: tree)),
+            isOtherStoreInUse: { [processor, id = ObjectIdentifier(self)] in processor.isUsed(besides: id) })
         // Read the current revision before serving, so that no serializable read is older than a response that this
         // gateway sent before a restart.
         _ = try await link.ask(.revision)
