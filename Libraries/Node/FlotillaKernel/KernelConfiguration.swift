@@ -77,7 +77,7 @@ public struct KernelConfiguration: Sendable {
     /// a frame takes about as long as queueing it.
     package var shortFrameBytes = 4 << 10
     /// The range of the limit on a leader's entries that are not durable yet, in bytes. See `AppendWindow`.
-    package var appendWindowBytes = (32 << 10)...(8 << 20)
+    package var appendWindowBytes = (128 << 10)...(8 << 20)
     /// The maximum time that a query waits on the node before being rejected, for example while a consistent query
     /// waits for a majority.
     ///

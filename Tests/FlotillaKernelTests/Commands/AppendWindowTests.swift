@@ -7,7 +7,7 @@ import Testing
 @Suite struct AppendWindowTests {
     private var window = AppendWindow(bytes: KernelConfiguration().appendWindowBytes)
     private let wide = AppendWindow.Size(bytes: 8 << 20, entries: .max)
-    private let narrow = AppendWindow.Size(bytes: 32 << 10, entries: 128)
+    private let narrow = AppendWindow.Size(bytes: 128 << 10, entries: 512)
 
     private func time(_ milliseconds: UInt64) -> Instant { Instant(nanoseconds: milliseconds * 1_000_000) }
 
@@ -30,8 +30,8 @@ import Testing
             window.recordWrite(by: 2, at: time(moment))
             return size(for: 1, at: moment).bytes
         }
-        let sizes = [sync(8, at: 0), sync(2, at: 1), sync(400, at: 10_000), sync(400, at: 20_000)]
-        #expect(sizes == [500_000, 125_000, 125_000, 8 << 20])
+        let sizes = [sync(8, at: 0), sync(4, at: 1), sync(400, at: 10_000), sync(400, at: 20_000)]
+        #expect(sizes == [500_000, 250_000, 250_000, 8 << 20])
     }
 
     @Test func `a member whose flush is behind gets a smaller window, even if it writes alone`() {
@@ -40,8 +40,8 @@ import Testing
 
     @Test func `a window that is not empty admits at least one command`() {
         #expect(narrow.commandsThatFit(of: 100, bytes: 10_000) == 100)
-        #expect(narrow.commandsThatFit(of: 1_000, bytes: 10_000) == 128)
-        #expect(narrow.commandsThatFit(of: 100, bytes: 128 << 10) == 25)
+        #expect(narrow.commandsThatFit(of: 1_000, bytes: 10_000) == 512)
+        #expect(narrow.commandsThatFit(of: 100, bytes: 512 << 10) == 25)
         #expect(narrow.commandsThatFit(of: 1, bytes: 8 << 20) == 1)
         #expect(AppendWindow.Size(bytes: 0, entries: 5).commandsThatFit(of: 1, bytes: 10) == 0)
     }

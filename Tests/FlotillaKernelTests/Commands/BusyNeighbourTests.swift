@@ -1,4 +1,6 @@
 import FlotillaConsensus
+import FlotillaLog
+import FlotillaStorage
 import FlotillaWire
 import Testing
 
@@ -12,7 +14,9 @@ import Testing
     private let client: TestClient
 
     init() throws {
-        fleet = try KernelFleet(1)
+        var configuration = KernelConfiguration()
+        (configuration.logFileBytes, configuration.logFilesBehind, configuration.carryBytes) = (1 << 20, 0, 0)
+        fleet = try KernelFleet(1, configuration: configuration)
         try fleet.start("busy", machine: "kv", on: [1])
         try fleet.start("quiet", machine: "counter", on: [1])
         busy = try #require(fleet.server("busy", on: 1))
@@ -41,7 +45,7 @@ import Testing
         #expect(entriesBeforeSync == 1_000)
     }
 
-    @Test(arguments: [(count: 500, bytes: 10, window: 128), (count: 4, bytes: 1 << 20, window: 1)])
+    @Test(arguments: [(count: 2_000, bytes: 10, window: 512), (count: 4, bytes: 1 << 20, window: 1)])
     func `a quiet cluster waits for one window of the busy cluster`(count: Int, bytes: Int, window: Int) {
         useQuietCluster()
         let puts = client.put(count, ofBytes: bytes, to: busy.uid)
@@ -55,10 +59,26 @@ import Testing
         #expect(client.link.flatMap { fleet[1].kernel.links[$0] }?.openCommandBytes == 0)
     }
 
+    @Test(arguments: [(isFlushing: false, window: 4), (isFlushing: true, window: 1)])
+    func `a cluster whose flush is behind appends less for each sync`(isFlushing: Bool, window: Int) {
+        _ = client.put(3, ofBytes: 1 << 20, to: busy.uid)
+        fleet.settle()
+        sync()
+        if isFlushing {
+            let share = WALFileContents.Share(server: busy.uid, last: busy.core.durableIndex, bytes: 1)
+            fleet[1].kernel.logs.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
+            fleet.settle()
+        }
+        #expect(busy.log.work.isWritingSegments == isFlushing)
+        _ = client.put(4, ofBytes: 1 << 20, to: busy.uid)
+        fleet.settle()
+        #expect(entriesBeforeSync == window)
+    }
+
     @Test func `short frames also count against the window`() {
         useQuietCluster()
-        for _ in 0..<300 { _ = client.put(ofBytes: 10, to: busy.uid) }
+        for _ in 0..<700 { _ = client.put(ofBytes: 10, to: busy.uid) }
         fleet.settle()
-        #expect(entriesBeforeSync == 128 && busy.delayed.count == 172)
+        #expect(entriesBeforeSync == 512 && busy.delayed.count == 188)
     }
 }
