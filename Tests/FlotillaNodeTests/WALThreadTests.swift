@@ -1,4 +1,3 @@
-import FlotillaNode
 import FlotillaStorage
 import FlotillaWire
 import Foundation
@@ -6,6 +5,8 @@ import NIOCore
 import Synchronization
 import TestSupport
 import Testing
+
+@testable import FlotillaNode
 
 /// Tests the write-ahead log on its dedicated thread, with real files.
 @Suite(.realTime) struct WALThreadTests {
@@ -73,6 +74,18 @@ import Testing
         background.stop()
         let node = try await Recovery.run(settings: configuration.settings, nodeID: nodeID, files: files)
         #expect(node.peers.count == 3)
+    }
+
+    @Test func `zero filling slows down once a file is prepared, and speeds up at a stop`() async throws {
+        defer { try? FileManager.default.removeItem(atPath: path) }
+        let configuration = try await configuration(start: WALStart(nodeID: nodeID))
+        let background = BackgroundThread(name: "flotilla-files")
+        let thread = WALThread(
+            configuration, background: background, durable: { _, _ in }, failure: { Issue.record($0) })
+        while configuration.zeroFillPace.isUrgent { try await Task.sleep(for: .milliseconds(5)) }
+        thread.stop()
+        background.stop()
+        #expect(configuration.zeroFillPace.isUrgent)
     }
 
     @Test func aFailureIsToldOnce() async throws {

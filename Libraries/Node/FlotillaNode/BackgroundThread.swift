@@ -1,5 +1,3 @@
-import CFlotilla
-
 /// A dedicated thread for tasks that perform blocking file operations.
 ///
 /// To run a task on the thread, set `executor` as the task's executor preference.
@@ -38,15 +36,10 @@ public final class BackgroundThread: Sendable {
     public var executor: any TaskExecutor { own }
 
     /// Starts the thread. The operating system keeps at most 15 bytes of `name`.
-    public convenience init(name: String) { self.init(name: name, hasLowPriority: false) }
-
-    init(name: String, hasLowPriority: Bool) {
+    public init(name: String) {
         let own = Executor()
         self.own = own
-        thread = DedicatedThread(name: name) {
-            if hasLowPriority { flotilla_lower_thread_priority() }
-            own.run()
-        }
+        thread = DedicatedThread(name: name) { own.run() }
     }
 
     /// Blocks until the thread has run all queued jobs and exited.

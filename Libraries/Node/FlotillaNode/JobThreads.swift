@@ -10,9 +10,9 @@ final class JobThreads: Sendable {
     /// they must not queue behind a snapshot.
     let logFiles = BackgroundThread(name: "flotilla-files")
     private let reading = BackgroundThread(name: "flotilla-read")
-    /// The thread that encodes states for snapshots and checksums. It has a low priority, so that it does not take the
-    /// processor from the threads that serve commands.
-    private let encoding = BackgroundThread(name: "flotilla-encode", hasLowPriority: true)
+    /// The thread that encodes states for snapshots and checksums, so that a flush does not wait for the encoding. The
+    /// thread needs normal priority: on a busy host, a slower snapshot would hold memory and delay a shutdown.
+    private let encoding = BackgroundThread(name: "flotilla-encode")
     private let running = Monitor(0)
     private let identification = Mutex<Task<Void, Never>?>(nil)
 

@@ -16,13 +16,6 @@ void flotilla_name_thread(const char *name) {
 #endif
 }
 
-void flotilla_lower_thread_priority(void) {
-#if defined(__linux__)
-    // If a sandbox forbids the change, the thread keeps its priority, which only affects latency.
-    (void)setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + 10);
-#endif
-}
-
 void flotilla_yield(void) { sched_yield(); }
 
 int flotilla_open_flag_direct(void) {

@@ -23,9 +23,6 @@ uint32_t flotilla_crc32c(uint32_t crc, const void *bytes, size_t count);
 /// Names the calling thread, for debuggers and `top -H`; at most 15 bytes are kept.
 void flotilla_name_thread(const char *name);
 
-/// Gives the calling thread a smaller share of a busy processor. Only for Linux, where each thread has its own priority.
-void flotilla_lower_thread_priority(void);
-
 /// Lets other threads that are waiting for the calling thread's processor run first.
 void flotilla_yield(void);
 
