@@ -141,6 +141,17 @@ struct ClusterCommandTests {
         }
     }
 
+    @Test("A snapshot that times out has an unknown outcome, because the member continues to write it")
+    func lateSnapshot() async throws {
+        try await withNode { cluster in
+            let leads = cluster.leadsKeyValue()
+            return { if case .request(.takeSnapshot) = $0 { [] } else { leads($0) } }
+        } _: { endpoint, _ in
+            let ran = await flotilla("snapshot", "kv", "--timeout", "2", "--endpoints", endpoint)
+            #expect(ran.exitCode == 3 && ran.errors.contains("the snapshot may still be written"))
+        }
+    }
+
     @Test("The snapshot command asks the leader, or the member on the node given with --node")
     func snapshots() async throws {
         try await withNode { endpoint, node in

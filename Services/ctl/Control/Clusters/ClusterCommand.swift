@@ -266,7 +266,11 @@ struct SnapshotCommand: ControlCommand {
         let cluster = try ClusterName(name ?? global.cluster)
         let node = try await global.node(ifGiven: node, context)
         try await global.withClient(context, about: name) { client in
-            try await client.cluster(cluster, of: Counter.self).takeSnapshot(on: node)
+            do {
+                try await client.cluster(cluster, of: Counter.self).takeSnapshot(on: node)
+            } catch let error as FlotillaError where error.code == .timeout {
+                throw ControlFailure(error).following("the snapshot may still be written")
+            }
         }
         if global.output == .json {
             try context.json(["cluster": cluster.description])
