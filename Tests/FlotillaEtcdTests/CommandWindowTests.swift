@@ -28,7 +28,7 @@ struct CommandWindowTests {
         }
     }
 
-    @Test(arguments: [(1, 1_024), (4_096, 512), (1 << 20, 256)])
+    @Test(arguments: [(1, 1_024), (8 << 10, 512), (200_000, 41), (1 << 20, 16)])
     func `commands wait in order while the command window is full`(bytes: Int, fitting: Int) {
         let window = CommandWindow<Command>(on: EmbeddedEventLoop()) { false }
         let commands = (0..<fitting + 2).map { _ in Command(in: window, bytes: bytes) }

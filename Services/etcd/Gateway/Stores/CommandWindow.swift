@@ -18,7 +18,7 @@ protocol WaitingCommand: Sendable {
 ///
 /// `@unchecked Sendable` is safe because the state is accessed only on the event loop.
 final class CommandWindow<Command: WaitingCommand>: @unchecked Sendable {
-    /// The size of the wide window. Each command in flight uses one to four units, depending on its size.
+    /// The size of the wide window. Each command in flight uses units according to its size.
     private static var wideUnits: Int { 1_024 }
     /// The smallest size of the narrow window.
     private static var narrowUnits: Int { 128 }
@@ -58,7 +58,9 @@ final class CommandWindow<Command: WaitingCommand>: @unchecked Sendable {
     }
 
     private func send(_ request: Command, _ complete: @escaping StoreRequest.Complete) {
-        let units = min(4, 1 + request.byteCount >> 12)
+        // A lease renewal waits behind all bytes in flight, so a unit stands for at most 8 KiB. The upper limit keeps at
+        // least two large commands in flight, so that their replication overlaps.
+        let units = min(Self.narrowUnits / 2, 1 + request.byteCount >> 13)
         let start = loop.now
         usedUnits += units
         request.send { [self] result in
