@@ -76,12 +76,15 @@ import Testing
         #expect(node.peers.count == 3)
     }
 
-    @Test func `zero filling slows down once a file is prepared, and speeds up at a stop`() async throws {
+    @Test(.timeLimit(.minutes(1)))
+    func `zero filling slows down once a file is prepared, and speeds up at a stop`() async throws {
+        // A failure to remove the temporary directory does not affect the result.
         defer { try? FileManager.default.removeItem(atPath: path) }
         let configuration = try await configuration(start: WALStart(nodeID: nodeID))
         let background = BackgroundThread(name: "flotilla-files")
         let thread = WALThread(
             configuration, background: background, durable: { _, _ in }, failure: { Issue.record($0) })
+        // The log sends no notice when a file is prepared, so the test polls. The sleep is only the polling interval.
         while configuration.zeroFillPace.isUrgent { try await Task.sleep(for: .milliseconds(5)) }
         thread.stop()
         background.stop()

@@ -14,7 +14,7 @@ protocol WaitingCommand: Sendable {
 /// would not increase throughput, and would delay lease renewals.
 ///
 /// While another store of the gateway is in use, the window is narrow. The busy store's commands then move through the
-/// gateway and the nodes in short batches, so that the other store's calls never wait behind a long batch.
+/// gateway and the nodes in short batches, which shortens the waits of the other store's calls.
 ///
 /// `@unchecked Sendable` is safe because the state is accessed only on the event loop.
 final class CommandWindow<Command: WaitingCommand>: @unchecked Sendable {
@@ -58,7 +58,7 @@ final class CommandWindow<Command: WaitingCommand>: @unchecked Sendable {
     }
 
     private func send(_ request: Command, _ complete: @escaping StoreRequest.Complete) {
-        // A lease renewal waits behind all bytes in flight, so a unit stands for at most 8 KiB. The upper limit keeps at
+        // A lease renewal waits behind all bytes in flight, so each 8 KiB uses a unit. The upper limit allows at
         // least two large commands in flight, so that their replication overlaps.
         let units = min(Self.narrowUnits / 2, 1 + request.byteCount >> 13)
         let start = loop.now
