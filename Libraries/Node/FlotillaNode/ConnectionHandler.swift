@@ -16,8 +16,7 @@ final class ConnectionHandler: ChannelInboundHandler {
     private let boundary: TLSBoundary?
     private var link: Link?
     private var context: ChannelHandlerContext?
-    /// The beginning of a frame that has not arrived completely.
-    private var unfinished: ByteBuffer?
+    private var assembler = FrameAssembler()
     private var closeReason = "the other side closed the connection"
     /// Whether the connection has been identified as a client's and checked against the connection limit.
     private var isAdmitted = false
@@ -55,13 +54,17 @@ final class ConnectionHandler: ChannelInboundHandler {
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         guard let link else { return }
-        var buffer = prependUnfinishedFrame(to: unwrapInboundIn(data))
+        var arrived = unwrapInboundIn(data)
         do {
-            let before = buffer.readableBytes
-            try runtime.received(&buffer, on: link)
-            keep(buffer)
-            if runtime.uploads != nil, link.isFromClient, uploadBytes == 0 || buffer.readableBytes < before {
-                reserveUpload(Int(buffer.peekInteger(endianness: .little, as: UInt32.self) ?? 0))
+            var hasCompletedFrame = false
+            while var buffer = assembler.next(from: &arrived) {
+                let before = buffer.readableBytes
+                try runtime.received(&buffer, on: link)
+                if buffer.readableBytes < before { hasCompletedFrame = true }
+                assembler.keep(buffer)
+            }
+            if runtime.uploads != nil, link.isFromClient, uploadBytes == 0 || hasCompletedFrame {
+                reserveUpload(assembler.announcedLength)
             }
         } catch {
             // The remote side has violated the protocol. Send a client the responses to its earlier requests before
@@ -86,29 +89,6 @@ final class ConnectionHandler: ChannelInboundHandler {
         refuse(FlotillaError(.refused, reason), context: context)
     }
 
-    /// Returns the bytes of any unfinished frame followed by the new bytes. Copies only if a frame is unfinished.
-    private func prependUnfinishedFrame(to arrived: ByteBuffer) -> ByteBuffer {
-        guard var buffer = unfinished else { return arrived }
-        unfinished = nil
-        buffer.writeImmutableBuffer(arrived)
-        return buffer
-    }
-
-    private func keep(_ rest: ByteBuffer) {
-        guard rest.readableBytes > 0 else { return }
-        // A long frame arrives in many reads. Once the frame fills half of its buffer, allocate its full length, so
-        // that it is not copied on every read. Also move it out of a buffer that contains earlier frames, which would
-        // be copied along with it.
-        let expected = Kernel.expectedLength(of: rest) ?? 0
-        guard rest.readerIndex > 0 || expected > rest.capacity && 2 * rest.readableBytes > rest.capacity else {
-            unfinished = rest
-            return
-        }
-        var kept = ByteBufferAllocator().buffer(capacity: expected)
-        kept.writeImmutableBuffer(rest)
-        unfinished = kept
-    }
-
     private func updateReading() {
         // Ignore errors: setting an option fails only on a channel that is closing.
         try? context?.channel.syncOptions?.setOption(.autoRead, value: !isPaused && !waitsForUpload)
@@ -131,9 +111,9 @@ final class ConnectionHandler: ChannelInboundHandler {
     /// Closes the connection if no more of its partially received frame arrives for two seconds while other connections
     /// are waiting for the frame's reserved memory.
     private func watchUpload() {
-        let arrived = unfinished?.readableBytes
+        let arrived = assembler.byteCount
         uploadTimer = context?.eventLoop.assumeIsolated().scheduleTask(in: .seconds(2)) { [self] in
-            guard let context, unfinished?.readableBytes == arrived, runtime.uploads?.isWanted == true else {
+            guard let context, assembler.byteCount == arrived, runtime.uploads?.isWanted == true else {
                 return watchUpload()
             }
             refuse(

@@ -97,7 +97,7 @@ extension Kernel {
                 let left = count - intake.refused.count - (index - first)
                 let more = left * (EntryHeader.byteCount - CommandBatch.itemByteCount)
                 let batchBytes = max(min(rest + more, Limits.appendBytes), nextEntryLength(in: bytes, at: position))
-                openBatch(of: server, at: index, reserving: min(batchBytes, Limits.appendBytes))
+                openBatch(of: server, at: index, reserving: batchBytes)
                 encode(
                     bytes, &position, from: &index, through: index + (left - 1), batchBytes: batchBytes, term: term,
                     time: time,
