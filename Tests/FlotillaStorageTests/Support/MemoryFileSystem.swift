@@ -5,7 +5,7 @@ import Synchronization
 /// An in-memory file system that can simulate a power failure. File contents survive up to the file's last sync, and
 /// names survive up to their directory's last sync. The file system also records the order of operations, and can
 /// inject errors.
-final class MemoryFileSystem: FileSystem {
+final class MemoryFileSystem: CachingFileSystem {
     private struct File {
         var bytes: [UInt8] = []
         var durable: [UInt8] = []
@@ -27,6 +27,9 @@ final class MemoryFileSystem: FileSystem {
         var locked: Set<Int> = []
         var next = 1
         var journal: [String] = []
+        var bytesRead = 0
+        var hasOpenedUncached = false
+        var evictions: [Int] = []
         var failures: [(operation: String, path: String, errno: Int32, once: Bool, spared: Int)] = []
         var remaining: Int?
         var directUnsupported = false
@@ -56,6 +59,17 @@ final class MemoryFileSystem: FileSystem {
 
     /// The operations so far, such as `write /wal/x 4096 8192`.
     var journal: [String] { state.withLock { $0.journal } }
+
+    /// The total length of all reads so far.
+    var bytesRead: Int { state.withLock { $0.bytesRead } }
+
+    /// Whether a file has been opened for writes that bypass the page cache.
+    var hasOpenedUncached: Bool { state.withLock { $0.hasOpenedUncached } }
+
+    /// The lengths that were passed to `evict`.
+    var evictions: [Int] { state.withLock { $0.evictions } }
+
+    func evict(_ file: OpenFile, count: Int) { state.withLock { $0.evictions.append(count) } }
 
     /// Makes the operations with this name fail on paths with this suffix. The first `spared` matching operations still
     /// succeed. If `once` is true, only one operation fails.
@@ -203,6 +217,7 @@ final class MemoryFileSystem: FileSystem {
             }
             let part = bytes.dropFirst(Int(offset)).prefix(count)
             memory.base.copyMemory(from: Array(part), byteCount: part.count)
+            state.bytesRead += part.count
             return .success(.count(part.count))
         case .write(let file, let offset, let count, let memory):
             state.journal.append("write \(path) \(offset) \(count)")
@@ -262,6 +277,7 @@ final class MemoryFileSystem: FileSystem {
         }
         let key = state.names[path] ?? 0
         if options.contains(.headOnly) { state.files[key]?.keepHead() }
+        if options.contains(.uncached) { state.hasOpenedUncached = true }
         let number = Int32(state.next)
         state.next += 1
         state.open[number] = (key, path, options)

@@ -168,10 +168,11 @@ final class Router: @unchecked Sendable {
 
 /// A file system wrapper that sets `Router.jobBit` in each token, so that the completions are routed to the background
 /// jobs.
-final class Tagged: FileSystem {
+final class Tagged: CachingFileSystem {
     private let disk: MemoryFileSystem
     init(disk: MemoryFileSystem) { self.disk = disk }
     func submit(_ operation: FileOperation, token: UInt64) { disk.submit(operation, token: token | Router.jobBit) }
+    func evict(_ file: OpenFile, count: Int) { disk.evict(file, count: count) }
 }
 
 /// The parts of a recovered node that can be compared.

@@ -81,6 +81,9 @@ public final class AsyncFiles: Sendable {
     /// would pause for just as long again.
     private static let longestRest: UInt64 = 20_000_000
 
+    /// Removes the first `count` bytes of a file from the page cache, if the file system supports that.
+    func evict(_ file: OpenFile, count: Int) { (fileSystem as? any CachingFileSystem)?.evict(file, count: count) }
+
     /// Runs one operation.
     @discardableResult
     public func perform(_ operation: FileOperation) async throws(FileSystemError) -> FileValue {

@@ -11,6 +11,13 @@ public protocol FileSystem: AnyObject, Sendable {
     func submit(_ operation: FileOperation, token: UInt64)
 }
 
+/// A file system whose page cache can be told that data will not be read again.
+package protocol CachingFileSystem: FileSystem {
+    /// Advises the file system to remove the first `count` bytes of a file from the page cache. The advice does not
+    /// change the contents of the file, and may be ignored.
+    func evict(_ file: OpenFile, count: Int)
+}
+
 /// A callback that receives the results of file operations. It may be called on any thread.
 public typealias FileCompletionHandler = @Sendable (FileCompletion) -> Void
 

@@ -90,6 +90,15 @@ public final class PosixFileSystem: FileSystem {
     }
 }
 
+extension PosixFileSystem: CachingFileSystem {
+    package func evict(_ file: OpenFile, count: Int) {
+        #if !canImport(Darwin)
+            // Ignore errors, because the data then only stays in the cache.
+            _ = posix_fadvise(file.rawValue, 0, off_t(count), POSIX_FADV_DONTNEED)
+        #endif
+    }
+}
+
 /// The error number of a failed system call.
 private struct SystemError: Error {
     let number: Int32

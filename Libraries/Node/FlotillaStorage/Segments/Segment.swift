@@ -155,3 +155,9 @@ package struct EntryIdentity: Sendable, Hashable {
         self.bodyChecksum = bodyChecksum
     }
 }
+
+extension Segment {
+    /// Whether entries are on average so large that they are kept out of the page cache when they are written or
+    /// copied. Reading such an entry from the disk costs little more than reading it from the cache.
+    static func areLarge(entries count: Int, bytes: Int) -> Bool { bytes / max(count, 1) >= 256 << 10 }
+}

@@ -18,6 +18,13 @@ struct SegmentFile: Sendable {
             file, at: UInt64(SegmentFormat.entriesOffset + start), count: index.end(of: last) - start, into: memory)
     }
 
+    /// Removes the entries up to and including a position from the page cache, if the segment's entries are large. The
+    /// next read then reuses the same pages, instead of displacing data that queries need.
+    func evictLargeEntries(through position: Int, files: AsyncFiles) {
+        guard Segment.areLarge(entries: Int(header.count), bytes: Int(header.entryBytes)) else { return }
+        files.evict(file, count: SegmentFormat.entriesOffset + index.end(of: position))
+    }
+
     /// The length of the entry at a position.
     func length(at position: Int) -> Int { index.end(of: position) - index.record(at: position).offset }
 

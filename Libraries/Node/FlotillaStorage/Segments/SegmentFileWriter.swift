@@ -25,7 +25,7 @@ struct SegmentFileWriter: Sendable {
     ///   - entries: the approximate number of entries.
     ///   - chunk: the write buffer, which no other code may use until the file is finished or abandoned.
     init(
-        number: UInt64, temporary: String, entries: Int, chunk: AlignedMemory, isSeldomRead: Bool, files: AsyncFiles
+        number: UInt64, temporary: String, entries: Int, chunk: AlignedMemory, bypassesCache: Bool, files: AsyncFiles
     ) async throws(FileSystemError) {
         self.number = number
         self.temporary = temporary
@@ -33,7 +33,7 @@ struct SegmentFileWriter: Sendable {
         self.chunk = chunk
         index = SegmentIndexBuilder(entries: entries)
         try await files.removeIfThere(temporary)
-        file = try await files.open(temporary, [.write, .createNew, isSeldomRead ? .uncached : []])
+        file = try await files.open(temporary, [.write, .createNew, bypassesCache ? .uncached : []])
     }
 
     /// Appends `count` bytes of a buffer from `offset` on, counted from its reader index.

@@ -39,8 +39,9 @@ package struct SegmentReadLimits: Sendable {
 /// Reads entries from the segments of all members. Verifies each entry's header and body, and checks the entry against
 /// the segment's index. Several jobs may use the reader concurrently.
 package final class SegmentReader: Sendable {
-    /// The maximum size and number of buffers that are kept for the next reads.
-    private static let keptBytes = 1 << 20
+    /// The maximum size and number of buffers that are kept for the next reads. A buffer can hold an entry with a value
+    /// of 1 MiB and its key.
+    private static let keptBytes = (1 << 20) + (64 << 10)
     private static let keptPieces = 4
     private static let leastBytes = 64 << 10
 
@@ -63,7 +64,7 @@ package final class SegmentReader: Sendable {
     /// The memory used by cached segment indexes, in bytes.
     package var indexBytes: Int { indexes.byteCount }
 
-    /// Reads consecutive entries.
+    /// Reads consecutive entries for a caller that passes through the log once.
     ///
     /// - Parameters:
     ///   - slices: the ranges to read, in log order. The ranges must not contain gaps.
@@ -91,11 +92,14 @@ package final class SegmentReader: Sendable {
     }
 
     /// Reads one entry of a segment.
-    package func entry(at index: LogIndex, in segment: Segment) async -> SegmentEntry {
+    ///
+    /// - Parameter isReadOnce: whether the caller reads entries in ascending order, and does not read them again.
+    package func entry(at index: LogIndex, in segment: Segment, isReadOnce: Bool = false) async -> SegmentEntry {
         do throws(SegmentReadError) {
             let found = try await with(index...index, of: segment) {
                 (file) async throws(SegmentReadError) -> ByteBuffer? in
                 guard let position = file.index.position(of: index) else { return nil }
+                defer { if isReadOnce { file.evictLargeEntries(through: position, files: self.files) } }
                 return try await self.read(position, through: position, of: file).bytes
             }
             return found.map { .entry($0) } ?? .missing
@@ -130,6 +134,7 @@ extension SegmentReader {
             guard isFirst || index.end(of: first) - index.record(at: first).offset <= limit else { return nil }
             let end = index.furthest(from: first, through: last, limit: limit)
             let read = try await self.read(first, through: end, of: file)
+            file.evictLargeEntries(through: end, files: self.files)
             return MemoryTable.Region(first: slice.range.lowerBound, count: read.count, bytes: read.bytes)
         }
     }

@@ -14,12 +14,14 @@ package struct SegmentSequence: Sendable {
     /// The numbers of the segments that the same job finished earlier. These segments are also deleted if this sequence
     /// fails.
     var earlier: [UInt64] = []
-    /// Whether the segments will seldom be read, so that writes may bypass the page cache.
-    var isSeldomRead = false
+    /// Whether the files that are begun from now on are written without the page cache.
+    var bypassesCache = false
     private let files: SegmentFiles
     private let limits: SegmentLimits
     private let salt: UInt64
-    private let chunk: AlignedMemory
+    private let maxChunkBytes: Int
+    /// The write buffer, which is allocated for the first file and reused for later files.
+    private var chunk: AlignedMemory?
     private var nextNumber: UInt64
     private var current: SegmentFileWriter?
     private var finished: [Segment] = []
@@ -29,17 +31,23 @@ package struct SegmentSequence: Sendable {
     /// The usual size of the buffer for writing.
     static let chunkBytes = AsyncFiles.burstBytes
 
+    /// - Parameter maxChunkBytes: the maximum size of the write buffer, for a caller that has little to write.
     init(
         _ files: SegmentFiles, kind: Segment.Kind, limits: SegmentLimits, from number: UInt64, salt: UInt64,
-        chunkBytes: Int = SegmentSequence.chunkBytes
+        maxChunkBytes: Int = .max
     ) {
         precondition(number > 0, "segments are numbered from 1 on")
         self.files = files
         self.kind = kind
         self.limits = limits
         self.salt = salt
+        self.maxChunkBytes = maxChunkBytes
         nextNumber = number
-        chunk = AlignedMemory(capacity: chunkBytes)
+    }
+
+    /// Announces the number and total size of the next entries. Large entries make the sequence bypass the page cache.
+    mutating func expect(entries count: Int, bytes: Int) {
+        if Segment.areLarge(entries: count, bytes: bytes) { bypassesCache = true }
     }
 
     /// The number of entries added so far.
@@ -169,10 +177,15 @@ extension SegmentSequence {
 
     private mutating func beginFile(bytes: Int) async throws(StorageError) {
         let entries = min(limits.maxEntries, bytes / EntryHeader.byteCount, 1 << 15)
+        // Use a larger buffer to bypass the page cache, because a direct write costs about the same regardless of its
+        // length.
+        let capacity = min(maxChunkBytes, Self.chunkBytes * (bypassesCache ? 8 : 1))
+        let buffer = chunk.flatMap { $0.capacity >= capacity ? $0 : nil } ?? AlignedMemory(capacity: capacity)
+        chunk = buffer
         do throws(FileSystemError) {
             current = try await SegmentFileWriter(
-                number: nextNumber, temporary: files.temporaryPath(nextNumber), entries: entries, chunk: chunk,
-                isSeldomRead: isSeldomRead, files: files.files)
+                number: nextNumber, temporary: files.temporaryPath(nextNumber), entries: entries, chunk: buffer,
+                bypassesCache: bypassesCache, files: files.files)
             nextNumber += 1
         } catch { throw StorageError(error) }
     }

@@ -58,21 +58,16 @@ package struct SegmentWriter: Sendable {
     }
 
     /// Returns a sequence for flushing all or some of the entries in `regions`.
-    ///
-    /// Large entries always bypass the page cache, because reading such an entry from the disk costs little more than
-    /// reading it from the cache.
     private func makeSequence(
         _ kind: Segment.Kind, for regions: [MemoryTable.Region], isSeldomRead: Bool, from number: UInt64, salt: UInt64
     ) -> SegmentSequence {
         let (count, bytes) = regions.reduce((0, 0)) { ($0.0 + $1.count, $0.1 + $1.bytes.readableBytes) }
-        let bypassesCache = isSeldomRead || bytes / max(count, 1) >= 256 << 10
-        // Size the write buffer to fit the entries, because most members flush little data. Allow a larger buffer for
-        // writes that bypass the page cache, because such a write costs about the same regardless of its length.
+        // Size the write buffer to fit the entries, because most members flush little data.
         let needed = bytes + count * SegmentIndex.recordBytes + 2 * SegmentFormat.entriesOffset
         var sequence = SegmentSequence(
-            files, kind: kind, limits: limits, from: number, salt: salt,
-            chunkBytes: min(needed, SegmentSequence.chunkBytes * (bypassesCache ? 8 : 1)))
-        sequence.isSeldomRead = bypassesCache
+            files, kind: kind, limits: limits, from: number, salt: salt, maxChunkBytes: needed)
+        sequence.bypassesCache = isSeldomRead
+        sequence.expect(entries: count, bytes: bytes)
         return sequence
     }
 

@@ -39,12 +39,13 @@ extension StorageWorker {
         var bytes = ByteBuffer()
         let rest = live.within(index.next, through: file.index)
         for next in rest {
+            // If the part is full, do not read an entry that the next part would have to read again.
+            guard bytes.readableBytes < partBytes else { return .entries(bytes, more: true) }
             guard let segment = segments.lookUp(next) else { return .gone }
-            switch await reader.entry(at: next, in: segment) {
+            switch await reader.entry(at: next, in: segment, isReadOnce: true) {
+            case .entry(let entry) where bytes.readableBytes == 0: bytes = entry
             case .entry(let entry):
-                guard bytes.readableBytes == 0 || bytes.readableBytes + entry.readableBytes <= partBytes else {
-                    return .entries(bytes, more: true)
-                }
+                guard bytes.readableBytes + entry.readableBytes <= partBytes else { return .entries(bytes, more: true) }
                 bytes.writeImmutableBuffer(entry)
             case .missing, .unreadable(.removed): return .gone
             case .unreadable(let error): throw StorageError(error)
@@ -121,7 +122,9 @@ extension StorageWorker {
         defer { current = now }
         let last = now.received == 0 ? LogIndex.zero : now.live.ascending[now.received - 1]
         guard index == last else { return .entries(after: last) }
-        now.received += try verify(bytes, against: now.live.ascending[now.received...])
+        let count = try verify(bytes, against: now.live.ascending[now.received...])
+        now.received += count
+        now.entries?.expect(entries: count, bytes: bytes.readableBytes)
         try await now.entries?.append(bytes)
         if now.received == now.live.count { return nil }
         guard more, bytes.readableBytes > 0 else {
