@@ -106,6 +106,26 @@ class Fleet:
                     raise RuntimeError("%s has not made %d files ready" % (name, count))
                 time.sleep(0.05)
 
+    def await_followers(self, cluster: str, operations: int, limit: float = 600) -> dict[str, float]:
+        """Waits until every member has stored the entries that any member has now.
+
+        Returns how long that took, and the nodes' processor seconds in that time for a million of the operations.
+        """
+        def matched() -> list[int]:
+            members = json.loads(self.run("member", "list", "--cluster", cluster, "--output", "json"))["members"]
+            return [member["matched"] for member in members]
+
+        began = time.monotonic_ns()
+        with Usage(node.pid for node in self.nodes.values()) as usage:
+            goal = max(matched())
+            while min(matched()) < goal:
+                if time.monotonic_ns() - began > limit * 1e9:
+                    raise RuntimeError("a member of %s has not caught up in %d seconds" % (cluster, limit))
+                time.sleep(1)
+        ended = time.monotonic_ns()
+        return {"catch_up_seconds": (ended - began) / 1e9,
+                "catch_up_cpu_s_per_million": usage.between(began, ended) / max(operations, 1) * 1e6}
+
     def segment_count(self) -> int:
         """How many segments all nodes have."""
         return sum(file.endswith(".seg") for _, _, files in os.walk(DATA) for file in files)

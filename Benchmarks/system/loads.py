@@ -25,6 +25,8 @@ class Load:
     # Whether the nodes have `RAISED_SETTINGS`, and have prepared their log files before the load begins.
     is_raised: bool = False
     default_seconds: float = SECONDS
+    # Whether the load saturates the disk. One follower then falls behind, and does part of its work after the load.
+    awaits_followers: bool = False
 
     @property
     def in_flight(self):
@@ -41,6 +43,8 @@ class Load:
                 fleet.await_files(PREPARED_FILES)
             with (self.beside or no_disturbance)(fleet) as notes:
                 report = fleet.bench(*self.arguments(self.seconds(options)))
+            if self.awaits_followers:
+                report |= fleet.await_followers("bench", report["operations"])
             return report | notes | {"segments": fleet.segment_count()}
 
     def arguments(self, seconds):
@@ -110,7 +114,7 @@ LOADS = [
     Load("put-1k/64", value_size=1 << 10),
     Load("put-1k/1000", value_size=1 << 10),
     Load("put-16k/64", value_size=16 << 10),
-    Load("put-1m/16", value_size=1 << 20),
+    Load("put-1m/16", value_size=1 << 20, default_seconds=LONG_SECONDS, awaits_followers=True),
     *(Load("get/%d" % number, mix="get") for number in IN_FLIGHT),
     *(Load("get-leader/%d" % number, mix="get", consistency="leader") for number in [64, 1000]),
     *(Load("get-local/%d" % number, mix="get", consistency="local") for number in [64, 1000]),
