@@ -3,7 +3,7 @@ import FlotillaText
 import FlotillaWire
 
 /// Parses the `cluster-settings` setting, whose entries override settings for specific clusters, as in
-/// `jobs-*:log-tail-entries=0`.
+/// `jobs-*:log-tail-entries=100000`.
 enum ClusterSettingsText {
     /// A setting that can be overridden per cluster, and the range of its valid values.
     private struct Setting {
