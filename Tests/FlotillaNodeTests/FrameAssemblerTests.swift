@@ -7,6 +7,7 @@ import Testing
     /// Reads frames as a connection does, and records the buffers in which the frames were presented.
     private struct Reader {
         var assembler = FrameAssembler()
+        var isBudgeted = false
         var frames: [[UInt8]] = []
         /// The address and capacity of the buffer after each step that left a frame unfinished.
         var unfinished: [(address: UInt, capacity: Int)] = []
@@ -22,7 +23,7 @@ import Testing
                     addresses.append(frame.address)
                 }
                 if buffer.readableBytes > 0 { unfinished.append((buffer.address, buffer.storageCapacity)) }
-                assembler.keep(buffer)
+                assembler.keep(buffer, isBudgeted: isBudgeted)
             }
         }
 
@@ -66,6 +67,14 @@ import Testing
         reader.read(frame(110_000), inPartsOf: 1_024)
         // The first step presents the buffer of the read.
         #expect(Set(reader.unfinished.dropFirst().map(\.address) + reader.addresses.suffix(1)).count == 1)
+    }
+
+    @Test func `an earlier frame reserves no memory for a connection that may wait for the upload budget`() {
+        var reader = Reader(isBudgeted: true)
+        reader.read(frame(100_000), inPartsOf: 1_024)
+        reader.unfinished = []
+        reader.read(Array(frame(100_000).prefix(2_048)), inPartsOf: 1_024)
+        #expect(reader.unfinished.map(\.capacity) == [1_024, 4_096])
     }
 
     @Test func `an unusually long frame reserves no memory before its bytes arrive`() {

@@ -27,6 +27,8 @@ final class ConnectionHandler: ChannelInboundHandler {
     /// otherwise 0. `waitsForUpload` is `true` until the reservation is granted.
     private var uploadBytes = 0
     private var waitsForUpload = false
+    /// Whether the connection's long frames need a reservation in the node's `UploadBudget`.
+    private var isBudgeted: Bool { runtime.uploads != nil && link?.isFromClient == true }
     private var uploadTimer: Scheduled<Void>?
     /// The node stops reading from a client when more than this many bytes of responses are waiting to be sent to it.
     private static let pausingBytes = 8 << 20
@@ -61,9 +63,9 @@ final class ConnectionHandler: ChannelInboundHandler {
                 let before = buffer.readableBytes
                 try runtime.received(&buffer, on: link)
                 if buffer.readableBytes < before { hasCompletedFrame = true }
-                assembler.keep(buffer)
+                assembler.keep(buffer, isBudgeted: isBudgeted)
             }
-            if runtime.uploads != nil, link.isFromClient, uploadBytes == 0 || hasCompletedFrame {
+            if isBudgeted, uploadBytes == 0 || hasCompletedFrame {
                 reserveUpload(assembler.announcedLength)
             }
         } catch {

@@ -41,11 +41,14 @@ struct FrameAssembler {
     }
 
     /// Stores the beginning of a frame until more bytes arrive, in a buffer that contains no earlier frames.
-    mutating func keep(_ rest: ByteBuffer) {
+    ///
+    /// - Parameter isBudgeted: whether the frame may have to wait for the `UploadBudget`. Earlier frames then do not
+    ///   justify a larger buffer, because the budget does not count the buffers of waiting connections.
+    mutating func keep(_ rest: ByteBuffer, isBudgeted: Bool) {
         guard rest.readableBytes > 0 else { return }
         unfinished = rest
         let length = Self.lengthBytes + announcedLength
-        let capacity = length <= 2 * longest ? length : Kernel.expectedLength(of: rest) ?? length
+        let capacity = !isBudgeted && length <= 2 * longest ? length : Kernel.expectedLength(of: rest) ?? length
         guard rest.readerIndex > 0 || rest.capacity < capacity else { return }
         var own = ByteBufferAllocator().buffer(capacity: capacity)
         own.writeImmutableBuffer(rest)
