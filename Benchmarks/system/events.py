@@ -188,8 +188,12 @@ class ReturningClients:
             if clients.returncode != 0:
                 raise RuntimeError("the clients have failed")
             puts = (map(int, line.split()) for line in samples)
-            # Each client has a put that came due while the node was away.
-            back = max(due + took * 1000 for due, took in puts if due < ready)
+            # Each client has exactly one put that came due in the last half second of the node's absence. The samples
+            # contain only the puts that completed during the measurement.
+            returns = [due + took * 1000 for due, took in puts if ready - 500_000_000 <= due < ready]
+            if len(returns) < self.count:
+                raise RuntimeError("only %d of %d clients returned during the measurement" % (len(returns), self.count))
+            back = max(returns)
             return report | {"all_back_ms": (back - ready) / 1e6, "node_cpu_ms": usage.between(ready, back) * 1000,
                              "errors": json.loads(output)["errors"]}
 
