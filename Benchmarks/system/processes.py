@@ -92,8 +92,12 @@ class Usage:
         self.thread.join()
 
     def run(self):
+        # A process that has exited reads as 0, so its last reading is kept.
+        totals = [0] * len(self.pids)
         while True:
-            self.samples.append((time.monotonic_ns(), sum(map(self.measure, self.pids))))
+            moment = time.monotonic_ns()
+            totals = list(map(max, totals, map(self.measure, self.pids)))
+            self.samples.append((moment, sum(totals)))
             if self.is_over.wait(0.05):
                 return
 
