@@ -34,9 +34,7 @@ extension World {
                     hasLed = true
                     return true
                 }
-                // Limit the number of uncommitted entries, because slow links with small windows would need minutes to
-                // clear a larger backlog.
-                guard leader.server.core.lastIndex - leader.server.core.commitIndex < 512 else { return false }
+                guard leader.server.core.lastIndex < lastIndexToWrite(in: request.cluster) else { return false }
                 for _ in 0..<10 { _ = trialClient.add(1, to: leader.server.uid, on: leader.host) }
             }
             return false
@@ -47,6 +45,16 @@ extension World {
         let isWhole = advance(for: Self.healLimit) { self.agree(request.cluster, count: members.count) }
         return reached("be right: \(state(of: request.cluster))", isWhole)
             && takesCommands(request.cluster, from: trialClient)
+    }
+
+    /// Returns the log index at which the scenario pauses its commands.
+    ///
+    /// The first commands may leave a member so far behind that it is not compared. Later commands wait for the slowest
+    /// member, which is compared again once it has caught up. Otherwise, on a slow disk or link with a small window,
+    /// the log could grow longer than the replacement member can copy within `healLimit`.
+    private func lastIndexToWrite(in cluster: ClusterID) -> LogIndex {
+        let slowest = servers(of: cluster).map(\.server.applied).min() ?? .zero
+        return max(LogIndex(512), slowest + 128)
     }
 
     /// Whether a cluster has `count` healthy voters, all with the same applied index and the same counter value.
