@@ -16,6 +16,8 @@ struct NodeStorage: Sendable {
     /// The position at which writing to the write-ahead log resumes.
     let start: WALStart
     let report: RecoveryReport
+    /// The size and the free space of the data directory's disk after recovery, or `nil` if they are unknown.
+    let disk: ResourceUse.Disk?
     /// The recovered members. The kernel takes the value out of the box when the kernel is created.
     let recovered: OneTimeBox<RecoveredNode>
     /// The record of which log entries are being applied, which identifies a command that crashes the node. The kernel
@@ -80,9 +82,9 @@ struct NodeStorage: Sendable {
             if let damage { report.harmless.append(damage) }
             return NodeStorage(
                 directory: directory, files: files, zeroFillPace: zeroFillPace, settings: settings,
-                segmentLimits: limits, mode: mode, start: start,
-                report: report, recovered: OneTimeBox(recovered), applyMark: OneTimeBox(applyMark),
-                applyMarkThread: applyMarkThread)
+                segmentLimits: limits, mode: mode, start: start, report: report,
+                disk: ResourceUse.disk(of: directory.path), recovered: OneTimeBox(recovered),
+                applyMark: OneTimeBox(applyMark), applyMarkThread: applyMarkThread)
         } catch {
             // Ignore an error from closing, so that the original error is reported. The directory is also unlocked when
             // the process exits.

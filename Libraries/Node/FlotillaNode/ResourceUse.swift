@@ -13,6 +13,9 @@ struct ResourceUse: Sendable {
     struct Disk: Sendable {
         var bytes: UInt64
         var freeBytes: UInt64
+
+        /// The values in the form that `SystemReading` takes.
+        var reading: (bytes: Int, freeBytes: Int) { (Int(clamping: bytes), Int(clamping: freeBytes)) }
     }
 
     var residentBytes: UInt64?

@@ -41,6 +41,9 @@ final class ResourceWatch {
         limit = configuration.ownsProcess ? configuration.kernel.memoryMaxBytes : nil
         trimmer = configuration.ownsProcess ? HeapTrimmer(limit: limit) : nil
         if let bytes = trimmer?.retainedBytes { flotilla_keep_freed_buffers(bytes) }
+        // Recovered members start compacting before the first background measurement arrives, and a compaction must
+        // know whether the disk is nearly full.
+        runtime.kernel.measured(SystemReading(disk: storage.disk?.reading))
         measure()
     }
 
@@ -69,8 +72,7 @@ final class ResourceWatch {
         if let limit { use.memoryLimitBytes = min(use.memoryLimitBytes ?? .max, UInt64(limit)) }
         runtime.resourceValues =
             use.values + [NamedValue("max_connections", UInt64(runtime.connectionLimit.mostWithClients))]
-        let disk = use.dataDisk.map { (Int(clamping: $0.bytes), Int(clamping: $0.freeBytes)) }
-        runtime.kernel.measured(SystemReading(residentBytes: resident, disk: disk))
+        runtime.kernel.measured(SystemReading(residentBytes: resident, disk: use.dataDisk?.reading))
         log(runtime.kernel.capacityShortage, to: runtime.logger)
         let isChanging = abs(counted - last.counted) + abs((resident ?? 0) - last.resident) > 256 << 10
         last = (counted, resident ?? 0)

@@ -1,3 +1,4 @@
+import FlotillaKernel
 import FlotillaStorage
 import FlotillaWire
 
@@ -19,6 +20,8 @@ package final class Computer {
     var isAboveMemory = false
     /// The disk size that is reported to the node, or `nil` if no size is reported.
     var diskBytes: Int?
+    /// Like `diskBytes`, but for scenarios that report the real usage of `disk` instead of modelled state sizes.
+    var measuredDiskBytes: Int?
     package let disk: SimulatedDisk
     package var clock: MachineClock
     package private(set) var process: NodeProcess?
@@ -84,6 +87,12 @@ package final class Computer {
 
     /// The host's process if it has finished starting and is serving requests, otherwise `nil`.
     package var serving: NodeProcess? { process.flatMap { $0.isServing ? $0 : nil } }
+
+    /// The size and the free space of the disk, or `nil` if `measuredDiskBytes` is not set.
+    var diskReading: SystemReading? { measuredDiskBytes.map { SystemReading(disk: ($0, max(0, $0 - disk.usedBytes))) } }
+
+    /// Passes `diskReading` to the running node, as the real runtime does periodically.
+    func reportDisk() { if let diskReading { serving?.act { $0.measured(diskReading) } } }
 
     // MARK: Starting and stopping
 

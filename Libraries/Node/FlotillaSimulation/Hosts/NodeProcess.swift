@@ -139,6 +139,7 @@ package final class NodeProcess: Party, @unchecked Sendable {
             }, recovered: recovered,
             seed: computer.random.bits(), now: localTime, wallClock: computer.clock.wall(at: scheduler.now))
         world.checker.healing.oracle?.truth.measureDisk(of: computer)
+        if let reading = computer.diskReading { kernel?.measured(reading) }
         kernel?.setAccess(world.accessRules)
         if world.plan.options.isForLoad {
             kernel?.stopwatch = { [ledger = world.ledger, number = computer.number] in ledger.worked[number] ?? 0 }

@@ -38,14 +38,14 @@ extension World {
 
     func tryDiskReserve(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let size = 6 << 20
+        for computer in computers { computer.measuredDiskBytes = size }
         repeatUntilEnd { [unowned self] in
             for computer in computers {
-                let used = computer.disk.usedBytes
-                if used > size {
+                if computer.disk.usedBytes > size {
                     let files = computer.disk.names.files.map { "\($0.path) \($0.file.cached.count)" }
                     fail(.bound, "the disk of \(computer.name) is full: \(files.joined(separator: ", "))")
                 }
-                computer.serving?.act { $0.measured(SystemReading(disk: (size, size - used))) }
+                computer.reportDisk()
             }
         }
         return fillAndDelete(["kv", "tree", "queue"], nodes, trialClient, &random).map { endAll($0, trialClient) }

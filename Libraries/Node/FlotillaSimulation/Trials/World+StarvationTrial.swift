@@ -71,9 +71,8 @@ extension World {
 
     private func limitDisk(of computer: Computer, to size: Int) {
         computer.disk.capacityBytes = size
-        repeatUntilEnd {
-            computer.serving?.act { $0.measured(SystemReading(disk: (size, max(0, size - computer.disk.usedBytes)))) }
-        }
+        computer.measuredDiskBytes = size
+        repeatUntilEnd { computer.reportDisk() }
     }
 
     private func hasCaughtUp(_ computer: Computer, in cluster: ClusterID) -> Bool {
