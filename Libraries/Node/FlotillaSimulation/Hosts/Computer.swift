@@ -22,6 +22,9 @@ package final class Computer {
     var diskBytes: Int?
     /// Like `diskBytes`, but for scenarios that report the real usage of `disk` instead of modelled state sizes.
     var measuredDiskBytes: Int?
+    /// The deleted members whose files the node has removed while its write-ahead log had no disk space. The deletion
+    /// may not be durable, so these members may be `lost` after a restart.
+    var removedOnFullDisk: Set<ServerUID> = []
     package let disk: SimulatedDisk
     package var clock: MachineClock
     package private(set) var process: NodeProcess?

@@ -82,6 +82,7 @@ extension NodeProcess {
     func start(_ job: StorageJob) {
         guard let worker else { return }
         world.report.note(job)
+        if case .removeServer = job.work, log?.status.diskFull == true { computer.removedOnFullDisk.insert(job.server) }
         Task(executorPreference: world.executor) { [self] in
             let outcome = await worker.run(job)
             guard isAlive else { return }
