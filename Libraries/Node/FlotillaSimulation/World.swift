@@ -373,7 +373,7 @@ package final class World {
         case .snapshotFailed(let server, let reason): fail(.kernel, "no snapshot of \(server) can be taken: \(reason)")
         case .serverLost(let uid, _, let reason):
             report.lostServers += 1
-            guard !computers[host].isDamaged, !computers[host].removedOnFullDisk.contains(uid) else { break }
+            guard !computers[host].isDamaged, !computers[host].earlyRemovals.mayBeLost(uid) else { break }
             fail(
                 .recovery,
                 "node \(computers[host].name) loses server \(uid) on a disk that nobody has damaged: \(reason)")

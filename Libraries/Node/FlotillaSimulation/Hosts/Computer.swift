@@ -20,11 +20,10 @@ package final class Computer {
     var isAboveMemory = false
     /// The disk size that is reported to the node, or `nil` if no size is reported.
     var diskBytes: Int?
-    /// Like `diskBytes`, but for scenarios that report the real usage of `disk` instead of modelled state sizes.
+    /// The disk size that is reported to the node together with the real usage of `disk`, or `nil` if the real usage is
+    /// not reported. Fleet scenarios use `diskBytes` instead, and report modelled state sizes.
     var measuredDiskBytes: Int?
-    /// The deleted members whose files the node has removed while its write-ahead log had no disk space. The deletion
-    /// may not be durable, so these members may be `lost` after a restart.
-    var removedOnFullDisk: Set<ServerUID> = []
+    var earlyRemovals = EarlyRemovals()
     package let disk: SimulatedDisk
     package var clock: MachineClock
     package private(set) var process: NodeProcess?

@@ -36,6 +36,7 @@ extension NodeProcess {
 
     /// Passes durability notices to the kernel after a short delay, as if from another thread.
     private func forwardNotices(_ notices: [DurableNotice], status: WALStatus) {
+        computer.earlyRemovals.becameDurable(notices)
         lastNotices = max(lastNotices, scheduler.now + world.plan.options.handover(&computer.random))
         scheduler.at(lastNotices) { [self] in
             computer.whenAwake(self) { [self] in
@@ -82,7 +83,9 @@ extension NodeProcess {
     func start(_ job: StorageJob) {
         guard let worker else { return }
         world.report.note(job)
-        if case .removeServer = job.work, log?.status.diskFull == true { computer.removedOnFullDisk.insert(job.server) }
+        if case .removeServer = job.work {
+            computer.earlyRemovals.removesFiles(of: job.server, isDiskFull: log?.status.diskFull == true)
+        }
         Task(executorPreference: world.executor) { [self] in
             let outcome = await worker.run(job)
             guard isAlive else { return }
@@ -174,6 +177,7 @@ extension NodeProcess {
     }
 
     func submit(_ records: [WALRecord]) {
+        computer.earlyRemovals.submitted(records)
         computer.writes(records)
         world.checker.handsOver(records, on: computer.number)
         lastRecords = max(lastRecords, scheduler.now + world.plan.options.handover(&computer.random))
