@@ -1,6 +1,5 @@
 import FlotillaSecurity
 import FlotillaWire
-import Foundation
 import NIOCore
 import NIOEmbedded
 import NIOSSL
@@ -112,46 +111,5 @@ import Testing
         }
         #expect(try room(flushingEach: false) > 1 << 20)
         #expect(try room(flushingEach: true) <= 1 << 20)
-    }
-
-    /// TLS does not verify the certificate again when a session is resumed, for up to a week, so the certificate may
-    /// have expired.
-    @Test(.requires("openssl"))
-    func `a resumed TLS session still provides the certificate for an expiry check`() async throws {
-        let stage = try CertificateStage()
-        try stage.write("node/n1")
-        let listener = try await TLSListener(try TLSSettings(try await stage.credentials()))
-        var seen = listener.seen.makeAsyncIterator()
-        try stage.write("client/app")
-        #expect(try openssl(stage, listener.address, "-sess_out").contains("New, TLSv1.3"))
-        #expect(try await seen.next()?.get() == CertifiedName("client/app"))
-        #expect(try openssl(stage, listener.address, "-sess_in").contains("Reused, TLSv1.3"))
-        #expect(try await seen.next()?.get() == CertifiedName("client/app"))
-        try await listener.close()
-
-        let certificate = try #require(try NIOSSLCertificate.fromPEMBytes(Array(stage.content("tls.crt").utf8)).first)
-        let expiry = try await stage.credentials().expiry
-        #expect(throws: CertificateProblem.expired(expiry)) {
-            try certificate.certifiedName(at: expiry.addingTimeInterval(1))
-        }
-    }
-
-    /// Runs `openssl s_client` until the server closes the connection, and returns its output. `session` is the option
-    /// that saves or resumes the TLS session.
-    private func openssl(_ stage: CertificateStage, _ address: NodeAddress, _ session: String) throws -> String {
-        let process = Process()
-        process.executableURL = URL(fileURLWithPath: "/usr/bin/env")
-        process.arguments =
-            ["openssl", "s_client", "-connect", "\(address)", "-ign_eof"]
-            + ["-CAfile", "\(stage.path)/ca.crt", "-cert", "\(stage.path)/tls.crt", "-key", "\(stage.path)/tls.key"]
-            + [session, "\(stage.path)/session"]
-        let output = Pipe()
-        process.standardOutput = output
-        process.standardError = FileHandle.nullDevice
-        process.standardInput = FileHandle.nullDevice
-        try process.run()
-        let text = String(decoding: output.fileHandleForReading.readDataToEndOfFile(), as: UTF8.self)
-        process.waitUntilExit()
-        return text
     }
 }

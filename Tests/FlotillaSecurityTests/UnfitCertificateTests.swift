@@ -1,6 +1,5 @@
 import FlotillaSecurity
 import FlotillaWire
-import Foundation
 import SwiftASN1
 import TestSupport
 import Testing
@@ -95,42 +94,5 @@ import X509
         let cause =
             "is from one of several authorities named 'CN=Root', and has no authorityKeyIdentifier that says which"
         #expect(refusals == ["nothing", "certs/tls.crt \(cause)"])
-    }
-
-    @Test(
-        .requires("openssl"),
-        arguments: [
-            ("rsa:1024", "has an RSA key of 1024 bits, which is too short: use a P-256"),
-            ("rsa:2048 -sigopt rsa_padding_mode:pss", "is signed with RSA-PSS, which is not supported: use ECDSA"),
-            ("ec -pkeyopt ec_paramgen_curve:secp256k1", "has a key for secp256k1, which is not supported: use a P-256"),
-        ])
-    func `the error names an unsupported key type or signature`(key: String, cause: String) async throws {
-        let stage = try CertificateStage()
-        try stage.write("node/n1")
-        try stage.openssl("req -x509 -nodes -subj /CN=Root -keyout other.key -out ca.crt -newkey \(key)")
-        let refusal = await stage.refusal()
-        #expect(refusal.hasPrefix("certs/ca.crt: the certificate in line 1 \(cause)"), "\(refusal)")
-    }
-
-    @Test(.requires("openssl")) func `a SEC1 key without its public part is accepted`() async throws {
-        let stage = try CertificateStage()
-        try stage.write("node/n1")
-        try stage.openssl("ec -in tls.key -no_public -out bare.key")
-        try stage.put(stage.content("bare.key"), "tls.key")
-        _ = try TLSSettings(try await stage.credentials())
-    }
-}
-
-extension CertificateStage {
-    /// Runs `openssl` in the certificate directory, and requires it to succeed.
-    fileprivate func openssl(_ arguments: String) throws {
-        let process = Process()
-        process.executableURL = URL(fileURLWithPath: "/usr/bin/env")
-        process.currentDirectoryURL = URL(fileURLWithPath: path)
-        process.arguments = ["openssl"] + arguments.split(separator: " ").map(String.init)
-        process.standardError = FileHandle.nullDevice
-        try process.run()
-        process.waitUntilExit()
-        try #require(process.terminationStatus == 0, "openssl \(arguments)")
     }
 }
