@@ -12,7 +12,8 @@ import Testing
         #expect(try await ShellCommand(text: text).run(with: ["STATUS": "7"]) == status)
     }
 
-    @Test func `a command gets no input and prints to standard error`() async throws {
+    /// Only on Linux are `/dev/stdin` and `/dev/stdout` links to the open files, which `-ef` can compare.
+    @Test(.requiresLinux) func `a command gets no input and prints to standard error`() async throws {
         let command = ShellCommand(text: "[ /dev/stdin -ef /dev/null ] && [ /dev/stdout -ef /dev/zero ]")
         // Wrap the command in a shell that sets up known streams, because the test runner's own streams are unknown.
         let shell = ["/bin/sh", "-c", #"exec "$@" </dev/urandom >/dev/null 2>/dev/zero"#, "sh"]

@@ -119,11 +119,18 @@ struct DoctorCommandTests {
     @Test(
         "Invalid usage exits with 2",
         arguments: [
-            ["doctor"], ["doctor", ""], ["doctor", "/there/is/no/such/directory"], ["doctor", "/proc/self/fd"],
-            ["doctor", "/etc/passwd"], ["doctor", "/tmp", "--output", "xml"], ["doctor", "/tmp", "--wal-dir", ""],
+            ["doctor"], ["doctor", ""], ["doctor", "/there/is/no/such/directory"], ["doctor", "/etc/passwd"],
+            ["doctor", "/tmp", "--output", "xml"], ["doctor", "/tmp", "--wal-dir", ""],
         ])
     func usage(_ arguments: [String]) async {
         let ran = await flotilla(arguments)
+        #expect(ran.exitCode == 2)
+        #expect(ran.output.isEmpty && !ran.errors.isEmpty)
+    }
+
+    @Test("A directory in /proc is rejected as invalid usage", .requiresLinux)
+    func procDirectory() async {
+        let ran = await flotilla("doctor", "/proc/self/fd")
         #expect(ran.exitCode == 2)
         #expect(ran.output.isEmpty && !ran.errors.isEmpty)
     }

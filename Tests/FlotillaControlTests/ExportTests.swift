@@ -56,7 +56,8 @@ struct ExportTests {
         }
     }
 
-    @Test("An export has no visible file until it is complete, so a killed export leaves nothing")
+    /// Only Linux can create a file without a name, and name it later.
+    @Test("An export has no visible file until it is complete, so a killed export leaves nothing", .requiresLinux)
     func killed() async throws {
         let directory = try TemporaryDirectory()
         let names = Mutex<[String]>([])
@@ -87,7 +88,7 @@ struct ExportTests {
         }
     }
 
-    @Test("A full disk is reported with the file's name")
+    @Test("A full disk is reported with the file's name", .requiresLinux)
     func fullDisk() async throws {
         try await withNode { endpoint, _ in
             _ = await flotilla("put", "a", "1", "--endpoints", endpoint)
@@ -97,7 +98,8 @@ struct ExportTests {
         }
     }
 
-    @Test("The export ends without an error if the reader closes the pipe")
+    /// SwiftNIO makes the whole process ignore SIGPIPE only on Linux. Elsewhere, the signal would end the test process.
+    @Test("The export ends without an error if the reader closes the pipe", .requiresLinux)
     func readerHasGone() async throws {
         let directory = try TemporaryDirectory()
         let path = "\(directory.path)/pipe"
