@@ -8,6 +8,10 @@ import Testing
 
 @testable import FlotillaServing
 
+/// The directory for the tests' sockets. A socket's path is limited to 103 bytes on macOS and to 107 on Linux, so a
+/// temporary directory with a long path leaves no room for the socket's name.
+private let socketDirectory: String = NSTemporaryDirectory().utf8.count <= 80 ? NSTemporaryDirectory() : "/tmp/"
+
 /// Tests the notifications that a service sends to systemd.
 @Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct ServiceManagerTests {
     /// A datagram socket that stands in for systemd's notification socket.
@@ -15,7 +19,7 @@ import Testing
         let name: String
         private let descriptor = socket(AF_UNIX, ServiceManager.datagrams, 0)
 
-        init(beginning: String = NSTemporaryDirectory()) throws {
+        init(beginning: String = socketDirectory) throws {
             name = "\(beginning)flotilla-\(UInt32.random(in: .min ... .max))"
             let status = try ServiceManager.withAddress(of: name) { bind(descriptor, $0, $1) }
             try #require(status == 0)
@@ -50,9 +54,9 @@ import Testing
     }
 
     #if os(Linux)
-        private static let beginnings = [NSTemporaryDirectory(), "@"]
+        private static let beginnings = [socketDirectory, "@"]
     #else
-        private static let beginnings = [NSTemporaryDirectory()]
+        private static let beginnings = [socketDirectory]
     #endif
 
     @Test(arguments: beginnings) func `notifications reach path and abstract sockets`(beginning: String) throws {
