@@ -9,7 +9,7 @@ extension FlotillaError {
     ///     switch error.fate {
     ///     case .notApplied: throw error                        // nothing has changed: the user may try again
     ///     case .applied: break                                 // the visit is counted
-    ///     case .unknown: print(try await visits.value())       // look before you add again
+    ///     case .unknown: print("the visit may be counted")     // adding again could count the visit twice
     ///     }
     /// }
     /// ```
@@ -19,8 +19,9 @@ extension FlotillaError {
         /// The command was applied once, and only its reply is missing. Don't send it again; read the state if you need
         /// to know more.
         case applied
-        /// The command may have been applied, or may be applied later. Unless the command is idempotent, read the state
-        /// before you send the command again.
+        /// The command may have been applied, or may be applied later. A read cannot rule out that the command will be
+        /// applied later. Send the command again only if it is idempotent, is conditional, or has a request ID that the
+        /// state machine records.
         case unknown
     }
 
