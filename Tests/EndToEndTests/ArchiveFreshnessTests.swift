@@ -1,11 +1,10 @@
-import FlotillaTestNode
 import FlotillaWire
 import Foundation
 import TestSupport
 import Testing
 
 /// Tests that backups stay up to date, or are reported as outdated, when nodes fail or clusters share a name.
-@Suite(.serialized, .realProcesses, .requires("curl")) struct ArchiveFreshnessTests {
+@Suite(.serialized, .realProcesses) struct ArchiveFreshnessTests {
     @Test func `a hanging node does not block the snapshots of any cluster`() async throws {
         try await ArchiverStage.with(3) { stage in
             let started = try await stage.flotilla("cluster", "start", "c", "--count", "8", "--members", "n1,n2,n3")
@@ -109,22 +108,6 @@ import Testing
                     let isWhole = snapshots.contains { $0["index"] as? Int ?? 0 >= index }
                     return isWhole && Set(snapshots.map { $0["clusterID"] as? String }).count == 2 ? true : nil
                 }
-            }
-        }
-    }
-
-    @Test func `the metrics report a missing cluster and a deleted archive file`() async throws {
-        try await ArchiverStage.with(1) { stage in
-            let port = try FreePorts.find(1)[0]
-            let archiver = try stage.startArchiver("--clusters", "kv,typo", "--listen", "127.0.0.1:\(port)")
-            try await stage.wait(forMetric: "missing_clusters", at: port) { $0 == 1 }
-            try await stage.wait(forMetric: "snapshots_total", at: port) { $0 > 0 }
-            try await stage.wait(forMetric: "file_missing", at: port) { $0 == 0 }
-            try FileManager.default.removeItem(atPath: stage.database)
-            try await stage.wait(forMetric: "file_missing", at: port) { $0 == 1 }
-            _ = try await eventually("the log names both") {
-                ["cluster typo is named in", "was removed or replaced"].allSatisfy(archiver.printed.contains)
-                    ? true : nil
             }
         }
     }

@@ -4,7 +4,7 @@ import TestSupport
 import Testing
 
 /// The archiver with real nodes.
-@Suite(.serialized, .realProcesses, .requires("python3")) struct ArchiverTests {
+@Suite(.serialized, .realProcesses) struct ArchiverTests {
     @Test(.certificates) func `a running cluster is archived and restored under another name`() async throws {
         try await ArchiverStage.with(3) { stage in
             let archiver = try stage.startArchiver()
@@ -39,7 +39,7 @@ import Testing
         try await ArchiverStage.with(1) { stage in
             func token(of cluster: String) async throws -> UInt64 {
                 let result = try await flotilla(
-                    "lock", "a", "--cluster", cluster, "--timeout", "20", "--", "printenv", "FLOTILLA_LOCK_TOKEN",
+                    "lock", "a", "--cluster", cluster, "--timeout", "20", "--", "sh", "-c", "echo $FLOTILLA_LOCK_TOKEN",
                     endpoints: stage.cluster.endpointList)
                 return try #require(UInt64(result.output.dropLast()), "\(result.error)")
             }
@@ -205,9 +205,12 @@ import Testing
                 let verified = try await stage.archiver("verify")
                 #expect(verified.status == 0, "round \(round): \(verified.output)\(verified.error)")
             }
-            let files = try FileManager.default.contentsOfDirectory(
-                atPath: stage.cluster.directory.path(percentEncoded: false))
-            #expect(!files.contains { $0.hasPrefix(".flotilla") }, "nothing is left beside the archive")
+            #if os(Linux)
+                // Without `O_TMPFILE`, a temporary file has a name for a moment, in which a kill leaves it behind.
+                let files = try FileManager.default.contentsOfDirectory(
+                    atPath: stage.cluster.directory.path(percentEncoded: false))
+                #expect(!files.contains { $0.hasPrefix(".flotilla") }, "nothing is left beside the archive")
+            #endif
             let index = try await stage.write(1...10)
             let archiver = try stage.startArchiver(flags)
             try await stage.reaches(index)

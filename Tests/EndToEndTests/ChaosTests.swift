@@ -116,7 +116,7 @@ import Testing
         #expect(unexpected == [])
         for number in 1...3 {
             let directory = cluster.dataDirectory(number)
-            let files = try FileManager.default.subpathsOfDirectory(atPath: directory.path())
+            let files = try FileManager.default.subpathsOfDirectory(atPath: directory.path(percentEncoded: false))
             let log = files.filter { $0.hasSuffix(".wal") }
             #expect(!log.contains("wal/0000000000000001.wal"), "log files are released")
             // The limit allows for write-ahead log files that await flushing, are in use, are prepared, or are being
@@ -124,7 +124,7 @@ import Testing
             #expect(log.count < 20, "\(log)")
             #expect(files.contains { $0.hasSuffix(".snap") })
             #expect(files.contains { $0.hasSuffix(".seg") })
-            let doctor = try await run("flotilla", ["doctor", directory.path()])
+            let doctor = try await run("flotilla", ["doctor", directory.path(percentEncoded: false)])
             #expect(doctor.status == 0, "\(doctor.output)\(doctor.error)")
             let segments = files.filter { $0.hasSuffix(".seg") }.count
             print(

@@ -4,7 +4,13 @@ import TestSupport
 import Testing
 
 /// Tests that cluster names are unique across the fleet, and how duplicate names are handled.
-@Suite(.serialized, .realProcesses, .requires("curl")) struct ClusterNameTests {
+@Suite(.serialized, .realProcesses) struct ClusterNameTests {
+    /// A Python script that prints the page at a URL, which it fetches without a proxy.
+    private static let fetch = """
+        import sys, urllib.request as web
+        sys.stdout.buffer.write(web.build_opener(web.ProxyHandler({})).open(sys.argv[1], timeout=20).read())
+        """
+
     /// Starts an exporter, and returns its first metrics page.
     private func scrape(_ fleet: LocalCluster) async throws -> String {
         try await ProgramProcess.Group.with(in: fleet.directory) { programs in
@@ -13,7 +19,7 @@ import Testing
             let page = try await eventually("it is ready") {
                 exporter.printed.firstMatch(of: /ready exporter (\S+)\n/)?.1
             }
-            return try await run("/usr/bin/curl", ["-fsS", "--max-time", "20", "\(page)metrics"]).output
+            return try await run("/usr/bin/env", ["python3", "-c", Self.fetch, "\(page)metrics"]).output
         }
     }
 

@@ -95,7 +95,7 @@ import Testing
             _ = try await flotilla(
                 "cluster", "start", "kv", "--machine", "kv", "--members", "n1", endpoints: endpoints)
             for number in 0..<20 { _ = try await flotilla("put", "k\(number)", "v", endpoints: endpoints) }
-            let directory = cluster.dataDirectory(1).path()
+            let directory = cluster.dataDirectory(1).path(percentEncoded: false)
             let running = try await run("flotilla", ["doctor", directory])
             #expect(running.status == 1 && running.error.contains("in use"), "\(running.error)")
             cluster["n1"].signal(SIGTERM)
@@ -111,7 +111,9 @@ import Testing
             bytes[place] ^= 0x40
             try bytes.write(to: file)
             let wrong = try await run("flotilla", ["doctor", directory])
-            #expect(wrong.status == 1 && wrong.output.contains("\(file.path()) at offset "), "\(wrong.output)")
+            #expect(
+                wrong.status == 1 && wrong.output.contains("\(file.path(percentEncoded: false)) at offset "),
+                "\(wrong.output)")
             #expect(wrong.output.contains("kv@n1 of cluster kv"))
         }
     }
@@ -122,7 +124,8 @@ import Testing
         #expect(result.output.isEmpty)
     }
 
-    @Test func `a failed write to standard output exits with 5 and does not settle the message`() async throws {
+    @Test(.requiresLinux)
+    func `a failed write to standard output exits with 5 and does not settle the message`() async throws {
         try await LocalCluster.with(1) { cluster in
             let endpoints = cluster.endpointList
             for (name, machine) in [("kv", "kv"), ("jobs", "queue")] {
@@ -134,11 +137,11 @@ import Testing
             #expect(
                 try await flotilla("queue", "enqueue", "job", "--cluster", "jobs", endpoints: endpoints).status == 0)
             // Every write to `/dev/full` fails as on a full disk.
-            let program = "'\(Binaries.path("flotilla").path())' --endpoints \(endpoints)"
-            let list = try await run("/bin/sh", ["-c", "\(program) list > /dev/full"])
+            let program = Binaries.path("flotilla").path(percentEncoded: false)
+            let toFullDisk = ["-c", #""$0" "$@" > /dev/full"#, program, "--endpoints", endpoints]
+            let list = try await run("/bin/sh", toFullDisk + ["list"])
             #expect(list.status == 5 && list.error.contains("No space left"), "\(list.error)")
-            let taken = try await run(
-                "/bin/sh", ["-c", "\(program) queue consume --settle --cluster jobs > /dev/full"])
+            let taken = try await run("/bin/sh", toFullDisk + ["queue", "consume", "--settle", "--cluster", "jobs"])
             #expect(taken.status == 5, "\(taken.error)")
             let again = try await flotilla("queue", "consume", "--cluster", "jobs", endpoints: endpoints)
             #expect(again.output.hasSuffix("\tjob\n"), "it is still there: \(again.error)")
@@ -153,7 +156,7 @@ import Testing
             let lines = (0..<5_000).map { String(format: "key-%05d\tvalue %d", $0, $0 &* 7_919) }
             let file = cluster.directory.appending(path: "data.tsv")
             try (lines.joined(separator: "\n") + "\n").write(to: file, atomically: true, encoding: .utf8)
-            let result = try await flotilla("import", file.path(), endpoints: endpoints)
+            let result = try await flotilla("import", file.path(percentEncoded: false), endpoints: endpoints)
             #expect(result.status == 0, "\(result.error)")
             #expect((result.output + result.error).contains("5000"))
             let list = try await flotilla("list", endpoints: endpoints)

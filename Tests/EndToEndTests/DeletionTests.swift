@@ -92,7 +92,7 @@ import Testing
                 return [0, 5].contains(list.status) && list.output.isEmpty ? true : nil
             }
             let number = try #require(Int(name.dropFirst()))
-            let servers = cluster.dataDirectory(number).appending(path: "servers").path()
+            let servers = cluster.dataDirectory(number).appending(path: "servers").path(percentEncoded: false)
             _ = try await eventually("\(name) has no files of servers") { () -> Bool? in
                 // The `servers` directory does not exist if the node has never written a member's file.
                 guard FileManager.default.fileExists(atPath: servers) else { return true }

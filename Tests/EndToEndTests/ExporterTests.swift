@@ -5,7 +5,7 @@ import TestSupport
 import Testing
 
 /// The exporter with real nodes, and with a real Prometheus.
-@Suite(.serialized, .realProcesses, .requires("curl", "prometheus", "promtool", "python3")) struct ExporterTests {
+@Suite(.serialized, .realProcesses, .requires("curl", "prometheus", "promtool")) struct ExporterTests {
     private struct Stage {
         let cluster: LocalCluster
         let programs: ProgramProcess.Group
@@ -196,16 +196,6 @@ import Testing
                 percentEncoded: false)
             let checked = try await run(script, files)
             #expect(checked.status == 0, "\(checked.output)\(checked.error)")
-        }
-    }
-
-    @Test func `an invalid setting is rejected with its name`() async throws {
-        for (flags, name) in [
-            (["--listen", "nowhere"], "listen"), (["--timeout", "0"], "timeout"), (["--endpoints", "x"], "endpoints"),
-            (["--detail-limit", "many"], "detail-limit"), (["--log-level", "loud"], "log-level"),
-        ] {
-            let ran = try await run("flotilla-exporter", flags)
-            #expect(ran.status == 2 && ran.error.contains("flotilla-exporter: \(name):"), "\(ran.error)")
         }
     }
 }

@@ -3,10 +3,6 @@ import Foundation
 import TestSupport
 import Testing
 
-#if canImport(Glibc)
-    import Glibc
-#endif
-
 /// Tests that commands work through any node of a fleet, whether or not that node hosts the cluster concerned.
 @Suite(.serialized, .realProcesses) struct FleetTests {
     /// Starts clusters on one, two and three of three nodes.

@@ -6,10 +6,6 @@ import Foundation
 import NIOCore
 import Testing
 
-#if canImport(Glibc)
-    import Glibc
-#endif
-
 /// A fleet of local node processes, each with its own data directory. The processes and directories are removed when
 /// the test ends.
 final class LocalCluster {
@@ -110,7 +106,7 @@ final class LocalCluster {
     /// Every line that any process of any node has printed.
     var printedLines: [String] {
         get throws {
-            let names = try FileManager.default.contentsOfDirectory(atPath: directory.path())
+            let names = try FileManager.default.contentsOfDirectory(atPath: directory.path(percentEncoded: false))
             return try names.sorted().filter { $0.hasSuffix(".out") }.flatMap { name in
                 // Decode leniently, because the output of a killed process may end in the middle of a character.
                 let text = String(decoding: try Data(contentsOf: directory.appending(path: name)), as: UTF8.self)

@@ -3,12 +3,10 @@ import Foundation
 import TestSupport
 import Testing
 
-#if canImport(Glibc)
-    import Glibc
-#endif
-
 /// Tests `flotilla lock NAME -- COMMAND` with real processes.
-@Suite(.serialized, .realProcesses, .requires("python3")) struct LockCommandTests {
+///
+/// The tests of a command's descendants require Linux, because only there does the watchdog track all of them.
+@Suite(.serialized, .realProcesses) struct LockCommandTests {
     private static let flags = ["--session-lease-seconds", "5"]
 
     private func withLocks(_ body: (LocalCluster, ProgramProcess.Group) async throws -> Void) async throws {
@@ -30,7 +28,7 @@ import Testing
 
     /// Runs `script` under the lock, and waits until the script has printed "has it".
     ///
-    /// - Parameter launcher: a wrapper command, such as `nohup`, that starts `flotilla`.
+    /// - Parameter launcher: a wrapper command, such as `sh -c`, that starts `flotilla`.
     private func hold(
         _ script: String, options: [String] = [], through launcher: [String] = [], in cluster: LocalCluster,
         _ programs: ProgramProcess.Group
@@ -45,6 +43,11 @@ import Testing
     /// process ID.
     private static let deafWorker = #"sh -c 'trap "" TERM; echo worker $$ has it; exec sleep 600'; echo done"#
 
+    /// Returns a Python script that runs `statement`, and then executes the command in its arguments.
+    private static func python(_ statement: String) -> String {
+        "import os, signal, sys; \(statement); os.execvp(sys.argv[1], sys.argv[1:])"
+    }
+
     private func worker(of holder: ProgramProcess) throws -> pid_t {
         try #require(holder.printed.firstMatch(of: #/worker (\d+) has/#).flatMap { pid_t($0.output.1) })
     }
@@ -58,7 +61,10 @@ import Testing
                 #expect(ran.status == 7 && token > last && ran.error.isEmpty)
                 last = token
             }
-            let script = #"export A="$(printf '\353')"; [ "$("$0" lock a --cluster locks "$@" -- printenv A)" = "$A" ]"#
+            let script = #"""
+                export A="$(printf '\353')"
+                "$0" lock a --cluster locks "$@" -- sh -c '[ "$A" = "$(printf "\353")" ]'
+                """#
             let program = Binaries.path("flotilla").path(percentEncoded: false)
             let bytes = try await run("/bin/sh", ["-c", script, program, "--endpoints", cluster.endpointList])
             #expect(bytes.status == 0, "a variable that is no UTF-8 keeps its bytes: \(bytes.error)")
@@ -96,7 +102,8 @@ import Testing
         }
     }
 
-    @Test func `a child that ignores SIGTERM is killed on lock loss, despite a long grace period`() async throws {
+    @Test(.requiresLinux)
+    func `a child that ignores SIGTERM is killed on lock loss, despite a long grace period`() async throws {
         try await withLocks { cluster, programs in
             let holder = try await hold(
                 Self.deafWorker, options: ["--lease", "3", "--grace", "600"], in: cluster, programs)
@@ -106,7 +113,7 @@ import Testing
         }
     }
 
-    @Test(arguments: [SIGKILL, SIGUSR1, SIGSTOP])
+    @Test(.requiresLinux, arguments: [SIGKILL, SIGUSR1, SIGSTOP])
     func `the command of a killed or suspended holder is gone before the next client gets the lock`(
         _ signal: Int32
     ) async throws {
@@ -122,7 +129,8 @@ import Testing
         }
     }
 
-    @Test func `the lock is held until the command's child processes have exited too`() async throws {
+    @Test(.requiresLinux)
+    func `the lock is held until the command's child processes have exited too`() async throws {
         try await withLocks { cluster, programs in
             let holder = try await hold(Self.deafWorker, in: cluster, programs)
             holder.signal(SIGTERM)
@@ -133,26 +141,28 @@ import Testing
         }
     }
 
-    @Test func `SIGINT terminates the command's background processes`() async throws {
+    @Test(.requiresLinux)
+    func `SIGINT terminates the command's background processes`() async throws {
         try await withLocks { cluster, programs in
-            let holder = try await hold(
-                "sleep 600 & echo has it", through: ["env", "--default-signal=INT"], in: cluster, programs)
+            // Restore SIGINT, which is ignored if a shell has started the tests in the background.
+            let launcher = ["python3", "-c", Self.python("signal.signal(signal.SIGINT, signal.SIG_DFL)")]
+            let holder = try await hold("sleep 600 & echo has it", through: launcher, in: cluster, programs)
             _ = try await eventually("it waits") { holder.printed.contains("waiting for the processes") ? true : nil }
             holder.signal(SIGINT)
             #expect(try await holder.ended() == 0)
         }
     }
 
-    @Test func `a child in another process group is terminated, but a daemon keeps running`() async throws {
+    @Test(.requiresLinux)
+    func `a child in another process group is terminated, but a daemon keeps running`() async throws {
         try await withLocks { cluster, programs in
-            let daemon = try await hold(
-                "setsid sh -c 'echo worker $$ has it; exec sleep 600' &", in: cluster, programs)
+            let child = "sh -c 'echo worker $$ has it; exec sleep 600'"
+            let (newSession, newGroup) = (Self.python("os.setsid()"), Self.python("os.setpgid(0, 0)"))
+            let daemon = try await hold("python3 -c '\(newSession)' \(child) &", in: cluster, programs)
             let number = try worker(of: daemon)
             defer { #expect(kill(number, SIGKILL) == 0) }
             #expect(try await daemon.ended() == 0)
-            // `timeout` runs its command in a new process group.
-            let holder = try await hold(
-                "timeout 600 sh -c 'echo worker $$ has it; exec sleep 600'; echo done", in: cluster, programs)
+            let holder = try await hold("python3 -c '\(newGroup)' \(child); echo done", in: cluster, programs)
             holder.signal(SIGTERM)
             #expect(try await holder.ended() == 143)
             #expect(kill(try worker(of: holder), 0) != 0)
@@ -161,8 +171,9 @@ import Testing
 
     @Test func `a signal that was ignored at the start stays ignored`() async throws {
         try await withLocks { cluster, programs in
+            let launcher = ["sh", "-c", #"trap "" HUP; exec "$@""#, "sh"]
             let holder = try await hold(
-                "kill -HUP $$; echo has it; exec sleep 600", through: ["nohup"], in: cluster, programs)
+                "kill -HUP $$; echo has it; exec sleep 600", through: launcher, in: cluster, programs)
             holder.signal(SIGHUP)
             holder.signal(SIGTERM)
             #expect(try await holder.ended() == 143)
@@ -191,7 +202,7 @@ import Testing
     /// A Python script that runs a program on a pseudo-terminal, with a pipe as its standard input. The script types
     /// its first argument once the program has printed "has it", and exits with the program's status.
     private static let typist = """
-        import os, pty, signal, sys
+        import contextlib, os, pty, signal, sys
         child, terminal = pty.fork()
         if child == 0:
             signal.signal(signal.SIGINT, signal.SIG_DFL)
@@ -200,6 +211,9 @@ import Testing
         printed = b""
         while b"has it" not in printed: printed += os.read(terminal, 1000)
         os.write(terminal, sys.argv[1].encode())
+        # On macOS, a process can't exit while its terminal has unread output. Linux reports the end as an error.
+        with contextlib.suppress(OSError):
+            while os.read(terminal, 1000): pass
         sys.exit(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
         """
 

@@ -87,7 +87,10 @@ import Testing
                 for (position, name) in names.enumerated() {
                     let worker = try programs.start(
                         "LockWorker",
-                        [cluster.endpointList, name, work.file.path(), "--interval-milliseconds", "20"])
+                        [
+                            cluster.endpointList, name, work.file.path(percentEncoded: false),
+                            "--interval-milliseconds", "20",
+                        ])
                     workers[name] = worker
                     _ = try await eventually("\(name) leads or waits") {
                         try await locks.holder(of: "leader")?.waiting == position ? true : nil
@@ -123,7 +126,7 @@ import Testing
         /// Runs `body` while no worker holds the `flock` on the file. A worker that was suspended while holding it
         /// would block the other workers.
         func betweenLines(_ body: () async throws -> Void) async throws {
-            let descriptor = open(file.path(), O_RDONLY | O_CLOEXEC)
+            let descriptor = open(file.path(percentEncoded: false), O_RDONLY | O_CLOEXEC)
             guard descriptor >= 0 else { throw EndToEndError("can't open the file of the workers: \(errno)") }
             defer { close(descriptor) }
             _ = try await eventually("the lock of the file") { flock(descriptor, LOCK_EX | LOCK_NB) == 0 ? true : nil }

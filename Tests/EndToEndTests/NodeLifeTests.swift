@@ -38,7 +38,7 @@ import Testing
             let intruder = try cluster.intruder(on: 1)
             #expect(try await intruder.ended() == 1)
             #expect(intruder.printed.contains("in use by another process"))
-            #expect(intruder.printed.contains(cluster.dataDirectory(1).path()))
+            #expect(intruder.printed.contains(cluster.dataDirectory(1).path(percentEncoded: false)))
             #expect(cluster["n1"].isRunning)
         }
     }
@@ -76,7 +76,7 @@ import Testing
             await client.shutdown()
             let log = cluster.dataDirectory(1).appending(path: "wal")
             _ = try await eventually("three files") {
-                let names = try FileManager.default.contentsOfDirectory(atPath: log.path())
+                let names = try FileManager.default.contentsOfDirectory(atPath: log.path(percentEncoded: false))
                 return names.filter { $0.hasSuffix(".wal") }.count == 3 ? true : nil
             }
             // Shut down gracefully, so that the node has also recorded the existence of the third file.
@@ -143,13 +143,13 @@ import Testing
                 to: file, atomically: true, encoding: .utf8)
             let node = try NodeProcess(
                 "n1", port: 0, dataDirectory: directory.appending(path: "data"), directory: directory, peers: [],
-                flags: ["--config", file.path()])
+                flags: ["--config", file.path(percentEncoded: false)])
             try await node.ready()
             #expect(!node.printed.contains("recovered"), "the file's log level holds")
             try await node.killed()
             let loud = try NodeProcess(
                 "n1", port: 0, dataDirectory: directory.appending(path: "data"), directory: directory, peers: [],
-                flags: ["--config", file.path(), "--log-level", "info", "--log-format", "json"])
+                flags: ["--config", file.path(percentEncoded: false), "--log-level", "info", "--log-format", "json"])
             try await loud.ready()
             // The flag overrides the file.
             try await loud.prints("\"level\":\"info\"")
@@ -157,7 +157,7 @@ import Testing
             try "wal-max-sise-bytes: 1\n".write(to: file, atomically: true, encoding: .utf8)
             let wrong = try NodeProcess(
                 "n1", port: 0, dataDirectory: directory.appending(path: "data"), directory: directory, peers: [],
-                flags: ["--config", file.path()])
+                flags: ["--config", file.path(percentEncoded: false)])
             #expect(try await wrong.ended() == 2)
             #expect(wrong.printed.contains("wal-max-sise-bytes"))
         }
@@ -166,19 +166,9 @@ import Testing
     @Test(.withoutCertificates("it speaks without TLS"))
     func `data that is not Flotilla's protocol closes only that connection`() async throws {
         try await LocalCluster.with(1) { cluster in
-            let port = cluster["n1"].port
-            let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
+            let descriptor = try Sockets.tcp()
             defer { close(descriptor) }
-            var address = sockaddr_in()
-            address.sin_family = sa_family_t(AF_INET)
-            address.sin_addr.s_addr = UInt32(0x7f00_0001).bigEndian
-            address.sin_port = port.bigEndian
-            let connected = withUnsafePointer(to: &address) { pointer in
-                pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) {
-                    connect(descriptor, $0, socklen_t(MemoryLayout<sockaddr_in>.size))
-                }
-            }
-            #expect(connected == 0)
+            try #require(Sockets.connect(descriptor, toLoopbackPort: cluster["n1"].port))
             let request = Array("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n".utf8)
             #expect(write(descriptor, request, request.count) == request.count)
             var received: [UInt8] = []

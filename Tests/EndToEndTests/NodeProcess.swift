@@ -3,17 +3,21 @@ import Foundation
 import Synchronization
 import Testing
 
-#if canImport(Glibc)
-    import Glibc
-#endif
-
 /// Locates the executables that the tests run: in the directory that `FLOTILLA_BIN` names, or else next to the test
 /// executable.
 enum Binaries {
     static let directory = ProcessInfo.processInfo.environment["FLOTILLA_BIN"].map { URL(filePath: $0) } ?? built
 
     /// The directory of the test executable, which also contains the executables that were built with it.
-    static let built = URL(filePath: CommandLine.arguments[0]).resolvingSymlinksInPath().deletingLastPathComponent()
+    static let built: URL = {
+        #if os(macOS)
+            // The tests are a bundle, which a program of the toolchain loads.
+            let tests = Bundle(for: NodeProcess.self).bundleURL
+        #else
+            let tests = URL(filePath: CommandLine.arguments[0])
+        #endif
+        return tests.resolvingSymlinksInPath().deletingLastPathComponent()
+    }()
 
     /// Returns the location of one of this package's executables. An absolute path, as for a system program, is
     /// returned unchanged.
@@ -75,11 +79,12 @@ final class NodeProcess: Sendable {
         output = directory.appending(path: "\(name)-\(UUID().uuidString).out")
         let process = Process()
         process.executableURL = URL(filePath: "/usr/bin/env")
+        let data = dataDirectory.path(percentEncoded: false)
         process.arguments =
-            launcher + [Binaries.path(program).path()]
+            launcher + [Binaries.path(program).path(percentEncoded: false)]
             + (Self.examples.contains(program)
-                ? [name, "127.0.0.1:\(port)", dataDirectory.path()] + peers.map { "\($0.0)=127.0.0.1:\($0.1)" }
-                : ["--name", name, "--listen", "127.0.0.1:\(port)", "--data-dir", dataDirectory.path()]
+                ? [name, "127.0.0.1:\(port)", data] + peers.map { "\($0.0)=127.0.0.1:\($0.1)" }
+                : ["--name", name, "--listen", "127.0.0.1:\(port)", "--data-dir", data]
                     + peers.flatMap { ["--peer", "\($0.0)=127.0.0.1:\($0.1)"] } + flags)
         try process.run(output: output)
         self.process = Mutex(process)
@@ -105,7 +110,7 @@ final class NodeProcess: Sendable {
         }
     }
 
-    /// The node's current and peak resident memory in bytes; 0 once the node has exited.
+    /// The node's current and peak resident memory in bytes; 0 once the node has exited. Requires Linux.
     var memory: (now: Int, peak: Int) {
         let path = "/proc/\(process.withLock { $0.processIdentifier })/status"
         let lines = ((try? String(contentsOfFile: path, encoding: .utf8)) ?? "").split(separator: "\n")

@@ -10,18 +10,8 @@ import Testing
 @Suite(.serialized, .timeLimit(.minutes(2)), .realProcesses) struct OpenFilesTests {
     /// Opens a TCP connection to a local port without sending anything, and returns its descriptor.
     private func openConnection(to port: UInt16) throws -> Int32 {
-        let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
-        guard descriptor >= 0 else { throw EndToEndError("no socket: \(errno)") }
-        var address = sockaddr_in()
-        address.sin_family = sa_family_t(AF_INET)
-        address.sin_port = port.bigEndian
-        address.sin_addr.s_addr = UInt32(0x7f00_0001).bigEndian
-        let result = withUnsafePointer(to: &address) { pointer in
-            pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) { pointer in
-                connect(descriptor, pointer, socklen_t(MemoryLayout<sockaddr_in>.size))
-            }
-        }
-        guard result == 0 else { throw EndToEndError("no connection: \(errno)") }
+        let descriptor = try Sockets.tcp()
+        guard Sockets.connect(descriptor, toLoopbackPort: port) else { throw EndToEndError("no connection: \(errno)") }
         return descriptor
     }
 

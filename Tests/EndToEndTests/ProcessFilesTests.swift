@@ -4,7 +4,7 @@ import Testing
 
 /// Checks that the test helpers leak no file descriptors, because the end-to-end tests start hundreds of programs from
 /// one process.
-@Suite(.realProcesses) struct ProcessFilesTests {
+@Suite(.realProcesses, .requiresLinux) struct ProcessFilesTests {
     @Test func `running a program leaves none of its output files open in the test process`() async throws {
         let result = try await run("/bin/readlink", ["/proc/self/fd/1", "/proc/self/fd/2"])
         let files = result.output.split(separator: "\n")

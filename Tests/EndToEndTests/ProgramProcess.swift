@@ -1,9 +1,6 @@
 import Foundation
 import Synchronization
-
-#if canImport(Glibc)
-    import Glibc
-#endif
+import TestSupport
 
 /// A program other than a node that runs in the background during a test.
 final class ProgramProcess: Sendable {
@@ -38,12 +35,8 @@ final class ProgramProcess: Sendable {
     /// Sends SIGSTOP to the program, and waits until all of its threads have stopped.
     func stopped() async throws {
         signal(SIGSTOP)
-        let threads = "/proc/\(process.withLock { $0.processIdentifier })/task"
-        _ = try await eventually("the stop of \(program)") {
-            try FileManager.default.contentsOfDirectory(atPath: threads).allSatisfy { thread in
-                try String(contentsOfFile: "\(threads)/\(thread)/status", encoding: .utf8).contains("State:\tT")
-            } ? true : nil
-        }
+        let identifier = process.withLock { $0.processIdentifier }
+        _ = try await eventually("the stop of \(program)") { ChildProcesses.isStopped(identifier) ? true : nil }
     }
 
     /// Waits until the program has exited, and returns its exit status.

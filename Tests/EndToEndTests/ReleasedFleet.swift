@@ -30,8 +30,10 @@ struct ReleasedFleet {
         // Always delete the directory, because the test run fails if temporary files remain.
         defer { try? FileManager.default.removeItem(at: directory) }
         let packed = Binaries.repository.appending(path: "Tests/Released/\(release)/fleet.tar.xz")
-        let unpacked = try await run("/usr/bin/env", ["tar", "-xf", packed.path(), "-C", directory.path()])
-        guard unpacked.status == 0 else { throw EndToEndError("\(packed.path()): \(unpacked.error)") }
+        // Use Python, because `tar` needs the program `xz`, which a minimal system lacks.
+        let paths = [packed, directory].map { $0.path(percentEncoded: false) }
+        let unpacked = try await run("/usr/bin/env", ["python3", "-m", "tarfile", "--extract"] + paths)
+        guard unpacked.status == 0 else { throw EndToEndError("\(paths[0]): \(unpacked.error)") }
         let fleet = directory.appending(path: "fleet")
         let contents = try JSONDecoder().decode(
             Contents.self, from: Data(contentsOf: fleet.appending(path: "want.json")))
@@ -48,7 +50,8 @@ struct ReleasedFleet {
         let archive = ArchiverStage.database(of: cluster)
         for suffix in ["", "-wal", "-shm"] {
             try files.moveItem(
-                atPath: directory.appending(path: "archive.sqlite\(suffix)").path(), toPath: archive + suffix)
+                atPath: directory.appending(path: "archive.sqlite\(suffix)").path(percentEncoded: false),
+                toPath: archive + suffix)
         }
     }
 }

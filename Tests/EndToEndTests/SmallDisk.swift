@@ -1,10 +1,6 @@
 import Foundation
 import Synchronization
 
-#if canImport(Glibc)
-    import Glibc
-#endif
-
 /// A small in-memory file system that is visible only to processes started with `launcher`.
 ///
 /// A helper process holds the file system in a mount namespace, so no privileges are needed where user namespaces are
@@ -29,7 +25,7 @@ final class SmallDisk: Sendable {
     private static let namespace = ["unshare", isRoot ? "-m" : "-rm", "--propagation", "private"]
 
     private static func mount(_ mebibytes: Int, at directory: URL) -> String {
-        "mount -t tmpfs -o size=\(mebibytes)m tmpfs '\(directory.path())'"
+        "mount -t tmpfs -o size=\(mebibytes)m tmpfs '\(directory.path(percentEncoded: false))'"
     }
 
     /// Mounts a file system of the given size on an existing directory.
@@ -37,7 +33,9 @@ final class SmallDisk: Sendable {
         self.directory = directory
         let mount = Self.mount(mebibytes, at: directory)
         holder = try SystemTool(
-            Self.namespace + ["sh", "-c", "\(mount) && touch '\(directory.path())/mounted' && exec sleep 3600"])
+            Self.namespace + [
+                "sh", "-c", "\(mount) && touch '\(directory.path(percentEncoded: false))/mounted' && exec sleep 3600",
+            ])
         let mark = path("mounted")
         _ = try await eventually("the mount") { FileManager.default.fileExists(atPath: mark) ? true : nil }
         try FileManager.default.removeItem(atPath: mark)
@@ -50,7 +48,7 @@ final class SmallDisk: Sendable {
 
     /// Returns the path through which processes outside the namespace can access a file on this file system.
     func path(_ name: String) -> String {
-        "/proc/\(holder.processIdentifier)/root\(directory.path())/\(name)"
+        "/proc/\(holder.processIdentifier)/root\(directory.path(percentEncoded: false))/\(name)"
     }
 
     /// Uses up all free space by extending a ballast file. Call it again to use up space that was freed later.

@@ -2,10 +2,6 @@ import Flotilla
 import FlotillaTestNode
 import Foundation
 
-#if canImport(Glibc)
-    import Glibc
-#endif
-
 /// The processes of an example application that embeds a `StoreService`, numbered from 0. All processes are killed when
 /// the test ends.
 final class StoreHosts {

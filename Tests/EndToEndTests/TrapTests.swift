@@ -38,7 +38,9 @@ struct TrapTests {
             await client.shutdown()
         }
     }
-    @Test func `a node that is deadlocked after a trap exits and logs the reason`() async throws {
+
+    /// Only on Linux can a node read the message of a trap from the Swift runtime.
+    @Test(.requiresLinux) func `a node that is deadlocked after a trap exits and logs the reason`() async throws {
         try await withPicky { node, picky in
             for (query, reason) in [(13, "Division by zero"), (14, "no such zone")] as [(Int64, String)] {
                 await #expect(throws: FlotillaError.self) { try await picky.query(query) }

@@ -19,10 +19,12 @@ import Testing
             #expect(try await fleet.must("tree") == "/\n├── a\n│   └── b = 1\n└── a-z = 2  (ttl 900)\n")
             #expect(try await fleet.command("tree --limit 1").status == 5)
             let file = fleet.directory.appending(path: "keys.tsv").path(percentEncoded: false)
-            #expect(try await fleet.command("export \(file)").error.contains("1 keys have a lifetime"))
+            let exported = try await flotilla("export", file, "--timeout", "20", endpoints: fleet.endpointList)
+            #expect(exported.error.contains("1 keys have a lifetime"))
             try await fleet.must("delete /a/b")
             #expect(try await fleet.command("get /a/b").status == 1)
-            try await fleet.must("import \(file)")
+            let imported = try await flotilla("import", file, "--timeout", "20", endpoints: fleet.endpointList)
+            try #require(imported.status == 0, "\(imported.error)")
             #expect(try await fleet.must("list") == "/a-z\t2\n/a/b\t1\n")
             #expect(try await fleet.must("history --raise 99") == "revision=99 oldest=99\n")
             #expect(try await fleet.command("watch --after 10").error.contains("compacted"))
@@ -43,7 +45,8 @@ import Testing
             let ran = try await run(
                 "/bin/sh",
                 [
-                    "-ec", setUp + recipe, fleet.directory.path(), Binaries.path("flotilla").absoluteURL.path(),
+                    "-ec", setUp + recipe, fleet.directory.path(percentEncoded: false),
+                    Binaries.path("flotilla").absoluteURL.path(percentEncoded: false),
                     fleet.endpointList,
                 ])
             #expect(ran.output == "max-bytes\t4294967296\nhistory-seconds\t0\nhistory-bytes\t5000\n", "\(ran.error)")

@@ -27,7 +27,7 @@ import Testing
             #expect(finished.status == 0 && finished.output.contains("machine kv\n"), "\(finished.error)")
             for number in 1...3 {
                 let note = cluster.dataDirectory(number).appending(path: "approved")
-                #expect(FileManager.default.fileExists(atPath: note.path()))
+                #expect(FileManager.default.fileExists(atPath: note.path(percentEncoded: false)))
             }
         }
     }

@@ -6,7 +6,8 @@ import Testing
 
 /// Runs twenty trees, a long queue and a writer that fills all available memory, on nodes that are limited to 1 GiB. A
 /// node that exceeds the limit is killed, and the test fails.
-@Suite(.enabled(if: isSoakingMemory, "'make soak' runs it"), .realProcesses) @MainActor final class MemoryBudgetTests {
+@Suite(.enabled(if: isSoakingMemory, "'make soak' runs it"), .realProcesses, .requiresLinux)
+@MainActor final class MemoryBudgetTests {
     private nonisolated static let limit = 1 << 30
     private var nodes: [NodeProcess] = []
     private var peak = 0

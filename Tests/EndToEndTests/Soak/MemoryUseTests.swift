@@ -6,7 +6,8 @@ import Testing
 let isSoakingMemory = ProcessInfo.processInfo.environment["FLOTILLA_SOAK_MEMORY"] != nil
 
 /// Compares the resident memory of a node with the size that its state machine reports.
-@Suite(.serialized, .enabled(if: isSoakingMemory, "'make soak' runs it"), .realProcesses) struct MemoryUseTests {
+@Suite(.serialized, .enabled(if: isSoakingMemory, "'make soak' runs it"), .realProcesses, .requiresLinux)
+struct MemoryUseTests {
     private static let rows = [
         ("tree", 3_000, 66_000), ("tree", 1_000_000, 16), ("queue", 3_000, 66_000), ("queue", 1_500_000, 16),
         ("kv", 200_000, 1_000), ("kv", 2_000_000, 16), ("locks", 10_000, 200),

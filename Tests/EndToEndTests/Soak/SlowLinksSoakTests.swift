@@ -4,7 +4,7 @@ import Testing
 
 /// Runs 200 clusters on links of 20 Mbit/s with a round trip of 20 ms. The test checks byte counts instead of
 /// latencies, so a busy host can't make it fail.
-@Suite(.realProcesses, .requiresOptimisedBuild) @MainActor struct SlowLinksSoakTests {
+@Suite(.realProcesses, .requiresOptimisedBuild, .requiresLinux) @MainActor struct SlowLinksSoakTests {
     private static let flags = [
         "--command-max-bytes", "1048576", "--wal-max-size-bytes", "16777216", "--memory-table-max-bytes", "134217728",
         "--snapshot-interval-bytes", "1048576", "--log-tail-entries", "64", "--disk-hang-limit-seconds", "300",

@@ -70,7 +70,7 @@ import Foundation
         let (name, known) = ("\(role)-\(started)", stage.network.clients)
         let endpoints = SoakCommandLine(stage: stage, user: name).endpoints
         let process = try stage.startProgram(
-            Binaries.built.appending(path: "LeaseUser").path(),
+            Binaries.built.appending(path: "LeaseUser").path(percentEncoded: false),
             [role, name, endpoints, "\(Self.leaseSeconds)", events.path], named: name)
         try await wait(until: "\(name) is ready", about: name) { ready.contains(name) }
         let clients = stage.network.clients.subtracting(known)

@@ -58,7 +58,7 @@ import Foundation
         self.stores = stores
         usage = SoakUsage(of: stage.nodes) { stores.reduce(0) { $0 + $1.liveBytes } }
         metricsPort = try FreePorts.find(1)[0]
-        let copy = "'\(stage.directory.path())'/\"$FLOTILLA_COPY_CLUSTER\""
+        let copy = "'\(stage.directory.path(percentEncoded: false))'/\"$FLOTILLA_COPY_CLUSTER\""
         archiver = try stage.startProgram(
             "flotilla-archiver",
             [
@@ -89,7 +89,9 @@ import Foundation
     }
 
     /// Returns the path at which the copy command saves the store's newest copy.
-    private func copy(of store: SoakStore) -> String { stage.directory.appending(path: "\(store.name).copy").path() }
+    private func copy(of store: SoakStore) -> String {
+        stage.directory.appending(path: "\(store.name).copy").path(percentEncoded: false)
+    }
 
     private func list(_ database: String) async throws -> [SoakViews.Snapshot] {
         try await commands.execute(

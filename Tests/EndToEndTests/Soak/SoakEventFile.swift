@@ -11,7 +11,7 @@ final class SoakEventFile {
 
     init(in directory: URL) throws {
         let url = directory.appending(path: "events")
-        path = url.path()
+        path = url.path(percentEncoded: false)
         let descriptor = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw EndToEndError("\(path) can't be created: errno \(errno)") }
         file = FileHandle(fileDescriptor: descriptor, closeOnDealloc: true)

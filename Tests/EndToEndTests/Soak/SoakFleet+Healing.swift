@@ -46,7 +46,8 @@ extension SoakFleet {
         for node in nodes {
             let status = try await node.stop(with: SIGTERM)
             guard status == 0 else { throw SoakFailure("\(node.name) ends with \(status ?? -1)", about: node.name) }
-            let doctor = try await commands.noted("flotilla", ["doctor", node.dataDirectory.path()])
+            let doctor = try await commands.noted(
+                "flotilla", ["doctor", node.dataDirectory.path(percentEncoded: false)])
             guard doctor.succeeded else { throw SoakFailure("\(doctor)", about: node.name) }
         }
     }

@@ -87,7 +87,9 @@ import Foundation
     }
 
     /// The path of the archive.
-    static func database(on stage: SoakStage) -> String { stage.directory.appending(path: "archive.db").path() }
+    static func database(on stage: SoakStage) -> String {
+        stage.directory.appending(path: "archive.db").path(percentEncoded: false)
+    }
 
     // MARK: Clusters
 

@@ -19,9 +19,9 @@ import Foundation
     /// The path of the `TenantHost` executable. It is not part of a release, so if `FLOTILLA_BIN` lacks it, the
     /// executable from this build is used.
     private static var program: String {
-        let given = Binaries.path("TenantHost").path()
+        let given = Binaries.path("TenantHost").path(percentEncoded: false)
         if FileManager.default.fileExists(atPath: given) { return given }
-        return Binaries.built.appending(path: "TenantHost").path()
+        return Binaries.built.appending(path: "TenantHost").path(percentEncoded: false)
     }
 
     /// Starts the hosts, and waits until each host has completed an addition.

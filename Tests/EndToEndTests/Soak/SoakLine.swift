@@ -21,7 +21,9 @@ final class SoakLine {
         guard let shape else { return target.writeAndFlush(bytes, promise: nil) }
         // Shrink the receive buffer on first use, because a large buffer would hide the bandwidth limit from the
         // sender. Setting an option fails only on a closed channel, so the result is ignored.
-        if busyUntil == .distantPast { _ = source.setOption(.socketOption(.so_rcvbuf), value: 128 << 10) }
+        if busyUntil == .distantPast {
+            _ = source.setOption(.socketOption(.so_rcvbuf), value: SocketOptionValue(128 << 10))
+        }
         busyUntil =
             max(busyUntil, .now()) + .nanoseconds(Int64(bytes.readableBytes * 1_000_000_000 / shape.bytesPerSecond))
         let loop = source.eventLoop.assumeIsolated()

@@ -55,7 +55,7 @@ import Foundation
         self.directory = directory
         self.journal = journal
         dataDirectory = directory.appending(path: "data-\(ports.own)")
-        self.arguments = arguments(dataDirectory.path())
+        self.arguments = arguments(dataDirectory.path(percentEncoded: false))
         var configuration = ClientConfiguration()
         configuration.maximumBackOff = .milliseconds(200)
         client = try FlotillaClient(endpoints: [ports.listen], configuration: configuration)

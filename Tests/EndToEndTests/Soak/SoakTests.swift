@@ -4,7 +4,7 @@ import Testing
 
 /// Long-running tests of the whole system under injected faults. `Tests/README.md` lists the checks and the environment
 /// variables.
-@Suite(.realProcesses, .requiresOptimisedBuild) @MainActor struct SoakTests {
+@Suite(.realProcesses, .requiresOptimisedBuild, .requiresLinux) @MainActor struct SoakTests {
     /// In a run of at least `longRun` seconds, each kind of command must succeed at least `leastSuccesses` times.
     private static let longRun = 1_800
     private static let leastSuccesses = 20

@@ -62,7 +62,7 @@ import Foundation
         func read(_ process: String, _ file: String) -> String {
             (try? String(contentsOfFile: "/proc/\(process)/\(file)", encoding: .utf8)) ?? ""
         }
-        let argument = "--data-dir\0\(node.dataDirectory.path())\0"
+        let argument = "--data-dir\0\(node.dataDirectory.path(percentEncoded: false))\0"
         let processes = ((try? FileManager.default.contentsOfDirectory(atPath: "/proc")) ?? []).filter {
             Int($0) != nil
         }
@@ -71,11 +71,13 @@ import Foundation
     }
 
     private static func size(of directory: URL) -> Int {
-        let names = (try? FileManager.default.contentsOfDirectory(atPath: directory.path())) ?? []
+        let names = (try? FileManager.default.contentsOfDirectory(atPath: directory.path(percentEncoded: false))) ?? []
         return names.filter { $0 != "discarded" }.reduce(0) { sum, name in
             let path = directory.appending(path: name)
             // Skip files that the running node has deleted since the listing.
-            guard let file = try? FileManager.default.attributesOfItem(atPath: path.path()) else { return sum }
+            guard let file = try? FileManager.default.attributesOfItem(atPath: path.path(percentEncoded: false)) else {
+                return sum
+            }
             return sum
                 + (file[.type] as? FileAttributeType == .typeDirectory ? size(of: path) : file[.size] as? Int ?? 0)
         }
