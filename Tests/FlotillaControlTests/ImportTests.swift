@@ -80,15 +80,24 @@ struct ImportTests {
         #expect(json.output == "{\"records\":2}\n")
     }
 
+    /// Returns 17,000 lines of TSV, which is only a little more than the 16 MiB that an import buffers in memory,
+    /// because parsing is slow in a debug build. The table parser does the least work for each byte of a quoted value.
+    private func longLines() -> [UInt8] {
+        let value = "\"" + String(repeating: "x", count: 1_000) + "\""
+        return Array((0..<17_000).map { "k\($0)\t\(value)\n" }.joined().utf8)
+    }
+
     @Test("Standard input may be larger than the in-memory buffer")
     func longInput() async throws {
-        let value = String(repeating: "x", count: 1_000)
-        let input = (0..<20_000).map { "k\($0)\t\(value)\n" }.joined()
-        let ran = await flotilla(["import", "-", "--dry-run"], input: Array(input.utf8))
-        #expect(ran.output == "20000 records can be stored\n", "\(ran.errors)")
-        let bad = await flotilla(["import", "-", "--format", "tsv"], input: Array((input + "bad\n").utf8))
+        let ran = await flotilla(["import", "-", "--dry-run"], input: longLines())
+        #expect(ran.output == "17000 records can be stored\n", "\(ran.errors)")
+    }
+
+    @Test("An invalid line beyond the in-memory buffer is found before anything is stored")
+    func longInvalidInput() async throws {
+        let bad = await flotilla(["import", "-", "--format", "tsv"], input: longLines() + Array("bad\n".utf8))
         #expect(bad.exitCode == 2)
-        #expect(bad.errors == "flotilla: standard input: line 20001: has no value. Nothing was stored\n")
+        #expect(bad.errors == "flotilla: standard input: line 17001: has no value. Nothing was stored\n")
     }
 
     @Test("A value that a node rejects is reported with its line number")
