@@ -13,3 +13,14 @@ extension Bench {
         }
     }
 }
+
+extension FlotillaClient {
+    /// Polls on the event loop until a condition on the internal state holds, for a client that has no `Bench`.
+    func waitForCore(_ holds: @escaping @Sendable (ClientCore) -> Bool) async throws {
+        var isSo = false
+        while !isSo {
+            try Task.checkCancellation()
+            isSo = try await onLoop { core, complete in complete(.success(holds(core))) }
+        }
+    }
+}

@@ -1,8 +1,9 @@
-import FlotillaClient
 import FlotillaTestNode
 import FlotillaWire
 import TestSupport
 import Testing
+
+@testable import FlotillaClient
 
 /// Tests that `clusterList` reports the nodes that did not respond.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct ClusterListTests {
@@ -23,6 +24,11 @@ import Testing
         received.contains { if case .request(.listClusters) = $0 { true } else { false } }
     }
 
+    /// Waits until the client has read a node's `welcome` frame, which is later than the node's receipt of `hello`.
+    private static func waitForConnection(of client: FlotillaClient, to name: NodeName) async throws {
+        try await client.waitForCore { core in core.connectedNodes.contains { $0.node.name == name } }
+    }
+
     @Test func `a node that returns during a listing is either included or reported as unreachable`() async throws {
         let (first, second) = (try await TestNode.start("n1"), try await TestNode.start("n2"))
         await second.stop()
@@ -32,8 +38,7 @@ import Testing
         await first.wait(until: { Self.isAskedForClusters($0) })
         let again = try await TestNode.start(
             "n2", port: second.address.port, script: Self.tells([], list: .respond(Self.empty)))
-        await again.wait { $0.contains { if case .hello = $0 { true } else { false } } }
-        try await Task.sleep(for: .milliseconds(200))
+        try await Self.waitForConnection(of: client, to: again.name)
         first.release()
         let list = try await asked
         #expect(list.nodes.contains(second.name) || !list.silent.isEmpty)
@@ -87,8 +92,7 @@ import Testing
         }
         let client = try await FlotillaClient.connect(to: [first.address, second.address])
         async let asked = client.clusterList()
-        await third.wait { $0.contains { if case .hello = $0 { true } else { false } } }
-        try await Task.sleep(for: .milliseconds(50))
+        try await Self.waitForConnection(of: client, to: third.name)
         second.release()
         let list = try await asked
         #expect(list.nodes.count == 3 && list.silent == [], "\(list.silent)")

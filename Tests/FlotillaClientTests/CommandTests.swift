@@ -1,3 +1,4 @@
+import Dispatch
 import FlotillaClient
 import FlotillaMachine
 import FlotillaTestNode
@@ -29,8 +30,17 @@ struct CommandTests {
         } _: { bench in
             _ = try await bench.adder.process(1)
             let before = await bench.client.counters()
+            // Block the event loop until the last task has started. A loop that gets the processor after every
+            // submission would correctly send each command in its own frame.
+            let (others, haveStarted) = (Counted<Int>(1_999), DispatchSemaphore(value: 0))
+            bench.client.eventLoop.execute { haveStarted.wait() }
             try await withThrowingTaskGroup(of: Void.self) { group in
-                for _ in 0..<2_000 { group.addTask { _ = try await bench.adder.process(1) } }
+                for _ in 0..<2_000 {
+                    group.addTask {
+                        if !others.countDown() { haveStarted.signal() }
+                        _ = try await bench.adder.process(1)
+                    }
+                }
                 try await group.waitForAll()
             }
             let after = await bench.client.counters()

@@ -46,6 +46,8 @@ import Testing
         for _ in 0..<2 {
             let error = await #expect(throws: HostNameError.self) { try await find("gone", names) }
             #expect(error?.description == "the name gone can't be resolved: no name server has responded within 10 ms")
+            // The lookup has its own thread, which may not have started before the timeout.
+            while lookUps.value.isEmpty { await Task.yield() }
         }
         #expect(lookUps.value == ["gone"])
         silence.signal()

@@ -261,6 +261,8 @@ struct MessageTests {
             return [{ received in if case .request(.auxCommand) = received { [] } else { leads(received) } }]
         } _: { bench in
             let teller = bench.client.cluster(bench.cluster.name, of: Teller.self)
+            // Open the session first, so that the leader is known and the deadline passes after the command was sent.
+            try await teller.openSession()
             let (node, patience) = (bench.nodes[0].name, Duration.milliseconds(300))
             #expect(await code { _ = try await teller.askAux(41, timeout: patience) } == .outcomeUnknown)
             #expect(await code { _ = try await teller.askAux(42, on: node, timeout: patience) } == .outcomeUnknown)

@@ -1,8 +1,9 @@
-import FlotillaClient
 import FlotillaTestNode
 import FlotillaWire
 import TestSupport
 import Testing
+
+@testable import FlotillaClient
 
 /// Tests a client that has two connections to a node and loses the first connection.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct OneConnectionLostTests {
@@ -28,7 +29,7 @@ import Testing
             pipelines.append(pipeline)
         }
         await node.wait { $0.flatMap(\.commands).count == 4 }
-        try await Task.sleep(for: .milliseconds(100))
+        try await client.waitForCore { core in core.links.filter { $0.connection != nil }.count == 2 }
         #expect(node.connectionCount == 2)
         _ = await code { _ = try await client.overview() }
         #expect(await code { _ = try await adder.location() } == nil)
