@@ -13,11 +13,15 @@ import Testing
         try await withNode("queue") { _, client in
             let mails = try client.queue("queue")
             for number in 1...5 { try await mails.enqueue(json: number) }
-            let recovery = ContinuousClock.now + .milliseconds(900)
+            var outageEnd: ContinuousClock.Instant?
             var sent = 0
             for try await job in mails.jobs(prefetch: 4) {
                 try #require(job.deliveries <= 2)
-                if .now < recovery { try await job.giveBack() } else if try await job.settle() { sent += 1 }
+                // Start the outage with the first job, so that it cannot end while the worker is still subscribing.
+                let now = ContinuousClock.now
+                let recovery = outageEnd ?? now.advanced(by: .milliseconds(900))
+                outageEnd = recovery
+                if now < recovery { try await job.giveBack() } else if try await job.settle() { sent += 1 }
                 if sent == 5 { break }
             }
             #expect(sent == 5)

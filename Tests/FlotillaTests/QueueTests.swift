@@ -101,19 +101,36 @@ import Testing
         }
     }
 
-    @Test func `a delayed message is delivered after its delay, and a queue's limits can be changed`() async throws {
-        try await withNode { _, client in
-            let queue = try await startQueue("patient", of: client) { $0.deliveriesMax = 3 }
-            #expect(try await queue.enqueue("later", key: "1", delay: .milliseconds(300)))
-            #expect(try await !queue.enqueue(json: "later", key: "1", delay: .zero))
+    @Test func `a delayed message does not hold up a later message`() async throws {
+        try await withNode("queue") { _, client in
+            let queue = try client.queue("queue")
+            try await queue.enqueue("later", delay: .seconds(3_600))
             try await queue.enqueue("now")
             var seen: [String] = []
             for try await job in queue.jobs() {
                 seen.append(job.string)
                 try await job.settle()
-                if seen.count == 2 { break }
+                break
             }
-            #expect(seen == ["now", "later"])
+            #expect(seen == ["now"])
+        }
+    }
+
+    @Test func `a delayed message is delivered after its delay, and a queue's limits can be changed`() async throws {
+        try await withNode { _, client in
+            let queue = try await startQueue("patient", of: client) { $0.deliveriesMax = 3 }
+            let start = ContinuousClock.now
+            #expect(try await queue.enqueue("later", key: "1", delay: .milliseconds(300)))
+            #expect(try await !queue.enqueue(json: "later", key: "1", delay: .zero))
+            var seen: [String] = []
+            for try await job in queue.jobs() {
+                let waited = ContinuousClock.now - start
+                #expect(waited >= .milliseconds(300))
+                seen.append(job.string)
+                try await job.settle()
+                break
+            }
+            #expect(seen == ["later"])
             try await queue.changeLimits(messagesMax: 1)
             let limits = try await queue.limits()
             #expect(limits.messagesMax == 1 && limits.deliveriesMax == 3)
