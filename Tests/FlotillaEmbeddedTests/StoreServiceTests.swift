@@ -71,6 +71,8 @@ import Testing
             for number in 0..<3 { try await fleet[number].waitForLeader() }
             try await fleet.stop(0, 1, 2)
             for lost in 0..<2 { try fleet.loseDisk(of: lost) }
+            // Forget the first start, during which the nodes may also have waited for node 2.
+            fleet.log.removeAll()
             try fleet.start(0, 1)
             try await eventually("the log names who may have it") {
                 fleet.log.contain("waiting for store settings", fleet.addresses[2])

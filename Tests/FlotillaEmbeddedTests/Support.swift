@@ -17,6 +17,8 @@ final class LoggedLines: Sendable {
 
     func add(_ line: String) { lines.withLock { $0.append(line) } }
 
+    func removeAll() { lines.withLock { $0.removeAll() } }
+
     func contain(_ texts: String...) -> Bool {
         lines.withLock { lines in lines.contains { line in texts.allSatisfy { line.contains($0) } } }
     }

@@ -76,6 +76,9 @@ import Testing
         let two = try await SecureNode.start("n2", stage.certificate(of: "node/n2"), tls: second, peers: [one])
         let client = try await one.client(first == .off ? nil : stage.certificate(of: "client/app"))
         let areApart = Set([first, second]) == [.off, .require]
+        // Wait for a refused attempt, because the nodes are also apart before they have tried to connect. Only a
+        // listening node that requires TLS logs the refusal at once.
+        if areApart, first == .require { try await one.log.wait(for: "it is not encrypted") }
         let deadline = ContinuousClock.now + (areApart ? .seconds(2) : .seconds(60))
         var isUp = false
         while !isUp, ContinuousClock.now < deadline {
