@@ -142,9 +142,10 @@ import Testing
             let index = try await stage.write(501...2_500)
             archiver = try stage.startArchiver("--interval", "3600")
             try await stage.reaches(index)
+            // The archiver requests its snapshot only after it has read the log.
+            _ = try await eventually("a new snapshot is there") { try await stage.list().count >= 2 ? true : nil }
             archiver.signal(SIGTERM)
             #expect(try await archiver.ended() == 0)
-            #expect(try await stage.list().count >= 2)
             let verified = try await stage.archiver("verify")
             #expect(verified.status == 0 && !verified.output.contains("note"), "\(verified.output)")
         }
@@ -159,6 +160,8 @@ import Testing
             archiver.signal(SIGTERM)
             #expect(try await archiver.ended() == 0)
             let missed = try await stage.write(51...3_000)
+            // The automatic snapshots are written in the background, and without one the log has no gap.
+            try await stage.cluster.must("snapshot kv")
             // Restart the node, which would otherwise retain its log for the archiver for two more minutes.
             try await stage.cluster["n1"].killed()
             try await stage.cluster.restart("n1")
@@ -266,8 +269,11 @@ import Testing
 
     @Test func `flipped bits in the archive are detected and never restored`() async throws {
         try await ArchiverStage.with(1) { stage in
+            // Write first, because the archiver may otherwise end with only a snapshot of the empty cluster.
+            let index = try await stage.write(1...3_000)
             let archiver = try stage.startArchiver()
-            try await stage.reaches(try await stage.write(1...3_000))
+            try await stage.reaches(index)
+            try await stage.reaches(try await stage.write(3_001...3_300))
             archiver.signal(SIGTERM)
             #expect(try await archiver.ended() == 0)
             let newest = try #require(try await stage.list().last?["id"] as? Int)
@@ -276,7 +282,8 @@ import Testing
             let right = try Data(contentsOf: URL(filePath: exported))
             let whole = try Data(contentsOf: URL(filePath: stage.database))
             var damaged: String?
-            for round in 0..<30 {
+            // Try at least 30 bits, and go on until one of them was in the newest snapshot.
+            for round in 0..<1_000 where round < 30 || damaged == nil {
                 var bytes = whole
                 let place = Int.random(in: 0..<bytes.count)
                 bytes[place] ^= 1 << UInt8.random(in: 0..<8)
@@ -297,7 +304,7 @@ import Testing
                 }
                 if verified.output.contains("snapshot \(newest) of kv") { damaged = copy }
             }
-            let copy = try #require(damaged, "one in the snapshot itself, which has most of the bytes")
+            let copy = try #require(damaged, "one in the snapshot itself")
             let refused = try await run(
                 "flotilla-archiver",
                 [
