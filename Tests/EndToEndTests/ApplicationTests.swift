@@ -17,6 +17,7 @@ import Testing
             let operations = try await nodes.client()
             _ = try await operations.create(name, machine: name, of: machine, on: names)
             await operations.shutdown()
+            try await nodes.waitForAgreement(in: name)
             // The application has only the `write` permission on its cluster, so its `create` call must return the
             // existing cluster.
             let client = try await nodes.client(as: .app, timeout: .seconds(60))

@@ -17,7 +17,8 @@ import Testing
             let busiest = ["n1", "n2", "n3"].max { a, b in
                 sources.count { $0.hasSuffix(a) } < sources.count { $0.hasSuffix(b) }
             }
-            stage.cluster[try #require(busiest)].signal(SIGSTOP)
+            let hanging = try #require(busiest)
+            try await stage.cluster[hanging].stopped()
             let healthy = zip(stage.cluster.nodes, stage.cluster.endpoints).first { $0.0.name != busiest }
             let endpoint = try #require(healthy).1.description
             var written: [String: Int] = [:]

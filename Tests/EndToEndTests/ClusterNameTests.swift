@@ -105,7 +105,7 @@ import Testing
             let client = try await fleet.client()
             _ = try await client.create("old", machine: "counter", of: Counter.self)
             _ = try await client.nodes()
-            fleet["n1"].signal(SIGSTOP)
+            try await fleet["n1"].stopped()
             for name in ["old", "a", "b", "c", "d"] {
                 #expect(try await client.create(name, machine: "counter", of: Counter.self).add() == 1)
             }

@@ -23,6 +23,7 @@ import Testing
             #expect(try await run("delete", "b").status == 0)
             let gone = try await run("get", "b")
             #expect(gone.status == 1 && gone.output.isEmpty && !gone.error.isEmpty)
+            try await cluster.waitForAgreement(in: "kv")
             let leader = try await run("leader", "--wait")
             #expect(leader.output.hasPrefix("kv@n"))
             #expect(try await run("member", "list").output.split(separator: "\n").count == 3)
@@ -30,6 +31,8 @@ import Testing
             #expect(try await run("overview").output.contains("commit_index"))
             let target = leader.output.contains("n1") ? "n2" : "n1"
             #expect(try await run("transfer-leadership", target).status == 0)
+            // Any member may answer, and the third member learns of the new leader later.
+            try await cluster.waitForAgreement(in: "kv")
             #expect(try await run("leader", "--wait").output == "kv@\(target)\n")
             #expect(try await run("nonsense").status == 2)
         }
@@ -76,6 +79,11 @@ import Testing
             let leader = try await run("leader", "--wait").output.trimmingCharacters(in: .newlines)
             #expect(try await run("member", "remove", leader).status == 0)
             let removed = ContinuousClock.now
+            // Any member may answer, and one that lacks the removal still names the old leader.
+            let others = cluster.nodes.map(\.name).filter { "kv@\($0)" != leader }
+            try await cluster.wait("the others have the removal", on: others) { overviews in
+                overviews.allSatisfy { $0.member(of: "kv")?.values.contains(NamedValue("members", 3)) == true }
+            }
             let next = try await run("leader", "--wait", "--timeout", "30").output.trimmingCharacters(in: .newlines)
             #expect(next != leader && next.hasPrefix("kv@"))
             #expect(ContinuousClock.now - removed < .seconds(25), "the node of the removed member holds nobody up")

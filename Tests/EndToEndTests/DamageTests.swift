@@ -54,16 +54,19 @@ import Testing
             let first = client.cluster(try ClusterName("a"), of: KeyValue.self)
             let second = client.cluster(try ClusterName("b"), of: KeyValue.self)
             try await put(0..<50, in: first)
+            // The victim must have the entry to damage, and a later batch. Damage to its last batch is a torn write.
+            try await cluster.waitForAgreement(in: "a")
             try await put(100..<150, in: second)
+            try await cluster.waitForAgreement(in: "b")
             let leader = try await leaderNode(of: first)
             let victim = leader == "n1" ? 2 : 1
             try await cluster["n\(victim)"].killed()
-            #expect(try damage("k20", in: cluster.dataDirectory(victim), suffix: ".wal") != nil)
+            #expect(try damage("value 20 ", in: cluster.dataDirectory(victim), suffix: ".wal") != nil)
             let old = try await first.members().configuration.members
             try await cluster.restart("n\(victim)")
             _ = try await eventually("a new member in place of the lost one") {
                 let members = try await first.members().configuration.members
-                return members.allSatisfy(\.isVoter) && members != old ? true : nil
+                return members.count == 3 && members.allSatisfy(\.isVoter) && members != old ? true : nil
             }
             for text in ["0000000000000001.wal", "at offset "] { try await cluster["n\(victim)"].prints(text) }
             // Kill the third node, so that the majority must include the replacement member.
@@ -83,7 +86,7 @@ import Testing
             let store = client.cluster(try ClusterName("kv"), of: KeyValue.self)
             try await put(0..<50, in: store)
             try await cluster["n1"].killed()
-            #expect(try damage("k20", in: cluster.dataDirectory(1), suffix: ".wal") != nil)
+            #expect(try damage("value 20 ", in: cluster.dataDirectory(1), suffix: ".wal") != nil)
             try await cluster.restart("n1")
             let overview = try await client.overview(of: NodeName("n1"))
             let server = try #require(overview.servers.first)

@@ -18,6 +18,7 @@ import Testing
             for number in 0..<20 {
                 #expect(try await flotilla("put", "k\(number)", "v", endpoints: endpoints).status == 0)
             }
+            try await cluster.waitForAgreement(in: "kv")
             try await cluster["n3"].killed()
             let deleted = try await flotilla("--timeout", "20", "cluster", "delete", "kv", endpoints: endpoints)
             #expect(deleted.status == 0 && deleted.output == "deleted kv\n", "\(deleted.error)")
@@ -38,6 +39,10 @@ import Testing
             let started = try await flotilla(
                 "cluster", "start", "kv", "--machine", "kv", "--members", "n1,n2,n3", endpoints: endpoints)
             #expect(started.status == 0, "\(started.error)")
+            try await cluster.wait("all nodes are connected") { overviews in
+                overviews.allSatisfy { $0.peers.count(where: \.isUp) == 2 }
+            }
+            try await cluster.waitForAgreement(in: "kv")
             let isUp = try await flotilla("node", "forget", "n3", endpoints: endpoints)
             #expect(isUp.status == 1 && isUp.error.contains("node n3 is up"), "\(isUp.status) \(isUp.error)")
             try await cluster["n3"].killed()
@@ -48,6 +53,8 @@ import Testing
             #expect(refused.status == 1 && refused.error.contains("a member of kv"), "\(refused.error)")
             let removed = try await flotilla("member", "remove", "kv@n3", endpoints: endpoints)
             #expect(removed.status == 0, "\(removed.error)")
+            // The follower refuses to forget the node until it has learned that the removal is committed.
+            try await cluster.waitForAgreement(in: "kv", among: ["n1", "n2"])
             // `--force` is required, because the node has never confirmed that it is empty.
             let forgotten = try await flotilla("node", "forget", "n3", "--force", endpoints: endpoints)
             #expect(forgotten.status == 0 && forgotten.output == "forgotten n3\n", "\(forgotten.error)")
@@ -60,6 +67,8 @@ import Testing
             let client = try await cluster.client()
             let name = try ClusterName("kv")
             _ = try await client.startCluster(name, machine: "kv", nodes: cluster.names)
+            // Both followers must have their members, because they later elect a leader on their own.
+            try await cluster.waitForAgreement(in: "kv")
             let leader = try await leaderNode(of: client.cluster(name, of: KeyValue.self))
             let others = try cluster.names.map(\.description).filter { $0 != leader }
             for other in others { try await cluster[other].killed() }

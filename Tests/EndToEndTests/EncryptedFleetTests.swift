@@ -28,6 +28,10 @@ struct EncryptedFleetTests {
                 _ = try await eventually("n3 up") {
                     try await ops.overview(at: first).peers.contains { $0.name == third && $0.isUp } ? true : nil
                 }
+                // `connect` returns after the first connection, and only an open connection can be lost.
+                _ = try await eventually("three connections") { () -> Bool? in
+                    await app.counters().connectionsOpened >= 3 ? true : nil
+                }
                 try certificates.put("client/ops admin *\nnode/n3 none *\n", "access")
                 _ = try await eventually(within: 15, "the end of connections") { () -> Bool? in
                     let isUp = try await ops.overview(at: first).peers.contains { $0.name == third && $0.isUp }

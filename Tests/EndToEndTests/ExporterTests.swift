@@ -45,6 +45,7 @@ import Testing
                 let started = try await flotilla(
                     "cluster", "start", "kv", "--members", "n1,n2,n3", endpoints: cluster.endpointList)
                 #expect(started.status == 0, "\(started.error)")
+                try await cluster.waitForAgreement(in: "kv")
                 try await body(
                     Stage(cluster: cluster, programs: programs, exporter: FleetCertificates.page(on: port)))
                 process.signal(SIGTERM)

@@ -50,7 +50,9 @@ import Testing
                 func run(_ arguments: String...) async throws -> ToolResult {
                     try await flotilla(arguments + ["--timeout", "8"], endpoints: cluster.endpointList)
                 }
-                if name == "n1" { try await cluster["n1"].killed() } else { cluster["n2"].signal(SIGSTOP) }
+                // The cluster keeps its majority only if the other two members work.
+                try await cluster.waitForAgreement(in: "three")
+                if name == "n1" { try await cluster["n1"].killed() } else { try await cluster["n2"].stopped() }
                 let list = try await run("cluster", "list")
                 #expect(list.status == 5 && list.error.contains("node \(name) (127.0.0.1"), "\(list.error)")
                 #expect(list.output.contains("one\tkv\tone@n3\tone@n3\n"), "\(list.output)")

@@ -64,6 +64,7 @@ import Testing
             var acknowledged = 0
             var unknown = 0
             for round in 0..<4 {
+                try await cluster.waitForAgreement(in: "count")
                 let leader = try await leaderNode(of: counter)
                 let outcomes = try await withThrowingTaskGroup(of: Bool?.self) { group in
                     for number in 0..<400 {
@@ -107,9 +108,11 @@ import Testing
             // Set `FLOTILLA_FAILOVERS=20` for more rounds when measuring the failover time.
             let rounds = ProcessInfo.processInfo.environment["FLOTILLA_FAILOVERS"].flatMap { Int($0) } ?? 5
             for _ in 0..<rounds {
+                // Otherwise the time would include the start of the member that the previous round has killed.
+                try await cluster.waitForAgreement(in: "kv")
                 let leader = try await leaderNode(of: store)
                 let killed = ContinuousClock.now
-                cluster[leader].signal(SIGKILL)
+                try await cluster[leader].killed()
                 _ = try await eventually("a write after the kill") { () -> Bool? in
                     do {
                         _ = try await store.process(.put(KeyValue.Key("k"), ByteBuffer(string: "v"), ifIndex: nil))
@@ -117,7 +120,6 @@ import Testing
                     } catch let error as FlotillaError where error.code == .outcomeUnknown { return nil }
                 }
                 gaps.append(ContinuousClock.now - killed)
-                try await cluster[leader].ended()
                 try await cluster.restart(leader)
             }
             print("from kill to the next acknowledged write: \(gaps.sorted())")

@@ -80,6 +80,7 @@ import Testing
         try await LocalCluster.with(nodes) { cluster in
             let client = try await cluster.client(timeout: .seconds(60))
             let locks = try await client.create("locks", of: Locks.self, on: cluster.names.map(\.description))
+            try await cluster.waitForAgreement(in: "locks")
             let work = Work(file: cluster.directory.appending(path: "work"))
             try Data(content.utf8).write(to: work.file)
             try await ProgramProcess.Group.with(in: cluster.directory) { programs in

@@ -145,8 +145,10 @@ import Testing
                 "n1", port: 0, dataDirectory: directory.appending(path: "data"), directory: directory, peers: [],
                 flags: ["--config", file.path(percentEncoded: false)])
             try await node.ready()
+            // Stop the node before reading its output, because it flushes all log lines on exit.
+            node.signal(SIGTERM)
+            try await node.ended()
             #expect(!node.printed.contains("recovered"), "the file's log level holds")
-            try await node.killed()
             let loud = try NodeProcess(
                 "n1", port: 0, dataDirectory: directory.appending(path: "data"), directory: directory, peers: [],
                 flags: ["--config", file.path(percentEncoded: false), "--log-level", "info", "--log-format", "json"])

@@ -1,6 +1,7 @@
 import FlotillaWire
 import Foundation
 import Synchronization
+import TestSupport
 import Testing
 
 /// Locates the executables that the tests run: in the directory that `FLOTILLA_BIN` names, or else next to the test
@@ -122,6 +123,13 @@ final class NodeProcess: Sendable {
 
     /// Sends a signal to the node's process.
     func signal(_ signal: Int32) { process.withLock { $0.send(signal) } }
+
+    /// Sends SIGSTOP to the node, and waits until all of its threads have stopped.
+    func stopped() async throws {
+        signal(SIGSTOP)
+        let identifier = process.withLock { $0.processIdentifier }
+        _ = try await eventually("the stop of node \(name)") { ChildProcesses.isStopped(identifier) ? true : nil }
+    }
 
     /// Waits until the node has exited, and returns its exit status.
     @discardableResult

@@ -20,23 +20,29 @@ import Testing
             }
             try await put("0", through: store)
             for round in 1...3 {
+                // The leader of the previous round must have stepped down, and both followers must be able to vote.
+                try await cluster.waitForAgreement(in: "kv")
                 let old = try await leaderNode(of: store)
                 // This client's only endpoint is the leader that is about to be suspended.
                 let loyal = try await cluster.client(as: .app, of: [cluster[old]])
                 let loyalStore = loyal.cluster(try ClusterName("kv"), of: KeyValue.self)
                 try await put("\(round) before", through: loyalStore)
 
-                cluster[old].signal(SIGSTOP)
+                try await cluster[old].stopped()
                 let fresh = try await cluster.client(as: .app, of: cluster.nodes.filter { $0.name != old })
                 let freshStore = fresh.cluster(try ClusterName("kv"), of: KeyValue.self)
                 _ = try await eventually("another leader") { () -> Bool? in
                     try await put("\(round)", through: freshStore)
                     return true
                 }
+                let sent = await loyal.counters().sent
                 // These requests queue up in the suspended leader's socket, and are the first that it handles when it
                 // resumes.
                 async let late = loyalStore.query(.get(key), consistency: .consistent)
                 async let lateWrite: Void = put("\(round) late", through: loyalStore)
+                _ = try await eventually("both requests are sent") { () -> Bool? in
+                    await loyal.counters().sent >= sent + 2 ? true : nil
+                }
                 cluster[old].signal(SIGCONT)
                 let answer = try await late
                 guard case .item(let item) = answer else {

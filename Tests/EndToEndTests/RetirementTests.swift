@@ -73,6 +73,7 @@ import Testing
     @Test func `forgotten nodes that return with their old members serve no requests`() async throws {
         try await LocalCluster.with(3) { fleet in
             try await fleet.must("cluster start kv --members n1,n2,n3")
+            try await fleet.waitForAgreement(in: "kv")
             try await fleet.must("transfer-leadership \(try await fleet.must("leader").contains("n1") ? "n2" : "n1")")
             try await fleet.must("put colour red")
             #expect(
@@ -111,6 +112,8 @@ import Testing
             _ = try await eventually("n3 leads nothing") {
                 try await leaders().isSubset(of: ["n1", "n2"]) ? true : nil
             }
+            // A drain falls back to n3 if the member on n2 is not able to lead yet.
+            for number in 1...6 { try await fleet.waitForAgreement(in: "c-\(number)") }
             try await fleet.must("node drain n1")
             #expect(try await leaders() == ["n2"])
             try await fleet.must("node drain n2")

@@ -13,7 +13,7 @@ struct SeatsNodeTests {
             let (anna, ben) = (try await cluster.client(), try await cluster.client())
             let name = try ClusterName("hall")
             let hers = anna.cluster(name, of: Seats.self)
-            _ = try await eventually("the store") { try? await hers.leader() }
+            try await cluster.waitForAgreement(in: "hall")
             let his = ben.cluster(name, of: Seats.self)
             #expect(try await hers.process(.hold("A1")).reply == .done)
             #expect(try await his.process(.hold("A1")).reply == .refused)

@@ -12,6 +12,7 @@ import Testing
             }
             #expect(try await run("cluster", "start", "kv", "--members", "n1,n2,n3").status == 0)
             #expect(try await run("put", "a", "1").status == 0)
+            try await cluster.waitForAgreement(in: "kv")
             let leader = try await run("leader", "--wait").output.trimmingCharacters(in: .newlines)
             let stopped = try await run("server", "stop", leader)
             #expect(stopped.status == 0 && stopped.output == "stopped \(leader)\n", "\(stopped.error)")
@@ -24,8 +25,9 @@ import Testing
             let local = try await run("server", "restart", leader, "--output", "json")
             #expect(local.output == "{\"restarted\":\"\(leader)\"}\n")
             #expect(try await run("server", "delete", "kv@n3").status == 0)
+            // Until the new member runs, the leader may still list the deleted member as a voter.
+            try await cluster.waitForAgreement(in: "kv")
             _ = try await eventually("it is replaced") { () -> Bool? in
-                guard try await run("overview", "--node", "n3").output.contains("kv@n3") else { return nil }
                 let list = try await run("member", "list").output.split(separator: "\n")
                 return list.count == 3 && list.allSatisfy { $0.contains("\tvoter\t") } ? true : nil
             }

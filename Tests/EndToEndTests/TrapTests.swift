@@ -23,6 +23,7 @@ struct TrapTests {
             let client = try await cluster.client(timeout: .seconds(20))
             let name = try ClusterName("picky")
             _ = try await client.startCluster(name, machine: "Picky", nodes: cluster.names)
+            try await cluster.waitForAgreement(in: "picky")
             let picky = client.cluster(name, of: Numbers.self)
             func expectTrap(_ call: () async throws -> Void) async {
                 let error = await #expect(throws: FlotillaError.self) { try await call() }
