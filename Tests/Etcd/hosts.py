@@ -1,26 +1,42 @@
-"""Nodes with their gateways, and members of etcd, as processes on this machine."""
+"""Nodes with their gateways, and members of etcd, as processes on this machine.
+
+test_released_applications uses this module on macOS, whose Python is 3.9.
+"""
+
+from __future__ import annotations
 
 import contextlib
+import fcntl
 import os
 import random
 import shutil
+import signal
 import socket
 import subprocess
+import sys
 import tempfile
 import time
 from collections.abc import Callable, Sequence
 from http.client import HTTPException
 from pathlib import Path
-from typing import Any, Self, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from json_client import Client, Refused
+
+if TYPE_CHECKING:
+    from typing import Self
 
 ROOT = Path(__file__).resolve().parents[2]
 BIN = Path(os.environ.get("FLOTILLA_BIN", ROOT / ".build/release")).resolve()
 # Kubernetes and Vault, which `make etcd-clients` installs.
 CLIENTS = Path(os.environ.get("KUBERNETES_BIN", ROOT / ".build/clients/bin")).resolve()
-# Linux gives none of these to outgoing connections, so a port stays free while its process restarts.
+# The system gives none of these to outgoing connections, so a port stays free while its process restarts.
 PORTS = iter(random.sample(range(10_000, 20_000), 10_000))
+# A test process locks the byte at the offset of each port that it has taken, until it exits. Otherwise another process
+# could take the port before its server starts. FreePorts.swift uses the same file.
+CLAIMS = os.open(f"/tmp/flotilla-test-ports-{os.getuid()}", os.O_RDWR | os.O_CREAT, 0o600)
+# Ends a program even if the test process is killed. Only Linux can do that.
+WITH_PARENT = ["setpriv", "--pdeathsig", "KILL"] if sys.platform == "linux" else []
 Value = TypeVar("Value")
 # Gives the address at which other members reach the one that listens on an address.
 Way = Callable[[str], str]
@@ -29,7 +45,9 @@ Way = Callable[[str], str]
 def free_address() -> str:
     while True:
         port = next(PORTS)
-        with contextlib.suppress(OSError), socket.create_server(("127.0.0.1", port)):
+        with contextlib.suppress(OSError):
+            fcntl.lockf(CLAIMS, fcntl.LOCK_EX | fcntl.LOCK_NB, 1, port)
+            socket.create_server(("127.0.0.1", port)).close()
             return f"127.0.0.1:{port}"
 
 
@@ -63,12 +81,16 @@ class Program:
     def start(self) -> None:
         with self.log.open("ab") as output:
             self.process = subprocess.Popen(
-                ["setpriv", "--pdeathsig", "KILL", *self.command],
-                stdin=subprocess.DEVNULL, stdout=output, stderr=output, **self.options)
+                [*WITH_PARENT, *self.command], stdin=subprocess.DEVNULL, stdout=output, stderr=output, **self.options)
 
     def kill(self) -> None:
         self.process.kill()
         self.process.wait()
+
+    def suspend(self) -> None:
+        """Returns when all threads have stopped. They can still serve requests after the signal has been sent."""
+        self.process.send_signal(signal.SIGSTOP)
+        assert os.WIFSTOPPED(os.waitpid(self.process.pid, os.WUNTRACED)[1]), self.output()
 
     def output(self) -> str:
         return self.log.read_text(errors="replace")

@@ -1,5 +1,7 @@
 """A client of etcd's API as JSON over HTTP."""
 
+from __future__ import annotations
+
 import base64
 import http.client
 import json
