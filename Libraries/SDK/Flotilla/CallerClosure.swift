@@ -8,7 +8,10 @@ func lending<Input: Sendable, Output: Sendable>(
     _ closure: nonisolated(nonsending) (Input) async throws -> Output, on actor: isolated (any Actor)?,
     to body: @Sendable (@escaping @Sendable (Input) async throws -> Output) async throws -> Output
 ) async throws -> Output {
-    try await withoutActuallyEscaping(closure) { closure in
+    // Swift 6.2 crashes if `withoutActuallyEscaping` receives a `nonisolated(nonsending)` closure, so this function
+    // takes the actor as a parameter.
+    func call(_ input: Input, on _: isolated (any Actor)?) async throws -> Output { try await closure(input) }
+    return try await withoutActuallyEscaping(call) { closure in
         let lent = CallerClosure(closure)
         // Release the closure explicitly. A finished child task can retain its captures briefly, and
         // `withoutActuallyEscaping` would report that as an escape.
@@ -22,7 +25,7 @@ func lending<Input: Sendable, Output: Sendable>(
 /// `@unchecked Sendable` is safe because the caller is suspended while its closure is lent, calls never overlap, and
 /// each call runs on the caller's actor.
 private final class CallerClosure<Input: Sendable, Output: Sendable>: @unchecked Sendable {
-    typealias Closure = nonisolated(nonsending) (Input) async throws -> Output
+    typealias Closure = (Input, isolated (any Actor)?) async throws -> Output
 
     private var closure: Closure?
 
@@ -33,7 +36,7 @@ private final class CallerClosure<Input: Sendable, Output: Sendable>: @unchecked
         // Check for cancellation again, because the lock or lease may have been lost while this task was waiting for
         // the actor.
         try Task.checkCancellation()
-        return try await closure(input)
+        return try await closure(input, actor)
     }
 
     func release() { closure = nil }

@@ -97,7 +97,7 @@ extension SnapshotSet {
     package func obsolete(keeping inUse: [SnapshotFile] = []) -> [SnapshotFile] {
         guard let newest = newestSnapshot else { return surplus(of: checkpoints, above: .zero, keeping: inUse) }
         let superseded =
-            snapshots.dropLast() + damaged.filter { $0.index <= newest.index }
+            Array(snapshots.dropLast()) + damaged.filter { $0.index <= newest.index }
             + checkpoints.filter { $0.index <= newest.index }
         let above = checkpoints.filter { $0.index > newest.index }
         return superseded.filter { !inUse.contains($0) } + surplus(of: above, above: newest.index, keeping: inUse)
