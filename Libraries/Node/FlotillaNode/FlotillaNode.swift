@@ -93,8 +93,9 @@ public final class FlotillaNode: Service {
                 on: "data directory \(storage.directory.path)", { threads.stop() }, progress: { storage.files.progress }
             )
         }
-        // Stop the event loop after the job threads, because jobs report their results to the event loop.
-        await shutDown(group)
+        // Stop the event loop only after the threads that report their results to it. A thread that is blocked on a
+        // hung disk can resume at any time, so the event loop then keeps running.
+        failure = await step(after: failure) { await shutDown(group) }
         // Unlock last, because the next owner of the lock needs exclusive access to the files.
         failure = await step(after: failure) { try await storage.unlock(jobTimeout) }
         if let failure { throw failure }

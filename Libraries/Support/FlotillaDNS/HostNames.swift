@@ -29,6 +29,11 @@ package final class HostNames: Sendable {
         var known: [Place: [SocketAddress]] = [:]
         /// The promises that are waiting for each lookup in progress.
         var waiting: [Place: [EventLoopPromise<[SocketAddress]>]] = [:]
+
+        /// Returns the last known addresses, or the error if there are none.
+        func fallback(for place: Place, _ reason: String) -> Result<[SocketAddress], any Error> {
+            known[place].map { .success($0) } ?? .failure(HostNameError(host: place.host, reason: reason))
+        }
     }
 
     /// The shared instance for the whole process.
@@ -77,37 +82,39 @@ package final class HostNames: Sendable {
         }
         // If cached addresses exist, wait only briefly for the lookup, because those addresses are probably still
         // correct.
-        loop.scheduleTask(in: isKnown ? min(patience, .milliseconds(100)) : patience) {
+        let timeout = loop.scheduleTask(in: isKnown ? min(patience, .milliseconds(100)) : patience) {}
+        // The timeout also completes, with an error, if the event loop shuts down first.
+        timeout.futureResult.whenComplete { _ in
             self.giveUp(
                 promise, place, "no name server has responded within \(self.patience.nanoseconds / 1_000_000) ms")
         }
         return promise.futureResult
     }
 
+    /// Records the result of a lookup, and completes the promises that still wait. Runs on the lookup's thread.
     private func found(_ answer: Answer, for place: Place) {
-        let waiting = state.withLock { state in
-            if case .success(let addresses) = answer {
+        state.withLock { state in
+            let result: Result<[SocketAddress], any Error>
+            switch answer {
+            case .success(let addresses):
                 if state.known.count >= Self.knownMax { state.known = [:] }
                 state.known[place] = addresses
+                result = .success(addresses)
+            case .failure(let error): result = state.fallback(for: place, error.reason)
             }
-            return state.waiting.removeValue(forKey: place) ?? []
-        }
-        for promise in waiting {
-            // A promise whose timeout has expired is already completed, and ignores this result.
-            switch answer {
-            case .success(let addresses): promise.succeed(addresses)
-            case .failure(let error): giveUp(promise, place, error.reason)
-            }
+            // Holding the lock is safe, because the promises' callbacks run on their event loops.
+            for promise in state.waiting.removeValue(forKey: place) ?? [] { promise.completeWith(result) }
         }
     }
 
-    /// Completes a promise with the last known addresses, or with the error if there are none.
+    /// Completes a promise with the last known addresses, or with the error if there are none. The lookup's thread no
+    /// longer uses the promise, whose event loop may have shut down by the time the lookup ends.
     private func giveUp(_ promise: EventLoopPromise<[SocketAddress]>, _ place: Place, _ reason: String) {
-        if let known = state.withLock({ $0.known[place] }) {
-            promise.succeed(known)
-        } else {
-            promise.fail(HostNameError(host: place.host, reason: reason))
+        let result = state.withLock { state in
+            state.waiting[place]?.removeAll { $0.futureResult === promise.futureResult }
+            return state.fallback(for: place, reason)
         }
+        promise.completeWith(result)
     }
 }
 
