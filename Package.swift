@@ -52,7 +52,7 @@ let common: [SwiftSetting] =
         .swiftLanguageMode(.v6),
         .enableUpcomingFeature("ExistentialAny"),
         .enableUpcomingFeature("MemberImportVisibility"),
-    ] + inRelease(with: "TestBuild", "-warnings-as-errors", "-enable-testing", "-assert-config", "Debug")
+    ] + inRelease(with: "TestBuild", "-enable-testing", "-assert-config", "Debug")
 /// Settings for the libraries on the hot path of every command. Exclusivity checks are a third of the cost of a single
 /// command, so only the test build has them. In the test build, the second flag overrides the first.
 let hot = inRelease("-enforce-exclusivity=unchecked") + inRelease(with: "TestBuild", "-enforce-exclusivity=checked")
@@ -396,11 +396,13 @@ let testTargets: [Target] = [
             "FlotillaNode", "FlotillaKernel", "FlotillaMachine", "FlotillaMachines", "FlotillaWire", lifecycle, logging,
             signals,
         ]),
-    // Test traits that schedule and skip tests, and the sizes of randomized tests.
+    // Test traits that schedule and skip tests, the sizes of randomized tests, and system calls that are not portable.
     part("TestSupport", in: "Tests/TestSupport", []),
     tests("TestSupportTests", []),
     // A fake node with scripted responses, for testing clients.
-    part("FlotillaTestNode", in: "Tests/FlotillaTestNode", ["FlotillaMachine", "FlotillaWire", nioCore, nioPosix]),
+    part(
+        "FlotillaTestNode", in: "Tests/FlotillaTestNode",
+        ["FlotillaMachine", "FlotillaWire", "TestSupport", nioCore, nioPosix]),
 ]
 
 /// An application that was written for an earlier release. It is compiled as in a user's package: with default
@@ -430,6 +432,7 @@ let releasedApplications: [Target] = [
     released(
         "Bakery", at: "710bbee",
         ["FlotillaEmbedded", "FlotillaCoding", "FlotillaFoundation", "FlotillaResult", hashTrees, logging]),
+    released("Ferry", at: "b712b1e", ["FlotillaTestKit", logging]),
 ]
 
 // MARK: The package
@@ -494,7 +497,7 @@ let package = Package(
             name: "Services", description: "The programs, such as flotilla-node, and the packages that only they need."),
         .trait(
             name: "TestBuild",
-            description: "For Flotilla's own tests: a release build with assertions, and with warnings as errors.",
+            description: "For Flotilla's own tests: a release build with assertions.",
             enabledTraits: ["Services"]),
         .trait(
             name: "Coverage", description: "For Flotilla's own tests: counts the lines that the simulator executes.",

@@ -5,8 +5,8 @@ import TestSupport
 import Testing
 
 /// Tests that the current nodes and archiver work with the data directories and archives of earlier releases.
-@Suite(.serialized, .realProcesses, .requires("xz")) struct ReleasedDataTests {
-    static let releases = ["cce3636", "4a5ec97", "0712b7e", "710bbee"]
+@Suite(.serialized, .realProcesses) struct ReleasedDataTests {
+    static let releases = ["cce3636", "4a5ec97", "0712b7e", "710bbee", "b712b1e"]
 
     private func with(
         _ release: String, _ body: (ArchiverStage, ReleasedFleet.Contents) async throws -> Void
@@ -86,7 +86,7 @@ import Testing
     func `doctor finds no problems in an earlier release's data directories`(release: String) async throws {
         try await ReleasedFleet.with(release) { fleet in
             for directory in fleet.nodes {
-                let said = try await run("flotilla", ["doctor", directory.path()])
+                let said = try await run("flotilla", ["doctor", directory.path(percentEncoded: false)])
                 #expect(said.status == 0 && said.output.contains(" 0 problems"), "\(said.output)\(said.error)")
             }
         }

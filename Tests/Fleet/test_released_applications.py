@@ -6,6 +6,7 @@ Released* of this package. Tests/scripts/outside-test selects its own build.
 
 import os
 import unittest
+from contextlib import ExitStack
 
 from hosts import BIN, Group, free_address, run, until
 
@@ -14,7 +15,9 @@ PREFIX = os.environ.get("APPLICATION_PREFIX", f"{BIN}/Released")
 
 class ReleasedApplicationTests(unittest.TestCase):
     def setUp(self):
-        self.group = self.enterContext(Group())
+        stack = ExitStack()
+        self.addCleanup(stack.close)
+        self.group = stack.enter_context(Group())
         self.address = free_address()
         self.data = self.group.folder / "data"
 
@@ -70,3 +73,7 @@ class ReleasedApplicationTests(unittest.TestCase):
         self.assertEqual(self.output("Bakery", self.address, self.data), [
             "sold 0 true", "query refused true", "limits 600 33554432", "change /orders/anna 0 2", "has an age true",
             "date 86400"])
+
+    def test_embedded_node_of_0_5(self):
+        self.assertEqual(self.output("Ferry", self.address, self.data), [
+            "ready true", "crossings 1", "captain true 1", "dead letter van 2 1", "refused true false", "simulated 1"])

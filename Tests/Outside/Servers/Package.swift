@@ -72,5 +72,11 @@ let package = Package(
                 .product(name: "HashTreeCollections", package: "swift-collections"),
                 .product(name: "Logging", package: "swift-log"),
             ]),
+        // An application written for release 0.5, whose sources are copied from Tests/Released.
+        .executableTarget(
+            name: "Ferry",
+            dependencies: [
+                .product(name: "FlotillaTestKit", package: "flotilla"), .product(name: "Logging", package: "swift-log"),
+            ]),
     ]
 )
