@@ -3,7 +3,6 @@ import FlotillaNode
 import FlotillaStorage
 import FlotillaWire
 import Foundation
-import Glibc
 import Synchronization
 import TestSupport
 import Testing
@@ -28,7 +27,8 @@ import Testing
         #expect(try Killed.suspect(in: path) == Killed.range)
     }
 
-    @Test func `the apply mark thread reports a full disk only once`() async throws {
+    @Test(.requiresLinux)
+    func `the apply mark thread reports a full disk only once`() async throws {
         try fill(path)
         defer { try? FileManager.default.removeItem(atPath: path) }
         let failures = Mutex<[FileSystemError]>([])
@@ -58,7 +58,8 @@ import Testing
         #expect(try Data(contentsOf: contents) == untouched)
     }
 
-    @Test(arguments: [true, false]) func `a node runs without its apply mark file`(isThere: Bool) async throws {
+    @Test(.requiresLinux, arguments: [true, false])
+    func `a node runs without its apply mark file`(isThere: Bool) async throws {
         defer { try? FileManager.default.removeItem(atPath: path) }
         if isThere {
             try fill(path)

@@ -2,7 +2,6 @@ import FlotillaMachine
 import FlotillaNode
 import FlotillaWire
 import Foundation
-import Glibc
 import NIOCore
 import TestSupport
 import Testing
@@ -11,19 +10,9 @@ import Testing
 @Suite(.timeLimit(.minutes(1)), .realTime) struct BrokenProtocolTests {
     /// Sends bytes to a local port, and returns everything that is received until the connection is closed.
     private func exchange(_ bytes: ByteBuffer, with port: UInt16) throws -> ByteBuffer {
-        let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
-        try #require(descriptor >= 0)
+        let descriptor = try Sockets.tcp()
         defer { close(descriptor) }
-        var address = sockaddr_in()
-        address.sin_family = sa_family_t(AF_INET)
-        address.sin_port = port.bigEndian
-        address.sin_addr.s_addr = UInt32(0x7f00_0001).bigEndian
-        let connected = withUnsafePointer(to: &address) { pointer in
-            pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) { pointer in
-                connect(descriptor, pointer, socklen_t(MemoryLayout<sockaddr_in>.size))
-            }
-        }
-        try #require(connected == 0)
+        try #require(Sockets.connect(descriptor, toLoopbackPort: port))
         let sent = bytes.withUnsafeReadableBytes { write(descriptor, $0.baseAddress, $0.count) }
         try #require(sent == bytes.readableBytes)
         var received = ByteBuffer()

@@ -5,13 +5,12 @@ import FlotillaNode
 import FlotillaStorage
 import FlotillaWire
 import Foundation
-import Glibc
 import NIOCore
 import TestSupport
 import Testing
 
 /// Tests the shutdown of a node whose disk begins to hang just before the node is stopped.
-@Suite(.timeLimit(.minutes(2)), .realTime) struct HungDiskStopTests {
+@Suite(.timeLimit(.minutes(2)), .realTime, .requiresLinux) struct HungDiskStopTests {
     private let path = NSTemporaryDirectory() + "flotilla-hung-" + UUID().uuidString
 
     /// Simulates a hung disk by blocking every thread that opens a given file.

@@ -1,6 +1,7 @@
 import FlotillaStorage
 import FlotillaWire
 import Foundation
+import TestSupport
 import Testing
 
 @testable import FlotillaNode
@@ -8,7 +9,8 @@ import Testing
 @Suite struct JobThreadsTests {
     private static let state = FrozenState(sessions: { [] }, pieces: { nil })
 
-    @Test(arguments: [(StorageJob.Work.sumUp(state), "flotilla-encode"), (.abandon, "flotilla-io")])
+    /// On macOS, `Thread.name` does not report the name of a POSIX thread.
+    @Test(.requiresLinux, arguments: [(StorageJob.Work.sumUp(state), "flotilla-encode"), (.abandon, "flotilla-io")])
     func `encoding a state does not occupy the thread of the other jobs`(work: StorageJob.Work, thread: String) async {
         let threads = JobThreads()
         defer { threads.stop() }

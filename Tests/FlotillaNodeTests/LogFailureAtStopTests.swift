@@ -4,12 +4,11 @@ import FlotillaNode
 import FlotillaStorage
 import FlotillaWire
 import Foundation
-import Glibc
 import TestSupport
 import Testing
 
 /// Tests a node whose last writes to the write-ahead log fail during its shutdown.
-@Suite(.timeLimit(.minutes(1)), .realTime) struct LogFailureAtStopTests {
+@Suite(.timeLimit(.minutes(1)), .realTime, .requiresLinux) struct LogFailureAtStopTests {
     private let path = NSTemporaryDirectory() + "flotilla-late-failure-" + UUID().uuidString
 
     private struct Sum: StateMachine {

@@ -1,15 +1,8 @@
 import FlotillaSimulation
 import FlotillaStorage
+import Foundation
 import NIOCore
 import Testing
-
-#if canImport(Glibc)
-    import Glibc
-#elseif canImport(Musl)
-    import Musl
-#elseif canImport(Darwin)
-    import Darwin
-#endif
 
 @Suite("The faults of a simulated disk")
 struct DiskFaultTests {

@@ -1,14 +1,7 @@
 import FlotillaSimulation
 import FlotillaStorage
+import Foundation
 import Testing
-
-#if canImport(Glibc)
-    import Glibc
-#elseif canImport(Musl)
-    import Musl
-#elseif canImport(Darwin)
-    import Darwin
-#endif
 
 @Suite("Directory entries on a simulated disk")
 struct DiskNamesTests {

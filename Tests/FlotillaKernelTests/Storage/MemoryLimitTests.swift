@@ -1,18 +1,11 @@
 import FlotillaMachines
 import FlotillaWire
+import Foundation
 import NIOCore
 import Testing
 
 @testable import FlotillaKernel
 @testable import FlotillaStorage
-
-#if canImport(Glibc)
-    import Glibc
-#elseif canImport(Musl)
-    import Musl
-#elseif canImport(Darwin)
-    import Darwin
-#endif
 
 /// Tests that a node that rejects commands because of too many entries in memory soon accepts commands again, even
 /// though no write-ahead log file is full.

@@ -1,9 +1,9 @@
 import FlotillaStorage
 import FlotillaWire
 import Foundation
-import Glibc
 import NIOCore
 import Synchronization
+import TestSupport
 import Testing
 
 /// Tests `PosixFileSystem` with real files in a temporary directory.
@@ -24,7 +24,7 @@ import Testing
         let pages = try #require(mmap(nil, 2 * page, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0))
         try #require(pages != MAP_FAILED && mprotect(pages + page, page, PROT_NONE) == 0)
         defer { munmap(pages, 2 * page) }
-        let entry = pages + page - 24
+        let entry = pages + page - 32
         let offset = try #require(MemoryLayout<dirent>.offset(of: \.d_name))
         (entry + offset).copyMemory(from: "1359", byteCount: 5)
         #expect(PosixFileSystem.name(of: entry.assumingMemoryBound(to: dirent.self)) == "1359")
@@ -82,8 +82,7 @@ import Testing
     /// Runs in a separate process, because the test lowers the limit of open files.
     @Test func `files are written although connections have used up all descriptors`() async throws {
         await #expect(processExitsWith: .success) {
-            var limit = rlimit(rlim_cur: 512, rlim_max: 512)
-            try #require(setrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0)
+            try CurrentProcess.limitOpenFiles(to: 512)
             let directory = NSTemporaryDirectory() + "flotilla-descriptors-\(getpid())"
             let files = AsyncFiles()
             try await files.durablyMakeDirectory(directory)
@@ -101,7 +100,8 @@ import Testing
 
     /// The kernel returns `/proc/self/maps` in several short reads. A buffered read across a bad sector behaves in the
     /// same way: it returns the data before the sector, and only the next read reports the error.
-    @Test func `a short read is not mistaken for the end of the file`() async throws {
+    @Test(.requiresLinux)
+    func `a short read is not mistaken for the end of the file`() async throws {
         let memory = AlignedMemory(capacity: 4 << 20)
         let count = try await files.with("/proc/self/maps") { (file) async throws(FileSystemError) in
             try await files.read(file, at: 0, count: memory.capacity, into: memory)
@@ -113,7 +113,8 @@ import Testing
 
     /// Syncing `/proc` fails with `EINVAL` on Linux. The test runs in a separate process, because `skipsDirectorySyncs`
     /// is a process-wide flag.
-    @Test func `an unsupported directory sync succeeds and sets the flag for a warning`() async throws {
+    @Test(.requiresLinux)
+    func `an unsupported directory sync succeeds and sets the flag for a warning`() async throws {
         await #expect(processExitsWith: .success) {
             let files = AsyncFiles()
             try await files.perform(.syncDirectory(path: NSTemporaryDirectory()))

@@ -1,7 +1,6 @@
 import FlotillaStorage
 import FlotillaWire
 import Foundation
-import Glibc
 import Testing
 
 /// Tests crashes on threads that don't run the node's state machines, such as the threads of handlers, of the embedding

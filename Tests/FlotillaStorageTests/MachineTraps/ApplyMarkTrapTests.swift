@@ -2,8 +2,8 @@ import CFlotilla
 import FlotillaStorage
 import FlotillaWire
 import Foundation
-import Glibc
 import Synchronization
+import TestSupport
 import Testing
 
 /// Tests signals that arrive while a state machine applies entries. Each test raises the signal in a child process.
@@ -28,7 +28,8 @@ import Testing
         #expect(try place.suspect() == Place.range)
     }
 
-    @Test func `a stack overflow records the entries being applied if the thread has a signal stack`() async throws {
+    @Test(.requiresLinux)
+    func `a stack overflow records the entries being applied if the thread has a signal stack`() async throws {
         let place = try Place.make("stack")
         defer { place.remove() }
         await #expect(processExitsWith: .signal(SIGSEGV)) {
@@ -39,12 +40,13 @@ import Testing
         #expect(try place.suspect() == Place.range)
     }
 
-    @Test func `a signal that the application handles is passed on and leaves no entries suspected`() async throws {
+    @Test(.requiresLinux)
+    func `a signal that the application handles is passed on and leaves no entries suspected`() async throws {
         let place = try Place.make("handled")
         defer { place.remove() }
         await #expect(processExitsWith: .success) {
             let place = Place("handled", of: getppid())
-            Handler.install(for: SIGFPE)
+            try Handler.install(for: SIGFPE)
             let (mark, file) = try place.apply()
             var watch = ApplyMarkWatch(file)
             kill(getpid(), SIGFPE)
@@ -60,7 +62,8 @@ import Testing
         #expect(try place.suspect() == nil)
     }
 
-    @Test func `an abort in a forked child process does not record the parent's entries`() async throws {
+    @Test(.requiresLinux)
+    func `an abort in a forked child process does not record the parent's entries`() async throws {
         let place = try Place.make("forked")
         defer { place.remove() }
         await #expect(processExitsWith: .success) {
@@ -86,16 +89,13 @@ private enum Handler {
     /// The `si_code` of the received signal; `waiting` until the signal has arrived.
     static let code = Atomic<Int32>(waiting)
 
-    static func install(for signal: Int32) {
+    static func install(for signal: Int32) throws {
         // Access `code` before installing the handler, because the signal handler must not run the static property's
         // lazy initializer.
         code.store(waiting, ordering: .relaxed)
-        var action = sigaction()
-        action.sa_flags = SA_SIGINFO
-        action.__sigaction_handler.sa_sigaction = { _, cause, _ in
+        try CurrentProcess.handle(signal) { _, cause, _ in
             if let cause { Handler.code.store(cause.pointee.si_code, ordering: .releasing) }
         }
-        sigaction(signal, &action, nil)
     }
 }
 

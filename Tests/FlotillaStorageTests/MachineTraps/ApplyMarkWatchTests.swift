@@ -1,6 +1,7 @@
 import FlotillaStorage
 import FlotillaWire
 import Foundation
+import TestSupport
 import Testing
 
 /// Tests what `ApplyMarkWatch` saves for the case that the process is killed and can't run a signal handler.
@@ -75,7 +76,8 @@ import Testing
         #expect(try left().poison(of: uid) == nil)
     }
 
-    @Test func `each check reports a full disk as an error, and the apply mark remains usable`() throws {
+    @Test(.requiresLinux)
+    func `each check reports a full disk as an error, and the apply mark remains usable`() throws {
         try FileManager.default.createSymbolicLink(
             atPath: "\(directory)/\(ApplyMark.fileName)", withDestinationPath: "/dev/full")
         let (mark, file, _) = try ApplyMark.open(in: directory)

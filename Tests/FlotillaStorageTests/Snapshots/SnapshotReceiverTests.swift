@@ -1,6 +1,6 @@
 import FlotillaStorage
 import FlotillaWire
-import Glibc
+import Foundation
 import NIOCore
 import Testing
 

@@ -1,5 +1,5 @@
 import FlotillaStorage
-import Glibc
+import Foundation
 import Synchronization
 
 /// An in-memory file system that can simulate a power failure. File contents survive up to the file's last sync, and

@@ -1,6 +1,6 @@
 import FlotillaStorage
 import FlotillaWire
-import Glibc
+import Foundation
 import Testing
 
 /// Tests the reuse of write-ahead log files. Recovery must never mistake a file's old data for new batches.
