@@ -1,13 +1,13 @@
 # `make help` lists the main targets, and CONTRIBUTING.md describes all others.
-SHELL := /bin/bash
-.SHELLFLAGS := -euo pipefail -c
+# The options are part of SHELL, because GNU Make 3.81 on macOS ignores .SHELLFLAGS.
+SHELL := /bin/bash -euo pipefail
 .DEFAULT_GOAL := help
 .PHONY: api-check bench bench-check bench-codecs bench-create bench-neighbours bench-peers bench-states \
 	bench-trees benchmarks build chaos check clean cluster compose-test demo docs etcd-clients etcd-fuzz \
 	etcd-messages fleet format help install lint models mutants package page-test pieces programs shop simulate \
 	simulate-coverage soak test test-all test-build test-clocked test-debug test-deployment test-end-to-end \
-	test-etcd test-fleet test-outside test-pieces test-programs test-released test-soak test-sources test-tools \
-	test-units test-worlds
+	test-etcd test-external test-fleet test-outside test-pieces test-programs test-released test-repeat test-soak \
+	test-sources test-system test-tools test-units test-warnings test-worlds
 
 SOURCES := Package.swift Libraries Services Examples Tests Benchmarks/Package.swift Benchmarks/Sources Benchmarks/Codecs Benchmarks/Trees \
 	Benchmarks/Creation Benchmarks/Halls Benchmarks/Neighbours Benchmarks/States Benchmarks/ThreeNodes
@@ -16,15 +16,17 @@ WORLDS ?= $(if $(filter 1,$(FLOTILLA_TEST_ALL)),300,50)
 # Where `make install` puts things; DESTDIR stands for the root of the system.
 PREFIX ?= /usr/local
 export PREFIX DESTDIR
-# Debian's names of what the archiver is linked to, and of what the tests run beside that.
+# Debian's names of what the archiver is linked to, and of the programs that `make test-system` runs.
 LIBRARIES := libsqlite3-dev zlib1g-dev
-TOOLS := curl docker-compose etcd-client etcd-server iproute2 jq openssl prometheus python3 python3-yaml xz-utils
+TOOLS := curl docker-compose etcd-client etcd-server iproute2 jq openssl prometheus python3 python3-yaml
 LINTERS := python3 python3-venv shellcheck
 # What benchmarks compare with, and what drives it.
 PEERS := etcd-server nghttp2-client
 # Tests that wait for clocks and sockets.
 CLOCKED := DocsTests FlotillaTests FlotillaArchiveTests FlotillaClientTests FlotillaControlTests FlotillaEmbeddedTests \
 	FlotillaExporterTests FlotillaNodeTests FlotillaSecurityTests FlotillaStoreTests
+# Swift suites that need programs from TOOLS, or namespaces. They belong to `make test-system`.
+EXTERNAL := (EndToEnd|Security)Tests\.(ArchiverMetrics|EncryptedPages|Exporter|OpenSSL|Shop|SlowName|SmallDisk)Tests/
 # How the package in Benchmarks is built.
 PIECES := -debug-info-format none --disable-index-store --package-path Benchmarks --scratch-path .build/pieces
 # The programs of a fleet, without the gateway.
@@ -38,13 +40,13 @@ PYTHON_TESTS := PYTHONPATH=Tests/Etcd:Tests/Fleet python3 -B -m unittest --verbo
 IN_BACKGROUND := $(shell chrt --idle 0 echo chrt --idle 0 2>/dev/null || echo nice -n 19)
 
 help:
-	@awk -F ':.*## ' '/^##@/ { print substr($$0, 5) } /^[a-z-]+:.*## / { printf "  %-12s%s\n", $$1, $$2 }' Makefile
+	@awk -F ':.*## ' '/^##@/ { print substr($$0, 5) } /^[a-z-]+:.*## / { printf "  %-13s%s\n", $$1, $$2 }' Makefile
 	@echo "CONTRIBUTING.md describes the other targets."
 
 ##@ Try Flotilla
 
 demo: fleet ## loads real data into three nodes, kills them, and verifies that nothing is lost
-	ops/need-packages $(if $(FLOTILLA_DEMO_FILE),,unicode-data) curl
+	ops/need-packages python3
 	ops/demo
 
 cluster: fleet ## runs three local nodes, the archiver and the exporter until Ctrl-C
@@ -60,7 +62,7 @@ fleet:
 ifndef FLOTILLA_BIN
 	ops/need-packages $(LIBRARIES)
 	@echo "Fetching the dependencies, and compiling the node, the command line, the archiver and the exporter."
-	@echo "The first build takes about 15 minutes on two cores. The last modules take minutes each, and print nothing."
+	@echo "The first build takes 5 to 15 minutes on two cores. The last modules take minutes each, and print nothing."
 	FLOTILLA_TARGETS=$(FLEET) ops/compilers/swift-build
 endif
 
@@ -113,28 +115,44 @@ api-check:
 
 check: ## runs the lint, the unit tests and 50 simulated worlds
 	ops/need-packages $(LIBRARIES) $(LINTERS)
-	Tests/scripts/run-parts 'lint! test-build!' 'test-units test-worlds'
+	Tests/scripts/run-parts 'lint! test-build!' 'test-warnings test-units test-worlds'
 
-# The phases of `test`. Suites that wait for clocks run beside work that only computes. The suites in Python need only
-# the programs, so they run while the Swift tests compile.
-PHASES := 'test-sources! test-programs!' \
-	'test-etcd+test-fleet+test-released test-build!' \
-	'test-clocked+test-end-to-end test-units+test-deployment test-worlds'
+# The phases of `test`, of `test-system`, and of both together. Suites that wait for clocks run beside work that only
+# computes. The suites in Python need only the programs, so they run while the Swift tests compile.
+TEST := 'test-build!' 'test-clocked+test-end-to-end test-units+test-released test-worlds'
+SYSTEM := 'test-sources! test-programs!' 'test-etcd+test-fleet test-build!' 'test-warnings test-deployment test-external'
+BOTH := 'test-sources! test-programs!' 'test-etcd+test-fleet+test-released test-build!' \
+	'test-clocked+test-end-to-end test-units+test-deployment+test-external test-warnings+test-worlds'
+RUN_PARTS := FLOTILLA_TEST_NO_SKIPS=1 Tests/scripts/run-parts
+# `make test test-system` makes one run, so that the two targets do not compete for the build or the processor.
+IS_BOTH := $(and $(filter test,$(MAKECMDGOALS)),$(filter test-system,$(MAKECMDGOALS)))
 
-ifdef FILTER
-test:
-	ops/need-packages $(LIBRARIES) $(TOOLS)
-	Tests/scripts/test-part '$(FILTER)' $(CLOCKED)
+test: $(if $(IS_BOTH),test-system) ## runs the tests that need only Swift and Python (FILTER=KernelTests: one folder)
+ifneq ($(IS_BOTH),)
+	@:
 else
-test: ## runs the suites that every change must pass (FILTER=KernelTests: one folder of Swift tests)
-	ops/need-packages $(LIBRARIES) $(TOOLS) $(LINTERS)
-	FLOTILLA_TEST_NO_SKIPS=1 Tests/scripts/run-parts $(PHASES)
+	@ops/need-packages $(LIBRARIES) python3
+	@$(if $(FILTER),Tests/scripts/test-part '$(FILTER)' $(CLOCKED),$(RUN_PARTS) $(TEST))
 endif
 
-test-all: ## also runs the full searches, a short soak test, instruction counts and an outside build
+test-system: ## runs the lint, and the tests that need Linux namespaces, etcd or Prometheus
+	$(if $(FILTER),$(error test-system takes no FILTER. Run: make test-tools test FILTER=$(FILTER)))
+	@ops/need-packages $(LIBRARIES) $(TOOLS) $(LINTERS)
+	@$(RUN_PARTS) $(if $(IS_BOTH),$(BOTH),$(SYSTEM))
+
+test-all: ## runs both, with the full searches, a short soak test, instruction counts and an outside build
 	$(if $(FILTER),$(error test-all takes no FILTER. Run: FLOTILLA_TEST_ALL=1 make test FILTER=$(FILTER)))
-	ops/need-packages $(LIBRARIES) $(TOOLS) $(LINTERS) valgrind
-	FLOTILLA_TEST_NO_SKIPS=1 FLOTILLA_TEST_ALL=1 Tests/scripts/run-parts $(PHASES) 'test-soak test-outside test-pieces'
+	@ops/need-packages $(LIBRARIES) $(TOOLS) $(LINTERS) valgrind
+	@FLOTILLA_TEST_ALL=1 $(RUN_PARTS) $(BOTH) 'test-soak test-outside test-pieces'
+
+ifdef FILTER
+test-repeat: test-tools
+	Tests/scripts/repeat-tests --rounds $(or $(ROUNDS),50) 'Tests/scripts/test-part "$(FILTER)" $(CLOCKED)'
+else
+test-repeat: test-build test-tools
+	Tests/scripts/repeat-tests $(if $(ROUNDS),--rounds $(ROUNDS),--minutes $(or $(MINUTES),120)) \
+		'make -k test-clocked test-end-to-end test-external test-released' 'make -k test-etcd test-fleet test-deployment'
+endif
 
 test-debug:
 	ops/need-packages $(LIBRARIES) $(TOOLS)
@@ -143,13 +161,13 @@ test-debug:
 	Tests/scripts/run-tests --debug --no-parallel $(CLOCKED:%=--filter %)
 	# Simulated worlds are the same in a debug build and in an optimised one.
 	Tests/scripts/build-tests
-	FLOTILLA_BIN=$(CURDIR)/$(QUICK) Tests/scripts/run-tests --debug --filter EndToEndTests.SimulatorTests
+	FLOTILLA_BIN="$(CURDIR)/$(QUICK)" Tests/scripts/run-tests --debug --filter EndToEndTests.SimulatorTests
 
-# The parts of `test` and `test-all`. A part that is made individually first installs and builds what it needs.
+# The parts of the test runs. A part that is made individually first installs and builds what it needs.
 ifeq ($(MAKELEVEL),0)
-test-units test-clocked test-end-to-end test-deployment test-soak: test-build
+test-units test-clocked test-end-to-end test-external test-deployment test-soak test-warnings: test-build
 test-etcd test-fleet test-released test-worlds test-outside: test-programs
-test-sources test-programs test-build: test-tools
+test-sources test-external test-deployment test-etcd test-fleet test-outside: test-tools
 endif
 
 test-tools:
@@ -161,10 +179,18 @@ test-sources: lint
 	Tests/scripts/make-test
 
 test-programs:
+	ops/need-packages $(LIBRARIES) python3
 	Tests/scripts/build-tests --programs
 
 test-build:
+	ops/need-packages $(LIBRARIES) python3
 	$(IN_BACKGROUND) Tests/scripts/build-tests
+
+test-warnings:
+	Tests/scripts/check-warnings
+
+# The parts of `make test` must not depend on the programs that this host happens to have.
+test-units test-clocked test-end-to-end: export FLOTILLA_TEST_NO_TOOLS := 1
 
 test-units:
 	Tests/scripts/run-tests --skip EndToEndTests $(CLOCKED:%=--skip %)
@@ -172,11 +198,14 @@ test-units:
 	Tests/scripts/run-tests --filter EndToEndTests.SimulatorTests
 
 test-clocked:
-	Tests/scripts/run-clocked-tests $(CLOCKED)
+	FLOTILLA_TEST_SKIP='$(EXTERNAL)' Tests/scripts/run-clocked-tests $(CLOCKED)
 
 test-end-to-end:
 	Tests/scripts/run-tests --filter EndToEndTests --skip SimulatorTests --skip DeploymentTests --skip SoakTests \
-		--skip MemoryUseTests --skip MemoryBudgetTests
+		--skip MemoryUseTests --skip MemoryBudgetTests --skip '$(EXTERNAL)'
+
+test-external:
+	Tests/scripts/run-tests --filter '$(EXTERNAL)'
 
 test-deployment:
 	Tests/scripts/run-tests --filter DeploymentTests
@@ -246,7 +275,7 @@ soak:
 etcd-clients:
 	ops/need-packages $(LIBRARIES) $(TOOLS) haproxy patroni postgresql python3-etcd python3-venv
 	[ -x "$${KUBERNETES_BIN:-.build/clients/bin}/vault" ] || \
-		micromamba create -y -p $(CURDIR)/.build/clients -c conda-forge kubernetes-{server,client,node}=1.34 vault=1.21 || \
+		micromamba create -y -p "$(CURDIR)/.build/clients" -c conda-forge kubernetes-{server,client,node}=1.34 vault=1.21 || \
 		{ echo "install micromamba, or set KUBERNETES_BIN to a folder with kube-apiserver, kubectl and kubeadm 1.34, and vault" >&2; exit 1; }
 	[ -n "$${FLOTILLA_BIN:-}" ] || $(MAKE) --no-print-directory build
 	FLOTILLA_TEST_REQUESTS=100000 FLOTILLA_TEST_FAULTS=60 \
