@@ -11,8 +11,12 @@ permissions:
   contents: read
 
 jobs:
-  test:
-    runs-on: ubuntu-24.04
+  linux:
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
     timeout-minutes: ${{ github.event_name == 'schedule' && 240 || 90 }}
     container:
       image: swift:6.3.1-bookworm
@@ -28,3 +32,30 @@ jobs:
         run: .ci/run
       - if: github.event_name == 'schedule'
         run: make test-all
+
+  oldest-swift:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container:
+      image: swift:6.2-bookworm
+      options: --init
+    steps:
+      - run: apt-get update && apt-get install -y --no-install-recommends make
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: make demo
+      - run: make test
+
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 90
+    steps:
+      # The runner's default Xcode has a Swift release older than 6.2.
+      - run: sudo xcode-select --switch "$(printf '%s\n' /Applications/Xcode_26*.app | tail -n 1)"
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      # Use only the programs that come with macOS, and not those of Homebrew.
+      - run: PATH=/usr/bin:/bin:/usr/sbin:/sbin make demo
+      - run: PATH=/usr/bin:/bin:/usr/sbin:/sbin make test

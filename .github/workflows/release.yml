@@ -9,7 +9,12 @@ permissions:
 
 jobs:
   package:
-    runs-on: ubuntu-24.04
+    strategy:
+      matrix:
+        include:
+          - {architecture: amd64, runner: ubuntu-24.04}
+          - {architecture: arm64, runner: ubuntu-24.04-arm}
+    runs-on: ${{ matrix.runner }}
     timeout-minutes: 90
     container: swift:6.3.1-bookworm
     steps:
@@ -24,13 +29,18 @@ jobs:
         run: test "$(dpkg-deb --field .build/packages/flotilla_*.deb Version)" = "$GITHUB_REF_NAME"
       - uses: actions/upload-artifact@v4
         with:
-          name: debian-packages
+          name: debian-packages-${{ matrix.architecture }}
           path: .build/packages/*.deb
           include-hidden-files: true
           if-no-files-found: error
 
   image:
-    runs-on: ubuntu-24.04
+    strategy:
+      matrix:
+        include:
+          - {architecture: amd64, runner: ubuntu-24.04}
+          - {architecture: arm64, runner: ubuntu-24.04-arm}
+    runs-on: ${{ matrix.runner }}
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v5
@@ -42,11 +52,11 @@ jobs:
           --label "org.opencontainers.image.version=$GITHUB_REF_NAME" .
       - name: Check that the version matches the tag
         run: test "$(docker run --rm "flotilla:$GITHUB_REF_NAME" flotilla --version)" = "$GITHUB_REF_NAME"
-      - run: docker save --output flotilla-image.tar "flotilla:$GITHUB_REF_NAME"
+      - run: docker save --output flotilla-image-${{ matrix.architecture }}.tar "flotilla:$GITHUB_REF_NAME"
       - uses: actions/upload-artifact@v4
         with:
-          name: image
-          path: flotilla-image.tar
+          name: image-${{ matrix.architecture }}
+          path: flotilla-image-*.tar
           if-no-files-found: error
 
   # Only this job has write permissions, and it runs no code from the repository or its dependencies.
@@ -67,10 +77,13 @@ jobs:
       - name: Push the image
         run: |
           image=ghcr.io/${GITHUB_REPOSITORY,,}:$GITHUB_REF_NAME
-          docker load --input flotilla-image.tar
-          docker tag "flotilla:$GITHUB_REF_NAME" "$image"
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
-          docker push "$image"
+          for architecture in amd64 arm64; do
+            docker load --input "flotilla-image-$architecture.tar"
+            docker tag "flotilla:$GITHUB_REF_NAME" "$image-$architecture"
+            docker push "$image-$architecture"
+          done
+          docker buildx imagetools create --tag "$image" "$image-amd64" "$image-arm64"
           echo "IMAGE=$image" >>"$GITHUB_ENV"
       - name: Create the release with the packages
         run: |
