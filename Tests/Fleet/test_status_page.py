@@ -49,6 +49,7 @@ class StatusPageTests(unittest.TestCase):
         until("the load shows", lambda: "%" in browser.texts("#clusters tr:last-child td")[5])
         for card in browser.texts(".node"):
             self.assertRegex(card, r"(?s) · \d+\.\d+.*memory\s+[\d.]+ MiB of .*disk\s+[\d.]+ \w+ of ")
+            self.assertIn("members, leaders", card)
         self.photograph("fleet")
         for order, names in [("size", ["orders", "tenant"]), ("name", ["config"]), ("loop", ["orders"]),
                              ("used", ["tenant"])]:

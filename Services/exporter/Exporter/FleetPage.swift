@@ -144,7 +144,7 @@ enum FleetPage {
               ["data in memory", node.stateBytes, node.stateMaxBytes],
               ["disk", node.diskBytes - node.diskFreeBytes, node.diskBytes]])
               if (used >= 0 && all) list.append(make("dt", label), make("dd", bytes(used) + " of " + bytes(all)), meter(used / all));
-            for (const [label, value] of [["servers, leaders", whole(node.servers) + ", " + whole(node.leaders)],
+            for (const [label, value] of [["members, leaders", whole(node.servers) + ", " + whole(node.leaders)],
               ["commands/s, queries/s", shown(r.commands) + ", " + shown(r.queries)], ["written/s", r.written === null ? "–" : bytes(r.written)],
               ["last sync", time(node.lastSync)], ["log in memory", bytes(node.memoryBytes)], ["furthest behind", whole(node.lag) + " entries"]])
               list.append(make("dt", label), make("dd", value));
