@@ -4,8 +4,8 @@ import FlotillaMachine
 /// The seats of a hall. You hold a seat for a minute, and can buy it in that time.
 struct Seats: CodableMachine {
     enum Command: FlotillaCodable {
-        case hold(String, by: String)
-        case buy(String, by: String)
+        case hold(seat: String, by: String)
+        case buy(seat: String, by: String)
     }
     var held: [String: String] = [:]
     var sold: [String: String] = [:]

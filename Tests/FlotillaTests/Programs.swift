@@ -57,7 +57,7 @@ enum Programs {
             switch error.fate {
             case .notApplied: throw error  // nothing has changed
             case .applied: break  // it is counted, only the reply is missing
-            case .unknown: print(try await visits.value())  // look before you add again
+            case .unknown: print(try await visits.value())  // the command can still be applied later
             }
         }
     }

@@ -6,7 +6,7 @@ import Testing
 
 @Test func `a held seat is released after a minute, even after a leader change`() throws {
     let hall = try TestCluster(of: Seats.self)
-    #expect(try hall.process(.hold("A1", by: "Anna")))
+    #expect(try hall.process(.hold(seat: "A1", by: "Anna")))
     hall.stop(try hall.leader)
     try hall.advance(by: .seconds(75))
     #expect(try hall.query("A1") == nil)
@@ -16,10 +16,10 @@ import Testing
     /// The timer that the `hold` command set is lost when its leader stops, so the new leader must set it again.
     @Test func `a new leader restarts the timers of held seats but not of sold seats`() throws {
         let hall = try TestCluster(of: Seats.self)
-        try hall.process(.hold("A1", by: "Anna"))
-        try hall.process(.hold("A2", by: "Ben"))
-        #expect(try hall.process(.buy("A2", by: "Ben")))
-        #expect(try !hall.process(.buy("A1", by: "Ben")))
+        try hall.process(.hold(seat: "A1", by: "Anna"))
+        try hall.process(.hold(seat: "A2", by: "Ben"))
+        #expect(try hall.process(.buy(seat: "A2", by: "Ben")))
+        #expect(try !hall.process(.buy(seat: "A1", by: "Ben")))
         try hall.advance(by: .seconds(30))
         hall.stop(try hall.leader)
         try hall.advance(by: .seconds(15))
@@ -34,8 +34,8 @@ import Testing
     @Test func `members that were stopped come back with the same state`() throws {
         let hall = try TestCluster(of: Seats.self)
         for number in 0..<60 {
-            try hall.process(.hold("A\(number)", by: "Anna"))
-            try hall.process(.buy("A\(number)", by: "Anna"))
+            try hall.process(.hold(seat: "A\(number)", by: "Anna"))
+            try hall.process(.buy(seat: "A\(number)", by: "Anna"))
         }
         try hall.advance(by: .seconds(3))
         for member in hall.members { hall.stop(member) }
