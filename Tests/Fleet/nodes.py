@@ -38,6 +38,13 @@ class Nodes(Group):
     def wait_for(self, name: str) -> None:
         self.flotilla(f"node ready --wait --endpoints {self.addresses[name]}")
 
+    def peers(self, name: str) -> set[str]:
+        """The nodes to which a node is connected."""
+        return {peer["name"] for peer in self.json(f"overview --node {name}")["peers"] if peer["up"]}
+
+    def wait_for_connections(self) -> None:
+        until("all nodes are connected", lambda: all(self.peers(name) | {name} == {*self.nodes} for name in self.nodes))
+
     def create(self, name: str, options: str = "") -> None:
         """Starts a cluster with one key, and waits until the fleet has its catalogue."""
         self.flotilla(f"cluster start {name} {options}")

@@ -1,7 +1,6 @@
 """What the command lines tell a script about failures."""
 
 import json
-import signal
 import subprocess
 import unittest
 
@@ -34,7 +33,7 @@ class HealthTests(unittest.TestCase):
             fleet.shell("flotilla server start kv@n2; flotilla server start kv@n3")
             until("the fleet is healthy again", lambda: not problems(fleet))
             fleet.nodes["n2"].kill()
-            fleet.nodes["n3"].process.send_signal(signal.SIGSTOP)
+            fleet.nodes["n3"].suspend()
             self.assertLessEqual({("unreachable", "n2"), ("unreachable", "n3"), ("no_leader", "kv")}, problems(fleet))
             until("n1 is not the leader", lambda: fleet.json("overview --node n1")["servers"][0]["state"] != "leader")
             lines = fleet.flotilla("member list --timeout 3", status=4).splitlines()
@@ -50,6 +49,9 @@ class HealthTests(unittest.TestCase):
             for name in ("moved", "deleted"):
                 fleet.create(name, "--members n3,n2")
                 fleet.flotilla(f"member remove {name}@n2")
+            # n3 commits a removal alone. If it were killed before it has told n2, n2 would look for a leader.
+            until("n2 knows of its removals",
+                  lambda: [each["state"] for each in fleet.json("overview --node n2")["servers"]] == ["removed"] * 2)
             fleet.flotilla("cluster delete deleted")
             until("the files of removed members are no problem", lambda: not problems(fleet))
             fleet.flotilla("node can-stop n3 --wait --ignore-small")

@@ -3,7 +3,6 @@
 import json
 import os
 import shutil
-import signal
 import subprocess
 import time
 import unittest
@@ -135,7 +134,7 @@ class LostFleetTests(unittest.TestCase):
 
         for_all(lambda name: f"cluster start {name} --machine {machines[name]}")
         for_all(write)
-        self.archive.wait_until_it_covers(machines, 60 + CLUSTERS)
+        self.archive.wait_until_it_covers(["kv", *machines], 60 + CLUSTERS)
         self.archive.program.kill()
         before = (self.shapes(), for_all(read))
         self.lose_all()
@@ -154,16 +153,18 @@ class LostFleetTests(unittest.TestCase):
         fleet = self.fleet
         for name in ("learner", "stuck"):
             fleet.create(name, "--machine tree --members n1,n2,n4")
-        self.archive.wait_until_it_covers(["learner", "stuck"])
+        self.archive.wait_until_it_covers(["kv", "learner", "stuck"])
         self.archive.program.kill()
         self.lose_all()
         # So an interrupted run leaves them.
         for name, members in [("learner", "n1"), ("stuck", "n1,n4")]:
             fleet.shell(f"flotilla-archiver restore --database archive.sqlite --from {name} --cluster {name} "
                         f"--members {members} --to-index latest")
-        fleet.nodes["n4"].process.send_signal(signal.SIGSTOP)
-        fleet.shell("flotilla member add learner@n4 --timeout 1 || true")
         fleet.nodes["n4"].kill()
+        # Until then, the member of `stuck` on n1 may still claim to lead.
+        until("n1 misses n4", lambda: "n4" not in fleet.peers("n1"))
+        fleet.flotilla("member add learner@n4 --no-wait")
+        self.assertIn("learner@n4\tpromotable", fleet.flotilla("member list --cluster learner"))
         flags = ("--members", "n1,n2,n3", "--raise")
         outcomes = self.archive.restore(*flags, status=1)
         self.assertEqual(results(outcomes), {"kv": "restored", "learner": "restored earlier", "stuck": "failed"})

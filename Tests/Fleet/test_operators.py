@@ -119,6 +119,8 @@ class CandidateTests(unittest.TestCase):
         self.fleet.flotilla("cluster start c --count 4 --members n1,n2,n3")
         self.fleet.create("hidden", "--members n4")
         self.fleet.replace_disks("n4")
+        # n4 is shown as a candidate after its first connection, but any node may lead a cluster that is moved there.
+        self.fleet.wait_for_connections()
         until("n4 is a candidate", lambda: "candidate" in self.fleet.shell("flotilla node status || true"))
 
     def expect_no_members(self):

@@ -30,7 +30,9 @@ class RunbookTests(unittest.TestCase):
     def test_a_lost_node(self):
         self.fleet.create("pinned", "--members n1,n2,n3")
         self.fleet.replace_disks("n3")
-        self.assertIn("flotilla node rebuild n3", self.fleet.flotilla("node ready n3 --timeout 2", status=1))
+        # n3 is never ready, but it learns the reason only from another node.
+        until("n3 names the cure",
+              lambda: "flotilla node rebuild n3" in self.fleet.flotilla("node ready n3 --timeout 2", status=1))
         self.fleet.shell(commands("Rebuilding a node"))
         self.expect_whole("kv", "pinned")
 
@@ -40,6 +42,8 @@ class RunbookTests(unittest.TestCase):
         shutil.copytree(data, fleet.folder / "copy")
         fleet.restart("n3")
         fleet.wait_for("n3")
+        # n1 recognises the copy only if it has seen this start, and n3 can become ready through n2 alone.
+        fleet.wait_for_connections()
         fleet.nodes["n3"].kill()
         shutil.rmtree(data)
         (fleet.folder / "copy").rename(data)
