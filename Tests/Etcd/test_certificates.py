@@ -69,17 +69,18 @@ class CertificateTests(unittest.TestCase):
         writer, reader = Client(url, own), Client(url, self.issue("y", self.ca))
         writer.put("/key", "1")
         self.assertEqual(self.hosts.flotilla("get", "/key", "--cluster", "etcd-x"), "1\n")
+        posing = f"{CLIENT}\nsubjectAltName=URI:flotilla:client/x"
+        for name, reason in [("z", "client/z may not read"), ("eye", "client/eye may not"), ("x@y", "a common name")]:
+            self.expect_refusal(Client(url, self.issue(name, self.ca, posing)), gateway, reason)
         self.assertNotIn("kvs", reader.get("/key"))
+        # Stores are created and logged in the background, so wait for one that was asked for after the refusals.
+        until("the reader's store is logged", lambda: "etcd-y" in self.hosts.hosts[0][0].output())
+        self.assertNotIn("etcd-eye", self.hosts.hosts[0][0].output())
         token = writer.call("auth/authenticate", name="root")["token"]
         body = '{"key": "YQ==", "leader": {"key": "YQ=="}, "action": "DEACTIVATE"}'
         for path in ("kv/put", "lock/lock", "lock/unlock", "election/campaign", "election/proclaim", "election/resign",
                      "maintenance/alarm"):
             self.assertEqual(reader.request("POST", f"/v3/{path}", body, Authorization=token)[0], 403, path)
-        posing = f"{CLIENT}\nsubjectAltName=URI:flotilla:client/x"
-        for name, reason in [("z", "client/z may not read"), ("eye", "client/eye may not"), ("x@y", "a common name")]:
-            self.expect_refusal(Client(url, self.issue(name, self.ca, posing)), gateway, reason)
-        self.assertNotIn("etcd-eye", self.hosts.hosts[0][0].output())
-        self.assertIn("etcd-y", self.hosts.hosts[0][0].output())
         writer.call("lock/lock", name=b64("l"))
         with ThreadPoolExecutor(1) as pool:
             waiter = pool.submit(Client(url, own).call, "lock/lock", name=b64("l"))

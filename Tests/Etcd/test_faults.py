@@ -19,6 +19,13 @@ def counters(value):
     return [{"request_put": {"key": b64(key), "value": b64(str(value))}} for key in ("n/a", "n/b")]
 
 
+def wait_for_members(hosts):
+    """Waits until each node has a voter that has applied all committed entries."""
+    until("three voters", lambda: hosts.flotilla("member", "list", "--cluster", "etcd").count("\tvoter") == 3)
+    for name in hosts.nodes:
+        hosts.flotilla("node", "can-stop", name, "--wait")
+
+
 class Counting:
     """Two keys count together by compare-and-set. Each value is its own revision, so each read can be checked."""
 
@@ -58,6 +65,8 @@ class FaultTests(unittest.TestCase):
     def test_reads_are_never_stale_and_watches_miss_nothing(self):
         """Also etcd-io/etcd 15271 and 20418: a watch that goes back in time, and a stale read after a pause."""
         with FlotillaHosts(flags=["--progress-interval-seconds", "0.1"]) as hosts, ThreadPoolExecutor(5) as pool:
+            # The store serves as soon as two of its members run.
+            wait_for_members(hosts)
             load = Counting(hosts)
             work = [pool.submit(load.roam, load.count) for _ in range(3)]
             work += [pool.submit(load.roam, load.watch, number) for number in range(2)]
@@ -69,13 +78,15 @@ class FaultTests(unittest.TestCase):
             try:
                 for fault in range(int(os.environ.get("FLOTILLA_TEST_FAULTS", 3))):
                     host = hosts.leader() if fault % 2 == 0 else random.randrange(3)
-                    node = hosts.hosts[host][0].process
+                    node = hosts.hosts[host][0]
                     if fault % 3 == 0:
                         hosts.kill(host)
+                    elif fault % 3 == 1:
+                        node.kill()
                     else:
-                        node.send_signal(signal.SIGKILL if fault % 3 == 1 else signal.SIGSTOP)
+                        node.suspend()
                     goes_on()
-                    node.send_signal(signal.SIGCONT)
+                    node.process.send_signal(signal.SIGCONT)
                     hosts.revive(host)
                     goes_on()
             finally:
@@ -109,6 +120,8 @@ class FaultTests(unittest.TestCase):
             patient = client.watch(key=b64("a"))
             strict = client.stream({"create_request": {"key": b64("a")}}, **{"Grpc-Metadata-hasleader": "true"})
             next(strict)
+            # n0 serves serializable reads alone only if it has applied all that its gateway has seen.
+            wait_for_members(hosts)
             hosts.kill(1)
             hosts.kill(2)
             self.assertRaisesRegex(Refused, "no leader", next, strict)

@@ -58,6 +58,8 @@ class LockTests(unittest.TestCase):
         self.claim(1).result()
         self.assertEqual(curl(self.url, LOCK, {1: b"l", 2: 2}, "grpc-timeout: 200m")[0], 4)
         self.assertEqual(self.client.calls(4), 0, "waiting for a lock is no outage")
+        # The deadline can pass before the key is written. The call keeps its memory until it has deleted the key.
+        until("the call is over", lambda: self.client.metric("flotilla_etcd_buffer_bytes") == 0)
         self.wait_for_keys(1)
         expired = self.claim(3)
         self.wait_for_keys(2)

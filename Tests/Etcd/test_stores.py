@@ -65,7 +65,7 @@ class StoreTests(unittest.TestCase):
                 reader.call("kv/txn", success=[{"request_txn": {"success": [{"request_put": {"key": b64("a")}}]}}])
             for certificate in (hosts.certificate("c"), hosts.folder / "certs/node/n0"):
                 self.assertRaises(OSError, Client(url, certificate).get, "/key")
-            self.assertNotIn("etcdserver", run("sh", "-c", f"! curl -s --cacert {own}/ca.crt {url}/version"))
+            self.assertNotIn("etcdserver", run("sh", "-c", f"! curl -s --cacert '{own}/ca.crt' {url}/version"))
             watch = reader.watch(key=b64("/key"))
             access.write_text("client/a write *\n")
             self.assertRaisesRegex(Refused, "client/b may not read", next, watch)
@@ -101,6 +101,9 @@ class StoreTests(unittest.TestCase):
             for name, node in zip(("n1", "n2"), group.programs, strict=False):
                 shutil.rmtree(group.folder / name)
                 node.start()
+            # The gateway would also refuse if it were faster than these nodes, which is not the case to be tested.
+            for name in ("n1", "n2"):
+                run(BIN / "flotilla", "node", "ready", "--wait", "--timeout", 30, "--endpoints", nodes[name])
             gateway = group.start("gateway", *command)
             until("the gateway decides", lambda: re.search("flotilla cluster start|is served", gateway.output()))
             advice = re.search(r"warning.*flotilla (cluster start etcd( --\w+ [\w,]*\w)*)", gateway.output())

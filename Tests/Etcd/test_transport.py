@@ -3,13 +3,12 @@
 import contextlib
 import itertools
 import re
-import select
-import signal
 import subprocess
 import unittest
 
 from grpc_client import DATA, PING, Connection, curl, encode, framed
 from hosts import ROOT, FlotillaHosts, run, until
+from json_client import Refused, b64
 
 
 class TransportTests(unittest.TestCase):
@@ -39,12 +38,13 @@ class TransportTests(unittest.TestCase):
         self.assertEqual(connection.goodbyes, [])
 
     def test_a_stop_answers_all_calls_also_those_that_cross_its_goodbye(self):
-        listing = self.fill_socket()
+        listing, watch = self.fill_socket(), self.client.watch(key=b64("unused"))
         idle = self.enterContext(contextlib.closing(Connection(self.url)))
         self.assertEqual(idle.call("KV/Put", {1: b"a"}), next(idle.messages)[0])
         self.connection.open("Watch/Watch")
         self.gateway.process.terminate()
-        select.select([idle.socket], [], [], 60)
+        # The gateway tells its connections of the stop one after the other, and then ends the watches.
+        self.assertRaisesRegex(Refused, "server stopped", next, watch)
         self.client.put("crossing")
         self.assertIsNone(self.client.connection.sock, "the answer says that the connection ends")
         self.assertRaises(subprocess.TimeoutExpired, self.gateway.process.wait, 1.5)
@@ -56,7 +56,7 @@ class TransportTests(unittest.TestCase):
         self.assertNotIn("has not taken", self.gateway.output())
 
     def test_calls_end_at_their_deadlines_and_the_alert_counts_them(self):
-        self.node.process.send_signal(signal.SIGSTOP)
+        self.node.suspend()
         self.assertEqual(curl(self.url, "KV/Put", {1: b"a"}, "grpc-timeout: 100m"), (4, "context deadline exceeded"))
         self.assertEqual(curl(self.url, "KV/Put", {1: b"a"}, "grpc-timeout: soon")[0], 3)
         self.assertEqual(self.client.request("POST", "/v3/kv/put", '{"key":"YQ=="}', **{"Grpc-Timeout": "9m"})[0], 504)
