@@ -89,8 +89,10 @@ import Testing
     }
 
     private func folders(in folder: String) throws -> [String] {
-        try FileManager.default.contentsOfDirectory(atPath: Self.root.appending(path: folder).path())
-            .filter { !$0.contains(".") }
+        try FileManager.default.contentsOfDirectory(
+            atPath: Self.root.appending(path: folder).path(percentEncoded: false)
+        )
+        .filter { !$0.contains(".") }
     }
 
     /// Each import in the Swift files below a folder.

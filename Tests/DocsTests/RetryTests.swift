@@ -37,7 +37,7 @@ import Testing
             try await store.waitUntilReady()
             let first = try await deposit(into: store.cluster(of: Wallet.self))
             let second = try await deposit(into: store.cluster(of: Wallet.self))
-            #expect([first, second] == [10, 20])
+            #expect(first == 10 && second == 20)
             group.cancelAll()
         }
     }

@@ -5,7 +5,7 @@ import Testing
 @Suite("Inserting mutants into the sources")
 struct PlantingTests {
     private static let root = URL(filePath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
-        .deletingLastPathComponent().path()
+        .deletingLastPathComponent().path(percentEncoded: false)
 
     private func mutant(_ name: String, _ original: String, in file: String = "Libraries/A.swift") throws -> Mutant {
         try Mutant(
@@ -67,7 +67,8 @@ struct PlantingTests {
     }
 
     @Test func `the copied sources contain the mutants and the switch, and no leftover files`() throws {
-        let place = FileManager.default.temporaryDirectory.appending(path: "planting-\(UUID())").path()
+        let place = FileManager.default.temporaryDirectory.appending(path: "planting-\(UUID())").path(
+            percentEncoded: false)
         defer { try? FileManager.default.removeItem(atPath: place) }
         let mutants = try MutantFiles.read(from: Self.root + "Tests/Mutants")
         let planted = try MutantFiles.plant(mutants, inSourcesAt: Self.root)

@@ -52,16 +52,6 @@ enum Programs {
         await client.shutdown()
     }
 
-    static func count(_ visits: ClusterClient<Counter>, print: (Int) -> Void) async throws {
-        do { try await visits.add(1) } catch let error as FlotillaError {
-            switch error.fate {
-            case .notApplied: throw error  // nothing has changed
-            case .applied: break  // it is counted, only the reply is missing
-            case .unknown: print(try await visits.value())  // the command can still be applied later
-            }
-        }
-    }
-
     /// Enqueues one mail, and then processes mails from the queue until the task is cancelled.
     static func mails(_ client: FlotillaClient, send: (String) async throws -> Void) async throws {
         let mails = try client.queue("mails")

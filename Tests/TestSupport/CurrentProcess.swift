@@ -3,9 +3,10 @@ import Foundation
 /// Changes settings of the whole process, in a form that compiles on Linux and on macOS. Call these methods only in an
 /// exit test, which has its own process.
 package enum CurrentProcess {
-    package typealias SignalHandler = @convention(c) (
-        Int32, UnsafeMutablePointer<siginfo_t>?, UnsafeMutableRawPointer?
-    ) -> Void
+    package typealias SignalHandler =
+        @convention(c) (
+            Int32, UnsafeMutablePointer<siginfo_t>?, UnsafeMutableRawPointer?
+        ) -> Void
 
     /// Sets the soft and the hard limit of open files.
     package static func limitOpenFiles(to count: Int) throws {

@@ -66,7 +66,7 @@ package enum VariableReader: String, CaseIterable, Sendable {
     private static let ofScripts: Set<String> = [
         "ADVERTISE_HOST", "ARCHIVER_PORT", "BIN", "BIND", "COUNTED", "DATA", "DEMO_FILE", "EXPORTER_PORT", "FAILOVERS",
         "IMAGE", "JOBS", "MENDED", "N1_PORT", "N2_PORT", "N3_PORT", "NODE_FLAGS", "NODES_ONLY", "PLANTED", "PORTS",
-        "SYMBOLS", "TARGETS", "TRIAL", "WRITE_VECTORS", "WITH_ETCD", "ETCD_PORT",
+        "SYMBOLS", "TARGETS", "TOOLCHAIN", "TRIAL", "WRITE_VECTORS", "WITH_ETCD", "ETCD_PORT",
     ]
     /// The prefixes of further variables that Flotilla's scripts and tests use.
     private static let scriptPrefixes = [
