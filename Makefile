@@ -26,7 +26,7 @@ PEERS := etcd-server nghttp2-client
 CLOCKED := DocsTests FlotillaTests FlotillaArchiveTests FlotillaClientTests FlotillaControlTests FlotillaEmbeddedTests \
 	FlotillaExporterTests FlotillaNodeTests FlotillaSecurityTests FlotillaStoreTests
 # Swift suites that need programs from TOOLS, or namespaces. They belong to `make test-system`.
-EXTERNAL := (EndToEnd|Security)Tests\.(ArchiverMetrics|EncryptedPages|Exporter|OpenSSL|Shop|SlowName|SmallDisk)Tests/
+EXTERNAL := (EndToEnd|Security)Tests\.(ArchiverMetrics|EncryptedPages|Exporter|OpenSSL|Shop|SlowName|SmallDisk)Tests(/|$$)
 # How the package in Benchmarks is built.
 PIECES := -debug-info-format none --disable-index-store --package-path Benchmarks --scratch-path .build/pieces
 # The programs of a fleet, without the gateway.
