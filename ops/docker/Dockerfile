@@ -2,6 +2,7 @@
 #
 #   docker build -f ops/docker/Dockerfile -t flotilla .
 #
+# The build needs BuildKit, which is the default since Docker 23. With older releases, set DOCKER_BUILDKIT=1.
 # prebuilt.Dockerfile makes the same image of binaries that were compiled outside.
 ARG BUILD_IMAGE=swift:6.3.1-bookworm
 ARG RUNTIME_IMAGE=debian:bookworm-slim
@@ -28,15 +29,19 @@ EXPOSE 7401 9464 9465 2379 9466
 CMD ["flotilla-node"]
 
 FROM ${BUILD_IMAGE} AS build
-RUN apt-get update && apt-get install -y --no-install-recommends binutils libsqlite3-dev zlib1g-dev \
-    && rm -rf /var/lib/apt/lists/*
+RUN packages="binutils libsqlite3-dev zlib1g-dev"; \
+    dpkg -s $packages >/dev/null 2>&1 \
+    || { apt-get update && apt-get install -y --no-install-recommends $packages && rm -rf /var/lib/apt/lists/*; }
 WORKDIR /src
 COPY . .
-RUN set -e; mkdir /out; \
-    for product in flotilla flotilla-node flotilla-archiver flotilla-exporter flotilla-etcd; do \
-        swift build -c release --static-swift-stdlib --product "$product"; \
-        install -s -m 0755 ".build/release/$product" /out/; \
-    done
+# The cache keeps the compiled modules for the next build. Without deterministic hashing, SwiftPM would pass the traits of
+# a package in a different order, and compile the package again. The programs are stripped, so debug information is omitted.
+RUN --mount=type=cache,id=flotilla-build,target=/src/.build,sharing=locked \
+    SWIFT_DETERMINISTIC_HASHING=1 \
+    FLOTILLA_TARGETS=FlotillaCommand,FlotillaNodeCommand,FlotillaArchiverCommand,FlotillaExporterCommand,FlotillaEtcdCommand \
+    swift build -c release --static-swift-stdlib -debug-info-format none \
+    && cd .build/release \
+    && install -s -m 0755 -D -t /out flotilla flotilla-node flotilla-archiver flotilla-exporter flotilla-etcd
 
 FROM runtime AS flotilla
 COPY --from=build /out/ /usr/local/bin/
