@@ -1,13 +1,14 @@
 import FlotillaConsensus
 import FlotillaMachine
 import FlotillaWire
+import TestSupport
 import Testing
 
 @testable import FlotillaCoding
 
 /// Tests decoding of corrupted input. The decoder must either reject the input, or return a value that encodes to the
 /// same bytes.
-@Suite(.timeLimit(.minutes(1))) struct HostileBytesTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct HostileBytesTests {
     /// A value with exactly one valid encoding. It has no sets or optionals, for which the decoder accepts several
     /// encodings.
     private struct Sample: FlotillaCodable, Equatable {

@@ -1,5 +1,6 @@
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
 struct ErrorTests {
@@ -46,7 +47,7 @@ struct ErrorTests {
         }
     }
 
-    @Test("Truncating a very long error message is fast", .timeLimit(.minutes(1)))
+    @Test("Truncating a very long error message is fast", .timeLimit(.minutes(1)), .realTime)
     func veryLongMessages() throws {
         for filling in ["x", "e\u{301}"] {
             var buffer = ByteBuffer()

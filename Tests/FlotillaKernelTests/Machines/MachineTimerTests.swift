@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaMachine
+import TestSupport
 import Testing
 
 @testable import FlotillaKernel
@@ -55,7 +56,7 @@ import Testing
     }
 
     /// Checks that timers scale. If each operation scanned all timers, this test would take an hour.
-    @Test(.timeLimit(.minutes(1))) func `two hundred thousand timers are set and fire one by one`() {
+    @Test(.timeLimit(.minutes(1)), .realTime) func `two hundred thousand timers are set and fire one by one`() {
         var timers = MachineTimers()
         let count = 200_000
         for number in (1...count).reversed() {
