@@ -151,7 +151,8 @@ test-repeat: test-tools
 else
 test-repeat: test-build test-tools
 	Tests/scripts/repeat-tests $(if $(ROUNDS),--rounds $(ROUNDS),--minutes $(or $(MINUTES),120)) \
-		'make -k test-clocked test-end-to-end test-external test-released' 'make -k test-etcd test-fleet test-deployment'
+		'make -k test-clocked test-end-to-end test-external' 'make -k test-etcd test-released' \
+		'make -k test-fleet test-deployment'
 endif
 
 test-debug:
