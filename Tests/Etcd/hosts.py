@@ -13,7 +13,6 @@ import shutil
 import signal
 import socket
 import subprocess
-import sys
 import tempfile
 import time
 from collections.abc import Callable, Sequence
@@ -35,8 +34,8 @@ PORTS = iter(random.sample(range(10_000, 20_000), 10_000))
 # A test process locks the byte at the offset of each port that it has taken, until it exits. Otherwise another process
 # could take the port before its server starts. FreePorts.swift uses the same file.
 CLAIMS = os.open(f"/tmp/flotilla-test-ports-{os.getuid()}", os.O_RDWR | os.O_CREAT, 0o600)
-# Ends a program even if the test process is killed. Only Linux can do that.
-WITH_PARENT = ["setpriv", "--pdeathsig", "KILL"] if sys.platform == "linux" else []
+# Ends a program even if the test process is killed. The program is part of util-linux.
+WITH_PARENT = ["setpriv", "--pdeathsig", "KILL"] if shutil.which("setpriv") else []
 Value = TypeVar("Value")
 # Gives the address at which other members reach the one that listens on an address.
 Way = Callable[[str], str]

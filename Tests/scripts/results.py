@@ -20,8 +20,10 @@ class Results:
 def read(output: str) -> Results:
     """Adds up all test runs in the output."""
     swift = re.findall(r"^Swift tests: (\d+) passed, \d+ failed, (\d+) skipped$", output, re.M)
-    # A Python test is listed once for each of its subtests that failed.
-    python_failed = sorted(set(re.findall(rf"^{SEPARATOR}\n(?:FAIL|ERROR): \S+ \((\S+)\)", output, re.M)))
+    # A Python test is listed once for each of its subtests that failed. Since Python 3.11, the class is followed by the
+    # name of the test.
+    listed = re.findall(rf"^{SEPARATOR}\n(?:FAIL|ERROR): (\S+) \((\S+?)(?:\.\1)?\)", output, re.M)
+    python_failed = sorted({f"{suite}.{name}" for name, suite in listed})
     python_run = sum(map(int, re.findall(r"^Ran (\d+) tests? in ", output, re.M)))
     python_skipped = sum(map(int, re.findall(r"^(?:OK|FAILED) \(.*skipped=(\d+)", output, re.M)))
     return Results(
