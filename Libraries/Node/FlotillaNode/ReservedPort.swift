@@ -40,21 +40,21 @@ package final class ReservedPort: Sendable {
             let descriptor = socket(address.protocol.rawValue, SOCK_STREAM, 0)
         #endif
         guard descriptor >= 0 else { throw IOError(errnoCode: errno, reason: "socket") }
-        // `sockaddr_in6` works for both IPv4 and IPv6, because the port is at the same offset in both address
-        // structures.
-        var bound = sockaddr_in6()
-        var length = socklen_t(MemoryLayout<sockaddr_in6>.size)
+        // The port is the second 16-bit field of both IPv4 and IPv6 addresses. `sockaddr_in6` is not used, because Swift
+        // 6.2 attributes its members to a private module of SwiftNIO.
+        var bound = [UInt16](repeating: 0, count: MemoryLayout<sockaddr_storage>.size / 2)
+        var length = socklen_t(MemoryLayout<sockaddr_storage>.size)
         let isBound =
             fcntl(descriptor, F_SETFD, FD_CLOEXEC) == 0
             && address.withSockAddr { bind(descriptor, $0, socklen_t($1)) } == 0
-            && withUnsafeMutablePointer(to: &bound) {
-                $0.withMemoryRebound(to: sockaddr.self, capacity: 1) { getsockname(descriptor, $0, &length) }
+            && bound.withUnsafeMutableBytes {
+                getsockname(descriptor, $0.baseAddress?.assumingMemoryBound(to: sockaddr.self), &length)
             } == 0
         guard isBound else {
             let error = IOError(errnoCode: errno, reason: "bind")
             close(descriptor)
             throw error
         }
-        return (descriptor, UInt16(bigEndian: bound.sin6_port))
+        return (descriptor, UInt16(bigEndian: bound[1]))
     }
 }
