@@ -81,12 +81,15 @@ final class NodeProcess: Sendable {
         let process = Process()
         process.executableURL = URL(filePath: "/usr/bin/env")
         let data = dataDirectory.path(percentEncoded: false)
-        process.arguments =
-            launcher + [Binaries.path(program).path(percentEncoded: false)]
-            + (Self.examples.contains(program)
-                ? [name, "127.0.0.1:\(port)", data] + peers.map { "\($0.0)=127.0.0.1:\($0.1)" }
-                : ["--name", name, "--listen", "127.0.0.1:\(port)", "--data-dir", data]
-                    + peers.flatMap { ["--peer", "\($0.0)=127.0.0.1:\($0.1)"] } + flags)
+        let addresses = peers.map { "\($0.0)=127.0.0.1:\($0.1)" }
+        var arguments = launcher + [Binaries.path(program).path(percentEncoded: false)]
+        if Self.examples.contains(program) {
+            arguments += [name, "127.0.0.1:\(port)", data] + addresses
+        } else {
+            arguments += ["--name", name, "--listen", "127.0.0.1:\(port)", "--data-dir", data]
+            arguments += addresses.flatMap { ["--peer", $0] } + flags
+        }
+        process.arguments = arguments
         try process.run(output: output)
         self.process = Mutex(process)
     }

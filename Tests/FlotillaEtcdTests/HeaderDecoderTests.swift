@@ -31,7 +31,8 @@ struct HeaderDecoderTests {
     @Test mutating func `a repeated block that adds a field adds it each time`() throws {
         let block = Self.literal(0x10, "a", "1") + Self.literal(0x40, "b", "2")
         for _ in 0..<2 { _ = try decode(block) }
-        #expect(try decode([0x80 | 62, 0x80 | 63]).all == ["b": "2", "b": "2"])
+        let indexed: [UInt8] = [0x80 | 62, 0x80 | 63]
+        #expect(try decode(indexed).all == ["b": "2", "b": "2"])
     }
 
     @Test mutating func `the same bytes are decoded again after the table has changed`() throws {

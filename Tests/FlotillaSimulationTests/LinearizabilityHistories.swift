@@ -119,7 +119,7 @@ struct HistoryRegister: HistoryObject {
             return (.delete, current == nil ? .notFound(index: index) : .deleted(index: index))
         }
         let value = UInt64(number + 1)
-        let guesses = [current?.index ?? 0, current?.index ?? 0, 0, UInt64(randomness.number(1...5)) * 10]
+        let guesses: [UInt64] = [current?.index ?? 0, current?.index ?? 0, 0, UInt64(randomness.number(1...5)) * 10]
         let expected = kind >= 7 ? randomness.pick(guesses) : nil
         if let expected, expected != current?.index ?? 0 {
             return (.put(value, ifIndex: expected), .conflict(current: current?.index, index: index))

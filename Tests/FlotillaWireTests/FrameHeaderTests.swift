@@ -70,10 +70,8 @@ struct FrameHeaderTests {
 
     @Test("The raw values of the frame types are stable")
     func types() {
-        #expect(
-            FrameType.allCases.map(\.rawValue)
-                == [1, 2, 3] + [16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31] + Array(32...55)
-                + Array(64...68)
-                + Array(80...98) + Array(100...139))
+        let ranges: [ClosedRange<UInt8>] = [1...3, 16...55, 64...68, 80...98, 100...139]
+        let expected = Array(ranges.joined())
+        #expect(FrameType.allCases.map(\.rawValue) == expected)
     }
 }

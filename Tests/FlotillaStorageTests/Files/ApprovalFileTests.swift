@@ -11,10 +11,12 @@ import Testing
     ]
     /// The expected file contents, as specified in `Libraries/StorageFormats.md`: the header, the count, two state
     /// machines and the checksum.
-    private static let bytes =
-        Array("FLOTVERS".utf8) + [1, 0, 0, 0] + [2, 0, 0, 0]
-        + [4, 0] + Array("bank".utf8) + [3, 0, 0, 0, 0] + [2, 0] + Array("kv".utf8) + [1, 0, 0, 0, 1]
-        + [0x5d, 0xee, 0x12, 0xe6]
+    private static let fields: [[UInt8]] = [
+        Array("FLOTVERS".utf8), [1, 0, 0, 0], [2, 0, 0, 0],
+        [4, 0], Array("bank".utf8), [3, 0, 0, 0, 0], [2, 0], Array("kv".utf8), [1, 0, 0, 0, 1],
+        [0x5d, 0xee, 0x12, 0xe6],
+    ]
+    private static let bytes = Array(fields.joined())
 
     private let disk: MemoryDisk
 
