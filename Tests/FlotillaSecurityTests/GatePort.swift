@@ -44,6 +44,8 @@ final class GatePort {
         self.settings = settings
         self.refusal = refusal
         self.limits = limits
+        // The clock starts at zero, but the queue computes times in the past.
+        loop.advanceTime(by: .hours(1))
     }
 
     func accept() throws -> EmbeddedChannel {

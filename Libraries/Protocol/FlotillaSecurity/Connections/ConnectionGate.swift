@@ -48,7 +48,7 @@ package final class ConnectionGate: ChannelInboundHandler, RemovableChannelHandl
     /// the peer.
     private(set) var isReady = false
     /// The time since which the node has been waiting for the peer to send data.
-    private(set) var waitsSince = NIODeadline.now()
+    private(set) var waitsSince: NIODeadline
     /// Whether the connection's TLS handshake has started.
     var hasBegun: Bool { boundary != nil }
     /// Whether reading from the socket is paused because `held` exceeds the handshake size limit.
@@ -59,6 +59,7 @@ package final class ConnectionGate: ChannelInboundHandler, RemovableChannelHandl
 
     package init(queue: HandshakeQueue, policy: Policy) {
         self.queue = queue
+        waitsSince = queue.now
         self.policy = policy
     }
 
@@ -148,7 +149,7 @@ package final class ConnectionGate: ChannelInboundHandler, RemovableChannelHandl
     ///
     /// - Returns: Whether the handshake has completed successfully.
     func step() -> Bool {
-        defer { waitsSince = .now() }
+        defer { waitsSince = queue.now }
         isReady = false
         guard let context, !isClosed else { return false }
         if boundary == nil {

@@ -40,11 +40,14 @@ package final class HandshakeQueue {
         self.loop = loop
         self.limits = limits
         self.pause = pause
-        budget = HandshakeBudget(at: .now())
+        budget = HandshakeBudget(at: loop.now)
     }
 
     /// The number of connections that have not completed their handshake.
     package var count: Int { gates.count }
+
+    /// The time on the event loop's clock, which also drives the timers.
+    var now: NIODeadline { loop.now }
 
     // MARK: Connections
 
@@ -95,7 +98,7 @@ package final class HandshakeQueue {
     /// Whether at least half of the connections are making progress: they are ready for a handshake step, or the node
     /// has waited less than `answerTime` for their next message.
     private var isBusy: Bool {
-        let earliest = NIODeadline.now() - limits.answerTime
+        let earliest = now - limits.answerTime
         return 2 * gates.count { $0.isReady || $0.hasBegun && $0.waitsSince > earliest } >= gates.count
     }
 
@@ -113,7 +116,7 @@ package final class HandshakeQueue {
         guard !isScheduled, !begun.isEmpty || !new.isEmpty else { return }
         isScheduled = true
         let isolated = loop.assumeIsolated()
-        let now = NIODeadline.now()
+        let now = now
         guard budget.next > now else { return isolated.execute { self.step() } }
         isolated.scheduleTask(in: budget.next - now) { self.step() }
     }
@@ -121,9 +124,9 @@ package final class HandshakeQueue {
     private func step() {
         isScheduled = false
         if let gate = begun.popFirst() ?? new.popFirst() {
-            let start = NIODeadline.now()
+            let start = now
             let isOver = gate.step()
-            let end = NIODeadline.now()
+            let end = now
             gate.spent = gate.spent + (end - start)
             budget.spend(end - start, at: end)
             if isOver { budget.giveBack(gate.spent, at: end) }
