@@ -79,7 +79,7 @@ import Testing
             let leader = try await run("leader", "--wait").output.trimmingCharacters(in: .newlines)
             #expect(try await run("member", "remove", leader).status == 0)
             let removed = ContinuousClock.now
-            // Any member may answer, and one that lacks the removal still names the old leader.
+            // Any member may answer, and a member that lacks the removal still names the old leader.
             let others = cluster.nodes.map(\.name).filter { "kv@\($0)" != leader }
             try await cluster.wait("the others have the removal", on: others) { overviews in
                 overviews.allSatisfy { $0.member(of: "kv")?.values.contains(NamedValue("members", 3)) == true }

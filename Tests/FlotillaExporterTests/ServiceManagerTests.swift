@@ -9,7 +9,7 @@ import Testing
 @testable import FlotillaServing
 
 /// The directory for the tests' sockets. A socket's path is limited to 103 bytes on macOS and to 107 on Linux, so a
-/// temporary directory with a long path leaves no room for the socket's name.
+/// temporary directory with a long path would make the socket's path too long.
 private let socketDirectory: String = NSTemporaryDirectory().utf8.count <= 80 ? NSTemporaryDirectory() : "/tmp/"
 
 /// Tests the notifications that a service sends to systemd.
