@@ -31,15 +31,18 @@ extension RestoreCommand {
         if hasTrees, !raise {
             context.note("without --raise, trees continue at their archived revisions. Gateways need --raise")
         }
-        let count = Atomic(0)
+        let count = Mutex(0)
         let isText = archive.output == .text
         let outcomes = try await withClient(context) { client in
             try await FleetRestoration(
                 client: client, backups: backups, moment: moment, raisesRevision: raise, replaces: replace,
                 report: { context.errors.line($0) }
             ).run(names, on: try members == nil ? nil : nodes()) { outcome, total in
-                let line = "[\(count.add(1, ordering: .relaxed).newValue)/\(total)] \(outcome.line)"
-                (isText ? context.output : context.errors).line(line)
+                // Print while holding the lock, so that the lines appear in the order of their numbers.
+                count.withLock { count in
+                    count += 1
+                    (isText ? context.output : context.errors).line("[\(count)/\(total)] \(outcome.line)")
+                }
             }
         }
         let summary = FleetRestoration.Outcome.Result.allCases.map { result in
