@@ -27,7 +27,7 @@ jobs:
       - run: make package
       - name: Check that the version matches the tag
         run: test "$(dpkg-deb --field .build/packages/flotilla_*.deb Version)" = "$GITHUB_REF_NAME"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: debian-packages-${{ matrix.architecture }}
           path: .build/packages/*.deb
@@ -53,7 +53,7 @@ jobs:
       - name: Check that the version matches the tag
         run: test "$(docker run --rm "flotilla:$GITHUB_REF_NAME" flotilla --version)" = "$GITHUB_REF_NAME"
       - run: docker save --output flotilla-image-${{ matrix.architecture }}.tar "flotilla:$GITHUB_REF_NAME"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: image-${{ matrix.architecture }}
           path: flotilla-image-*.tar
@@ -71,7 +71,7 @@ jobs:
       GH_TOKEN: ${{ github.token }}
       GH_REPO: ${{ github.repository }}
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           merge-multiple: true
       - name: Push the image
