@@ -439,6 +439,7 @@ tests:
           - {labels: '{alertname="FlotillaExporterDown"}', value: 1}
           - {labels: '{alertname="FlotillaArchiverDown"}', value: 1}
 
+  # promtool compares values exactly, and the last digit of a rate depends on the release of Prometheus.
   - name: what is recorded
     interval: 10s
     input_series:
@@ -451,21 +452,21 @@ tests:
       - {series: 'flotilla_commit_latency_seconds_bucket{node="n1", le="0.002"}', values: '0+99x30'}
       - {series: 'flotilla_commit_latency_seconds_bucket{node="n1", le="+Inf"}', values: '0+100x30'}
     promql_expr_test:
-      - expr: 'node:flotilla_commands:rate1m'
+      - expr: 'round(node:flotilla_commands:rate1m, 0.001)'
         eval_time: 5m
-        exp_samples: [{labels: 'node:flotilla_commands:rate1m{node="n1"}', value: 100}]
-      - expr: 'node:flotilla_consistent_queries:rate1m'
+        exp_samples: [{labels: '{node="n1"}', value: 100}]
+      - expr: 'round(node:flotilla_consistent_queries:rate1m, 0.001)'
         eval_time: 5m
-        exp_samples: [{labels: 'node:flotilla_consistent_queries:rate1m{node="n1"}', value: 10}]
-      - expr: 'node:flotilla_wal_written_bytes:rate1m'
+        exp_samples: [{labels: '{node="n1"}', value: 10}]
+      - expr: 'round(node:flotilla_wal_written_bytes:rate1m, 0.001)'
         eval_time: 5m
-        exp_samples: [{labels: 'node:flotilla_wal_written_bytes:rate1m{node="n1"}', value: 1000}]
-      - expr: 'node:flotilla_elections:increase5m'
+        exp_samples: [{labels: '{node="n1"}', value: 1000}]
+      - expr: 'round(node:flotilla_elections:increase5m, 0.001)'
         eval_time: 5m
-        exp_samples: [{labels: 'node:flotilla_elections:increase5m{node="n1"}', value: 30}]
-      - expr: 'node:flotilla_commit_latency_seconds:p50'
+        exp_samples: [{labels: '{node="n1"}', value: 30}]
+      - expr: 'abs(node:flotilla_commit_latency_seconds:p50 - 0.001) < bool 0.000001'
         eval_time: 5m
-        exp_samples: [{labels: 'node:flotilla_commit_latency_seconds:p50{node="n1"}', value: 0.001}]
+        exp_samples: [{labels: '{node="n1"}', value: 1}]
       - expr: 'abs(node:flotilla_commit_latency_seconds:p99 - 0.002) < bool 0.000001'
         eval_time: 5m
         exp_samples: [{labels: '{node="n1"}', value: 1}]
