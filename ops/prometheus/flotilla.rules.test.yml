@@ -563,11 +563,70 @@ tests:
           - {labels: '{alertname="FlotillaMemoryFilling", node="n4"}', value: 1}
           - {labels: '{alertname="FlotillaGrowthRefused", node="n4"}', value: 1}
 
+  - name: only failures that have no other alert are reported as failing clients
+    interval: 1m
+    input_series:
+      - {series: 'flotilla_problems{code="unreachable", severity="failure"}', values: '1x3'}
+      - {series: 'flotilla_problems{code="incomplete", severity="failure"}', values: '1x3'}
+      - {series: 'flotilla_problems{code="candidate_disk", severity="failure"}', values: '1x3'}
+      - {series: 'flotilla_problems{code="no_leader", severity="failure"}', values: '1x3'}
+      - {series: 'flotilla_problems{code="cluster_lost", severity="failure"}', values: '1x3'}
+      - {series: 'flotilla_problems{code="no_write_quorum", severity="failure"}', values: '1x3'}
+      - {series: 'flotilla_problems{code="no_room", severity="failure"}', values: '1x3'}
+      - {series: 'flotilla_problems{code="refuses_clients", severity="failure"}', values: '1x3'}
+      - {series: 'flotilla_problems{code="cluster_full", severity="warning"}', values: '1x3'}
+    promql_expr_test:
+      - expr: 'count by (severity, code) (ALERTS{alertstate="firing", alertname="FlotillaClientsFail"})'
+        eval_time: 2m
+        exp_samples:
+          - {labels: '{severity="critical", code="no_write_quorum"}', value: 1}
+          - {labels: '{severity="critical", code="no_room"}', value: 1}
+          - {labels: '{severity="critical", code="refuses_clients"}', value: 1}
+
+  - name: restart loops, but not rolling restarts or a new data directory
+    interval: 1m
+    input_series:
+      # Eight restarts in three minutes, during which only one scrape reaches the node.
+      - {series: 'flotilla_node_incarnation{node="crashing"}', values: '1 1 stale _ 9x40'}
+      - {series: 'flotilla_node_incarnation{node="upgraded"}', values: '1 stale 2 3x41'}
+      - {series: 'flotilla_node_incarnation{node="rebuilt"}', values: '40 40 stale 1x41'}
+      - {series: 'process_start_time_seconds{job="flotilla-exporter"}', values: '1 1 110 170 230x40'}
+      - {series: 'process_start_time_seconds{job="flotilla-archiver"}', values: '1 1 110 170 230x40'}
+      - {series: 'process_start_time_seconds{job="flotilla-etcd", instance="crashing"}', values: '1 1 110 170 230x40'}
+      - {series: 'process_start_time_seconds{job="flotilla-etcd", instance="upgraded"}', values: '1 1 110 170x41'}
+      - {series: 'process_start_time_seconds{job="other"}', values: '1 1 110 170 230x40'}
+    promql_expr_test:
+      - expr: 'count by (node, job, instance) (ALERTS{alertstate="firing", alertname="FlotillaRestartLoop"})'
+        eval_time: 4m
+        exp_samples:
+          - {labels: '{node="crashing"}', value: 1}
+          - {labels: '{job="flotilla-exporter"}', value: 1}
+          - {labels: '{job="flotilla-archiver"}', value: 1}
+          - {labels: '{job="flotilla-etcd", instance="crashing"}', value: 1}
+      - {expr: 'ALERTS{alertname="FlotillaRestartLoop"}', eval_time: 35m, exp_samples: []}
+
   - name: a text with its values
     interval: 10s
     input_series:
       - {series: 'flotilla_up{node="n3"}', values: '0x20'}
+      - {series: 'flotilla_node_incarnation{node="n2"}', values: '1+1x3'}
+      - {series: 'process_start_time_seconds{job="flotilla-etcd", instance="host:9466"}', values: '0+10x3'}
     alert_rule_test:
+      - alertname: FlotillaRestartLoop
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: warning, node: n2}
+            exp_annotations:
+              runbook: docs/runbook.md#flotillarestartloop
+              summary: "Node n2 keeps restarting"
+              description: &description >-
+                Within the last 30 minutes, the process restarted at least 3 times. Read its log just before each start,
+                and check whether it was killed for lack of memory.
+          - exp_labels: {severity: warning, job: flotilla-etcd, instance: "host:9466"}
+            exp_annotations:
+              runbook: docs/runbook.md#flotillarestartloop
+              summary: "flotilla-etcd at host:9466 keeps restarting"
+              description: *description
       - alertname: FlotillaNodeDown
         eval_time: 2m
         exp_alerts:

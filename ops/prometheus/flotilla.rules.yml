@@ -40,6 +40,18 @@ groups:
           description: >-
             For 30 seconds, at least one cluster has had no leader, so its commands and linearizable queries fail. Start
             the nodes that are down (flotilla_up), or repair the network between the nodes (flotilla_peer_up).
+      # The excluded codes have other alerts: FlotillaNodeDown (unreachable, incomplete), FlotillaCatalogueUnreachable
+      # (incomplete), FlotillaNodeCameBackEmpty, FlotillaClusterWithoutLeader and FlotillaClusterLost.
+      - alert: FlotillaClientsFail
+        expr: flotilla_problems{severity="failure", code!~"unreachable|incomplete|candidate_disk|no_leader|cluster_lost"} > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          runbook: docs/runbook.md#flotillaclientsfail
+          summary: "Clients fail because of {{ $labels.code }}"
+          description: >-
+            For 1 minute, clusters have been unable to accept writes, or nodes have refused new clients. `flotilla
+            health` names the clusters and nodes.
       - alert: FlotillaServerHalted
         expr: flotilla_servers_in_state{state="halted"} > 0
         for: 1m
@@ -261,6 +273,30 @@ groups:
           summary: "Node {{ $labels.node }} does not respond"
           description: >-
             For 1 minute, the exporter has not reached the node. Read the end of the node's log, and start the node.
+      # A node's incarnation also counts the starts between two scrapes. It returns to 1 with a new data directory.
+      - alert: FlotillaRestartLoop
+        expr: >-
+          last_over_time(flotilla_node_incarnation[30m]) - min_over_time(flotilla_node_incarnation[30m]) > 2
+          or changes(process_start_time_seconds{job=~"flotilla-(exporter|archiver|etcd)"}[30m]) > 2
+        labels: {severity: warning}
+        annotations:
+          runbook: docs/runbook.md#flotillarestartloop
+          summary: >-
+            {{ with $labels.node }}Node {{ . }}{{ else }}{{ $labels.job }} at {{ $labels.instance }}{{ end }} keeps
+            restarting
+          description: >-
+            Within the last 30 minutes, the process restarted at least {{ $value }} times. Read its log just before each
+            start, and check whether it was killed for lack of memory.
+      - alert: FlotillaConnectionsFilling
+        expr: flotilla_connections / flotilla_max_connections > 0.8
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          runbook: docs/runbook.md#flotillaconnectionsfilling
+          summary: "Node {{ $labels.node }} uses {{ $value | humanizePercentage }} of its connection limit"
+          description: >-
+            For 2 minutes, the node has used more than 80% of its connections. At the limit, it refuses new clients.
+            Look for an application that leaks connections, or increase the limit.
       - alert: FlotillaNodesApart
         expr: >-
           flotilla_peer_up == 0
