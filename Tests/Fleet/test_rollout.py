@@ -14,6 +14,7 @@ from nodes import Nodes
 
 OBJECTS = [each for file in (ROOT / "ops/kubernetes").glob("*.yaml") for each in yaml.safe_load_all(file.read_text())]
 SPEC = next(each["spec"] for each in OBJECTS if each["kind"] == "StatefulSet")
+PROBE = SPEC["template"]["spec"]["containers"][0]["readinessProbe"]["exec"]["command"]
 # Forwards its arguments and input to MockKubernetes.
 KUBECTL = f"""#!{sys.executable} -S
 import json, socket, sys
@@ -26,11 +27,15 @@ sys.exit(status)
 """
 
 
+def named(kind, name):
+    return next(each["spec"] for each in OBJECTS if (each["kind"], each["metadata"]["name"]) == (kind, name))
+
+
 class MockKubernetes(Nodes):
     """A StatefulSet whose pods are local nodes. The revision "crashes" never starts, and "unready" fails its probe."""
 
-    def __init__(self):
-        super().__init__()
+    def __init__(self, flags=()):
+        super().__init__(flags=flags)
         self.revision, self.strategy, self.observed_generation = "first", SPEC["updateStrategy"], 1
         self.revisions = dict.fromkeys(self.nodes, self.revision)
         self.ready, self.terminating, self.deleted = set(self.nodes), set(), []
@@ -77,7 +82,7 @@ class MockKubernetes(Nodes):
     def pod(self, name):
         """A killed node still appears ready, as it does until Kubernetes notices the failure of a host."""
         revision = self.revisions[name]
-        probe = ["flotilla", "node", "ready", "--wait", "--timeout=1", "--endpoints", self.addresses[name]]
+        probe = [*PROBE[:PROBE.index("--endpoints")], "--wait", "--timeout=1", "--endpoints", self.addresses[name]]
         if name not in self.ready and revision not in ("crashes", "unready") and self.execute(*probe)[0] == 0:
             self.ready.add(name)
         metadata = {"name": name, "namespace": "test", "uid": f"{name}-{revision}", "resourceVersion": "1",
@@ -106,11 +111,32 @@ class ManifestTests(unittest.TestCase):
     def test_kubernetes_does_not_replace_nodes_automatically(self):
         self.assertEqual(SPEC["updateStrategy"], {"type": "OnDelete", "rollingUpdate": None})
 
+    def test_an_isolated_node_is_unready_but_keeps_its_name(self):
+        # Release 0.5 would reject the flag --working, so a rollback would never finish.
+        self.assertEqual(PROBE[:5], ["env", "FLOTILLA_READY_WORKING=true", "flotilla", "node", "ready"])
+        self.assertNotIn("--working", PROBE)
+        self.assertTrue(named("Service", SPEC["serviceName"])["publishNotReadyAddresses"])
+
+    def test_the_node_and_the_archiver_have_a_day_to_recover(self):
+        for spec in (SPEC, named("Deployment", "flotilla-archiver")):
+            probe = spec["template"]["spec"]["containers"][0]["startupProbe"]
+            self.assertGreaterEqual(probe["periodSeconds"] * probe["failureThreshold"], 86_400)
+
     def test_services_request_all_memory_that_they_may_use(self):
         pods = [each["spec"]["template"]["spec"] for each in OBJECTS if each["kind"] in ("StatefulSet", "Deployment")]
         for container in (each for pod in pods for each in pod["containers"] + pod.get("initContainers", [])):
             resources = container["resources"]
             self.assertEqual(resources["requests"]["memory"], resources["limits"]["memory"], container["name"])
+
+
+class FullFleetTests(unittest.TestCase):
+    def test_full_memory_on_all_nodes_does_not_block_a_rollout(self):
+        fleet = self.enterContext(MockKubernetes(["--memory-max-bytes", 256 << 20]))
+        fleet.create("kv", "--machine tree --members n1,n2,n3")
+        (fleet.folder / "records").write_text("".join(f"/{number}\t{'x' * 100_000}\n" for number in range(1500)))
+        self.assertIn("no_room", fleet.flotilla("import records", status=1))
+        fleet.rollout("second")
+        self.assertEqual(fleet.deleted, ["n3", "n2", "n1"])
 
 
 class RolloutTests(unittest.TestCase):

@@ -169,10 +169,11 @@ spec:
             tcpSocket: {port: flotilla}
             periodSeconds: 2
             failureThreshold: 1000000
-          # Succeeds when the node's members have caught up and can vote. Until then, the disruption budget blocks the
-          # eviction of other pods, and the rollout script waits.
+          # Fails while the node's clusters cannot rely on it. The disruption budget then blocks the eviction of other
+          # pods, and the rollout script waits. Release 0.5 rejects the flag --working, but ignores its variable.
           readinessProbe:
-            exec: {command: [flotilla, node, ready, --endpoints, "127.0.0.1:7401", --timeout, "3"]}
+            exec:
+              command: [env, FLOTILLA_READY_WORKING=true, flotilla, node, ready, --endpoints, "127.0.0.1:7401", --timeout, "3"]
             periodSeconds: 10
             timeoutSeconds: 5
           livenessProbe:
@@ -274,6 +275,12 @@ spec:
           envFrom: [configMapRef: {name: flotilla}]
           ports:
             - {name: metrics, containerPort: 9465}
+          # After a crash, SQLite reads its whole write-ahead log before the archiver listens.
+          startupProbe:
+            httpGet: {path: /healthz, port: metrics, scheme: HTTPS}
+            periodSeconds: 2
+            timeoutSeconds: 5
+            failureThreshold: 1000000
           readinessProbe:
             httpGet: {path: /healthz, port: metrics, scheme: HTTPS}
             periodSeconds: 10
