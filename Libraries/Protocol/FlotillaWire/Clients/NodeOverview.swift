@@ -74,6 +74,8 @@ public struct NodeOverview: Equatable, Sendable, WireCodable {
         ///
         /// The value is `nil` if the member has not voted, or if the node runs release 0.1.
         public var vote: ServerID?
+        /// The member's view of its cluster. Only the compact encoding transmits this value.
+        package var membership: ReportedMembership?
 
         /// Creates an overview of a member.
         public init(
@@ -114,6 +116,9 @@ public struct NodeOverview: Equatable, Sendable, WireCodable {
     public var release: Release?
     /// The node's free memory and disk space. Nodes report these values since release 0.5.
     package var freeCapacity = FreeCapacity()
+    /// The level of detail if the members are in the compact encoding, which requires a `release`. `nil` for the plain
+    /// encoding.
+    package var detail: OverviewDetail?
 
     /// Creates an overview of a node.
     public init(
@@ -133,6 +138,7 @@ public struct NodeOverview: Equatable, Sendable, WireCodable {
     }
 
     public func encode(into buffer: inout ByteBuffer) {
+        let servers = detail == nil ? servers : []
         node.encode(into: &buffer)
         buffer.writeValues(values)
         buffer.writeList(peers) { buffer, peer in
@@ -165,9 +171,13 @@ public struct NodeOverview: Equatable, Sendable, WireCodable {
         buffer.writeBool(true)
         buffer.writeText(zone)
         release.encode(into: &buffer)
-        guard freeCapacity != FreeCapacity() else { return }
-        buffer.write(.room)
-        freeCapacity.encode(into: &buffer)
+        if freeCapacity != FreeCapacity() {
+            buffer.write(.room)
+            freeCapacity.encode(into: &buffer)
+        }
+        guard let detail else { return }
+        buffer.write(.compactMembers)
+        CompactMemberWriter.write(self.servers, detail, into: &buffer)
     }
 
     public init(from reader: inout WireReader) throws(WireError) {
@@ -202,7 +212,23 @@ public struct NodeOverview: Equatable, Sendable, WireCodable {
         zone = try reader.string()
         release = try Release(from: &reader)
         if reader.consumeTag(.room) { freeCapacity = try FreeCapacity(from: &reader) }
+        if reader.consumeTag(.compactMembers) { (servers, detail) = try CompactMemberReader.read(from: &reader) }
     }
+}
+
+extension NodeOverview {
+    /// Returns the node's metric with the given name, or `nil` if the node does not report it.
+    package subscript(name: String) -> UInt64? { values.first { $0.name == name }?.value }
+}
+
+extension NodeOverview.Peer {
+    /// Returns the metric about the peer with the given name, or `nil` if the node does not report it.
+    package subscript(name: String) -> UInt64? { values.first { $0.name == name }?.value }
+}
+
+extension NodeOverview.Server {
+    /// Returns the member's metric with the given name, or `nil` if the member does not report it.
+    package subscript(name: String) -> UInt64? { values.first { $0.name == name }?.value }
 }
 
 extension ByteBuffer {

@@ -8,6 +8,7 @@ enum FieldTag: UInt8 {
     case room = 0x12
     case obstacles = 0x13
     case candidate = 0x14
+    case compactMembers = 0x15
 }
 
 extension ByteBuffer {

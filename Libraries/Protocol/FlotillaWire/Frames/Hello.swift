@@ -99,6 +99,8 @@ public struct Hello: Equatable, Sendable {
     /// The feature bit of nodes that let an established fleet adopt them. While no node that such a node knows has ever
     /// hosted a member, the node joins a fleet that has a fleet ID, knows the node's name and connects to the node.
     package static let claimsFeature: UInt64 = 32
+    /// The feature bit of clients that inspect or repair the fleet. A node reserves a few connections for such clients.
+    package static let operatorFeature: UInt64 = 64
     /// The features that a client of this release announces.
     package static let clientFeatures = separateQueriesFeature | noRoomFeature
     /// The features that a node of this release announces.

@@ -25,6 +25,9 @@ package struct FreeCapacity: Equatable, Sendable {
             self.bytesWithReserve = max(0, bytesWithReserve)
             self.smallBytes = smallBytes
         }
+
+        /// Returns the bytes that are available to a cluster that would grow to `size`.
+        package func availableBytes(toReach size: Int) -> Int { size <= smallBytes ? bytesWithReserve : freeBytes }
     }
 
     /// The available memory, or `nil` if the node has no limit or does not report the value.
