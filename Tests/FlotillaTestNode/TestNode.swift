@@ -58,6 +58,7 @@ public final class TestNode: Sendable {
         var isReleased = false
         /// The number of calls to `replace()`, each of which gives the node a new ID.
         var replacements: UInt64 = 0
+        var disguise: Hello.Node?
         var waiters: [(condition: @Sendable ([Received]) -> Bool, continuation: CheckedContinuation<Void, Never>)] = []
     }
 
@@ -97,6 +98,10 @@ public final class TestNode: Sendable {
         if let script { node.follow(script) }
         return node
     }
+
+    /// Makes new connections appear to reach another node, as if the address had been given to that node. `nil` ends the
+    /// disguise. Open connections are not affected.
+    public func pose(as other: Hello.Node?) { state.withLock { $0.disguise = other } }
 
     /// Replaces the node's script.
     public func follow(_ script: @escaping Script) { state.withLock { $0.script = script } }

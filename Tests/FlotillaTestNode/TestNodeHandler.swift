@@ -82,7 +82,7 @@ final class TestNodeHandler: ChannelInboundHandler {
         var buffer = ByteBuffer()
         buffer.writeFrame(.welcome) { buffer in
             let identity = Hello.Node(id: node.id, name: node.name, incarnation: Incarnation(1), address: node.address)
-            Hello(role: .server(identity)).encode(into: &buffer)
+            Hello(role: .server(node.state.withLock { $0.disguise } ?? identity)).encode(into: &buffer)
         }
         context.writeAndFlush(wrapOutboundOut(buffer), promise: nil)
     }

@@ -84,6 +84,9 @@ public struct ClientConfiguration: Sendable {
     /// client of an embedded node that accepts both kinds of connection, because the other nodes may not have
     /// certificates yet.
     package var takesPlainNodes = false
+    /// Whether the client inspects or repairs the fleet, and may use the few connections that each node reserves for
+    /// that purpose.
+    package var isOperator = false
     /// The event loop group that provides the client's single event loop.
     ///
     /// The default is SwiftNIO's shared `MultiThreadedEventLoopGroup.singleton`.

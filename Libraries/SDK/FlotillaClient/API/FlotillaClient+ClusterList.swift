@@ -111,7 +111,7 @@ extension FlotillaClient {
     }
 
     /// One member's view of its cluster.
-    private struct Row: Sendable {
+    struct Row: Sendable {
         var cluster: ClusterPage.Cluster
         /// The member that provided the row, or `nil` if the node's release is older than 0.3.
         var server: ServerSummary?
@@ -125,11 +125,14 @@ extension FlotillaClient {
         }
     }
 
-    private func rows(at address: NodeAddress, _ deadline: NIODeadline) async throws -> [Row] {
+    /// Returns a node's view of each of its clusters.
+    ///
+    /// - Parameter deadline: Evaluated once for each page.
+    func rows(at address: NodeAddress, _ deadline: @autoclosure () -> NIODeadline) async throws -> [Row] {
         var servers: [ServerSummary] = []
         while true {
-            guard let response = try await ask(.listServers(after: servers.last?.name), at: address, deadline) else {
-                return try await clusters(at: address, deadline).map { Row(cluster: $0) }
+            guard let response = try await ask(.listServers(after: servers.last?.name), at: address, deadline()) else {
+                return try await clusters(at: address, deadline()).map { Row(cluster: $0) }
             }
             guard case .fleet(.servers(let page)) = response else { throw response.unexpected }
             servers += page.servers

@@ -52,13 +52,23 @@ extension FlotillaClient {
     /// - Throws: `FlotillaError` with the code `noLeader` if the catalogue does not respond, or `unreachable` if a node
     ///   does not respond.
     package func lostClusters(besides seen: [ClusterName]) async throws -> [ClusterName] {
+        try await lostClusters(besides: seen) {
+            let list = try await clusterList()
+            return list.silent.isEmpty ? list.clusters.map(\.name) : nil
+        }
+    }
+
+    /// Like `lostClusters(besides:)`, with a function that lists the clusters again, or returns `nil` if a node does
+    /// not respond.
+    func lostClusters(
+        besides seen: [ClusterName], list: () async throws -> [ClusterName]?
+    ) async throws -> [ClusterName] {
         let suspects = try await registeredNames().subtracting(seen)
         guard !suspects.isEmpty else { return [] }
         // Report a cluster as lost only if it is in the catalogue both before and after the listing in which it is
         // missing, because clusters may be started or deleted concurrently.
-        let list = try await clusterList()
-        guard list.silent.isEmpty else { throw FlotillaError(.unreachable, "a node has stopped responding") }
-        return suspects.subtracting(list.clusters.map(\.name)).intersection(try await registeredNames()).sorted()
+        guard let names = try await list() else { throw FlotillaError(.unreachable, "a node has stopped responding") }
+        return suspects.subtracting(names).intersection(try await registeredNames()).sorted()
     }
 
     /// Returns the names in the catalogue, or an empty set if the fleet has no catalogue. Asks all nodes, although only

@@ -22,7 +22,7 @@ extension FlotillaClient {
     public func overview(of name: NodeName? = nil, timeout: Duration? = nil) async throws -> NodeOverview {
         let deadline = deadline(timeout)
         guard let name else { return try await overview(at: try await connectedNodes(deadline)[0].address, deadline) }
-        return try await overview(at: try await address(of: name, deadline), deadline)
+        return try await overview(at: try await address(of: name, deadline), of: name, deadline)
     }
 
     /// Returns the status and the metrics of the node at the given address.
@@ -37,7 +37,7 @@ extension FlotillaClient {
         let deadline = deadline(timeout)
         // A space sorts before every other node name, so the page starts with the members of this cluster.
         let start = ServerID(cluster: try ClusterName(member.id.name), node: try NodeName(" "))
-        let page = try await overview(at: member.address, after: start, limit: 1, deadline)
+        let page = try await overview(at: member.address, of: nil, after: start, limit: 1, .all, deadline)
         if let found = page.servers.first(where: { $0.uid == member.uid }) { return found }
         return try await overview(at: member.address, deadline).servers.first { $0.uid == member.uid }
     }
@@ -62,21 +62,31 @@ extension FlotillaClient {
         guard case .done = response else { throw response.unexpected }
     }
 
-    func overview(at address: NodeAddress, _ deadline: NIODeadline) async throws -> NodeOverview {
-        var overview = try await overview(at: address, after: nil, deadline)
+    /// Requests all pages of an overview.
+    ///
+    /// - Parameter deadline: Evaluated once for each page.
+    func overview(
+        at address: NodeAddress, of node: NodeName? = nil, detail: OverviewDetail = .all,
+        _ deadline: @autoclosure () -> NIODeadline
+    ) async throws -> NodeOverview {
+        // Pages are small, so that a request delays neither the node's other work nor its messages to other nodes. The
+        // plain encoding of earlier releases takes 2 kB for each member.
+        var overview = try await overview(at: address, of: node, after: nil, limit: 64, detail, deadline())
         while overview.more, let last = overview.servers.last {
-            let next = try await self.overview(at: address, after: last.id, deadline)
+            let limit: UInt32 = overview.detail == nil ? 64 : 512
+            let next = try await self.overview(at: address, of: node, after: last.id, limit: limit, detail, deadline())
             overview.servers += next.servers
             overview.more = next.more && !next.servers.isEmpty
         }
         return overview
     }
 
-    /// Requests one page of an overview. Pages are small, so that the request does not delay the node's other work.
     private func overview(
-        at address: NodeAddress, after server: ServerID?, limit: UInt32 = 512, _ deadline: NIODeadline
+        at address: NodeAddress, of node: NodeName?, after server: ServerID?, limit: UInt32, _ detail: OverviewDetail,
+        _ deadline: NIODeadline
     ) async throws -> NodeOverview {
-        let response = try await send(.overview(after: server, limit: limit), to: address, deadline)
+        let request = NodeRequest.flagged(.overview(after: server, limit: limit), detail.rawValue)
+        let response = try await send(request, to: address, of: node, deadline)
         guard case .nodeOverview(let overview) = response else { throw response.unexpected }
         return overview
     }

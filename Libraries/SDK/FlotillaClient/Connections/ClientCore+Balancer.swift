@@ -92,10 +92,7 @@ extension ClientCore {
     private func adopt(_ spare: NodeConnection, to node: Hello.Node) {
         let lanes = (0..<configuration.connectionsPerNode).map { link(node.address, lane: $0) }
         guard let link = lanes.first(where: { $0.connection == nil }) else { return spare.close(Self.closed) }
-        let attempt = link.attempt
-        if case .pausing(let timer) = link.state { timer.cancel() }
-        link.state = .connecting(spare)
-        attempt?.close(Self.closed)
+        link.take(spare)
         connection(spare, welcomedBy: node)
     }
 }

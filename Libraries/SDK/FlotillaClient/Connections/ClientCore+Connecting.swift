@@ -24,7 +24,12 @@ extension ClientCore {
         let known = links.first { $0.key == key }
         if let known, known.connection != nil { return known }
         if let link = links.first(where: { $0.key.lane == lane && $0.node?.address == address }) { return link }
-        if let known { return known }
+        return link(at: key)
+    }
+
+    /// Returns the link with exactly this address and lane, and creates the link if necessary.
+    func link(at key: LinkKey) -> NodeLink {
+        if let known = links.first(where: { $0.key == key }) { return known }
         let link = NodeLink(key: key, backOff: makeBackOff())
         links.append(link)
         return link
@@ -51,6 +56,7 @@ extension ClientCore {
     private func makeConnection(to address: NodeAddress) -> NodeConnection {
         NodeConnection(
             number: allocateConnectionNumber(), address: address, clientNumber: clientNumber,
+            isOperator: configuration.isOperator,
             welcomeTime: configuration.connectTimeout.timeAmount, delegate: self)
     }
 
@@ -113,9 +119,9 @@ extension ClientCore {
         if let spare = spares.removeValue(forKey: connection.number) { return spare.ended(connection) }
         guard let link = link(of: connection) else { return }
         guard let earlier = link.lastNode, earlier != node.id, !endpoints.contains(link.key.address) else {
-            return use(connection, to: node, for: link)
+            return assign(connection, to: node, for: link)
         }
-        checkFleet(of: connection, formerly: earlier) { self.use(connection, to: node, for: link) }
+        checkFleet(of: connection, formerly: earlier) { self.assign(connection, to: node, for: link) }
     }
 
     /// Checks that a node with a new ID at a known address belongs to the same fleet, because addresses can be reused.
@@ -145,8 +151,10 @@ extension ClientCore {
             })
     }
 
-    private func use(_ connection: NodeConnection, to node: Hello.Node, for link: NodeLink) {
+    /// Puts a connection whose handshake is complete into use as the link's connection.
+    func use(_ connection: NodeConnection, to node: Hello.Node, for link: NodeLink) {
         link.lastNode = node.id
+        link.firstName = link.firstName ?? node.name
         if connection.address == link.key.address { link.wasReachedDirectly = true }
         logger.debug("connected", metadata: ["node": "\(node.name)", "address": "\(link.key.address)"])
         counters.connectionsOpened += 1
@@ -259,7 +267,7 @@ extension ClientCore {
 
     /// Schedules the next connection attempt after a backoff. The attempt is made only if the link is still needed at
     /// that time.
-    private func reconnectLater(_ link: NodeLink) {
+    func reconnectLater(_ link: NodeLink) {
         guard !isShutDown else {
             link.state = .closed
             return

@@ -82,6 +82,7 @@ extension ClientCore {
                 where self.knownNodes.count < Self.nodesMax || self.knownNodes[node.name] != nil {
                     self.knownNodes[node.name] = node.address
                     self.nodesLastListed[node.name] = .now()
+                    self.checkLinks(to: node.name, at: node.address)
                 }
                 if page.more, let last = page.nodes.last, name.map({ $0 < last.name }) ?? true,
                     self.knownNodes.count < Self.nodesMax, link.connection == connection
@@ -195,11 +196,14 @@ extension ClientCore {
 
     /// Returns the description of a node for error messages: its address, and its name if the name is known.
     func title(of address: NodeAddress) -> String {
-        let member = clusters.lazy.compactMap(\.located).flatMap(\.configuration.members).first {
-            $0.address == address
-        }
-        let name = knownNodes.first { $0.value == address }?.key ?? member?.id.node
-        return name.map { "node \($0) (\(address))" } ?? "\(address)"
+        nodeName(at: address).map { "node \($0) (\(address))" } ?? "\(address)"
+    }
+
+    /// Returns the name of the node that advertises an address, as far as the client knows.
+    func nodeName(at address: NodeAddress) -> NodeName? {
+        knownNodes.first { $0.value == address }?.key
+            ?? clusters.lazy.compactMap(\.located).flatMap(\.configuration.members).first { $0.address == address }?.id
+            .node
     }
 }
 

@@ -30,18 +30,23 @@ extension FlotillaClient {
     ) async throws(FlotillaError) -> (connected: [(address: NodeAddress, node: Hello.Node)], silent: [SilentNode]) {
         while true {
             _ = try await connectedNodes(deadline)
-            // Use at most half of the remaining time for connecting, so that the caller has time to send its requests.
-            let now = NIODeadline.now()
-            let limit =
-                now + min(configuration.connectTimeout.timeAmount, .nanoseconds((deadline - now).nanoseconds / 2))
-            let fleet: ([(address: NodeAddress, node: Hello.Node)], [SilentNode]) = try await onLoop {
-                core, complete in
-                core.waitForFleet(wanting: wanted, deadline: limit) {
-                    complete(.success((core.connectedNodes, core.silentNodes)))
-                }
-            }
+            let fleet = try await tryFleet(deadline, wanting: wanted)
             // Try again if the last connection has been lost in the meantime.
-            if !fleet.0.isEmpty { return fleet }
+            if !fleet.connected.isEmpty { return fleet }
+        }
+    }
+
+    /// Like `wholeFleet`, but also returns if no node can be reached.
+    func tryFleet(
+        _ deadline: NIODeadline, wanting wanted: NodeName? = nil
+    ) async throws(FlotillaError) -> (connected: [(address: NodeAddress, node: Hello.Node)], silent: [SilentNode]) {
+        // Use at most half of the remaining time for connecting, so that the caller has time to send its requests.
+        let now = NIODeadline.now()
+        let limit = now + min(configuration.connectTimeout.timeAmount, .nanoseconds((deadline - now).nanoseconds / 2))
+        return try await onLoop { core, complete in
+            core.waitForFleet(wanting: wanted, deadline: limit) {
+                complete(.success((core.connectedNodes, core.silentNodes)))
+            }
         }
     }
 

@@ -25,7 +25,7 @@ final class NodeConnection: ChannelInboundHandler {
     let number: Int
     /// The address to which the client connected.
     let address: NodeAddress
-    private let clientNumber: UInt64
+    private let hello: Hello
     private let welcomeTime: TimeAmount
     private weak var delegate: (any NodeConnectionDelegate)?
     /// The context of the channel in use, or `nil` while no channel is open.
@@ -51,12 +51,13 @@ final class NodeConnection: ChannelInboundHandler {
     private var takenBytes: Int?
 
     init(
-        number: Int, address: NodeAddress, clientNumber: UInt64, welcomeTime: TimeAmount,
+        number: Int, address: NodeAddress, clientNumber: UInt64, isOperator: Bool = false, welcomeTime: TimeAmount,
         delegate: any NodeConnectionDelegate
     ) {
         self.number = number
         self.address = address
-        self.clientNumber = clientNumber
+        hello = Hello(
+            role: .client(clientNumber), features: Hello.clientFeatures | (isOperator ? Hello.operatorFeature : 0))
         self.welcomeTime = welcomeTime
         self.delegate = delegate
     }
@@ -206,9 +207,7 @@ final class NodeConnection: ChannelInboundHandler {
             self?.close(FlotillaError(.unreachable, "connected, but no welcome came in time"))
         }
         var buffer = ByteBuffer()
-        buffer.writeFrame(.hello) {
-            Hello(role: .client(clientNumber), features: Hello.clientFeatures).encode(into: &$0)
-        }
+        buffer.writeFrame(.hello) { hello.encode(into: &$0) }
         write(buffer)
         flush()
     }

@@ -27,6 +27,8 @@ final class NodeLink {
     var backOff: BackOff
     /// The ID of the node to which this link was last connected, or `nil` before the first connection.
     var lastNode: NodeID?
+    /// The name of the first node to which this link was connected.
+    var firstName: NodeName?
     /// Whether a direct connection to this address has ever succeeded. If not, the node may be reachable only through a
     /// load balancer.
     var wasReachedDirectly = false
@@ -60,6 +62,14 @@ final class NodeLink {
     /// The connection that is being opened.
     var attempt: NodeConnection? {
         if case .connecting(let connection) = state { connection } else { nil }
+    }
+
+    /// Makes `connection` the connection that is being opened, in place of any other attempt or planned attempt.
+    func take(_ connection: NodeConnection) {
+        let earlier = attempt
+        if case .pausing(let timer) = state { timer.cancel() }
+        state = .connecting(connection)
+        earlier?.close(ClientCore.closed)
     }
 
     /// The node at the other end, while connected.

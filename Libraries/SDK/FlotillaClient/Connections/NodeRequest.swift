@@ -4,16 +4,16 @@ import NIOCore
 /// A request from a client to a node, other than a state machine command or query.
 enum NodeRequest: Sendable {
     case plain(ClientRequest)
-    /// A request followed by an extra `true` flag in its frame. Nodes of earlier releases ignore the flag.
-    case flagged(ClientRequest)
+    /// A request followed by an extra byte in its frame. Nodes of earlier releases ignore the byte.
+    case flagged(ClientRequest, UInt8 = 1)
     case healing(HealingRequest)
 
     func writeFrame(correlation: UInt64, into buffer: inout ByteBuffer) {
         switch self {
-        case .plain(let request), .flagged(let request):
+        case .plain(let request), .flagged(let request, _):
             buffer.writeFrame(request.frameType, correlation: correlation) { buffer in
                 request.encodeBody(into: &buffer)
-                if case .flagged = self { buffer.writeBool(true) }
+                if case .flagged(_, let flag) = self { buffer.writeLittle(flag) }
             }
         case .healing(let request):
             buffer.writeFrame(number: HealingRequest.frameType, correlation: correlation, request.encodeBody)
@@ -23,7 +23,7 @@ enum NodeRequest: Sendable {
     /// A description of the request for error messages. See `ClientRequest.purpose`.
     var purpose: String {
         switch self {
-        case .plain(let request), .flagged(let request): request.purpose
+        case .plain(let request), .flagged(let request, _): request.purpose
         case .healing(let request):
             switch request.action {
             case .awaitReadiness: "whether it is ready"

@@ -124,6 +124,7 @@ extension ClientCore {
             case .ambiguous(let error): return fail(cluster, error)
             }
             cluster.addressesRefusing = []
+            for member in located.configuration.members { checkLinks(to: member.id.node, at: member.address) }
             if let known = cluster.located, known.cluster != located.cluster { dropSession(of: cluster) }
             let (termBefore, leaderBefore) = (cluster.term, cluster.leader)
             let homeBefore = homeMember(of: cluster)?.uid
