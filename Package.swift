@@ -74,9 +74,12 @@ func library(
 
 /// Returns the target of a library that is part of a service, an example or the tests.
 func part(
-    _ name: String, in folder: String, _ dependencies: [Target.Dependency], settings: [SwiftSetting] = []
+    _ name: String, in folder: String, _ dependencies: [Target.Dependency], settings: [SwiftSetting] = [],
+    resources: [Resource]? = nil
 ) -> Target {
-    .target(name: name, dependencies: dependencies, path: folder, swiftSettings: common + unoptimisedInTests + settings)
+    .target(
+        name: name, dependencies: dependencies, path: folder, resources: resources,
+        swiftSettings: common + unoptimisedInTests + settings)
 }
 
 func program(_ name: String, in folder: String, _ dependencies: [Target.Dependency]) -> Target {
@@ -134,7 +137,7 @@ let libraries: [Target] = [
         "FlotillaSimulation", in: "Node",
         [
             "FlotillaKernel", "FlotillaAccess", "FlotillaConsensus", "FlotillaStorage", "FlotillaMachine",
-            "FlotillaMachines", "FlotillaLog", "FlotillaWire", nioCore, heap, deque,
+            "FlotillaMachines", "FlotillaLog", "FlotillaFleet", "FlotillaWire", nioCore, heap, deque,
         ], settings: hot + counted),
     library(
         "FlotillaTesting", in: "StateMachines",
@@ -219,6 +222,7 @@ let services: [Target] = [
     program("FlotillaSimulateCommand", in: "Services/simulate/Main", ["FlotillaSimulator", arguments]),
     .systemLibrary(
         name: "CZlib", path: "Services/archiver/CZlib", pkgConfig: "zlib", providers: [.apt(["zlib1g-dev"])]),
+    .systemLibrary(name: "CSQLiteSetup", path: "Services/archiver/CSQLiteSetup"),
     part(
         "FlotillaArchive", in: "Services/archiver/Archive",
         [
@@ -226,13 +230,13 @@ let services: [Target] = [
             "FlotillaServing", "FlotillaCommandLine", "CZlib", grdb, hummingbird, arguments, lifecycle, logging,
             "FlotillaFleet", nioCore, nioPosix,
         ]),
-    program("FlotillaArchiverCommand", in: "Services/archiver/Main", ["FlotillaArchive"]),
+    program("FlotillaArchiverCommand", in: "Services/archiver/Main", ["FlotillaArchive", "CSQLiteSetup"]),
     part(
         "FlotillaExporter", in: "Services/exporter/Exporter",
         [
             "FlotillaClient", "FlotillaText", "FlotillaWire", "FlotillaServing", hummingbird, arguments, lifecycle,
-            logging, nioCore, nioPosix,
-        ]),
+            logging, nioCore, nioPosix, "FlotillaFleet",
+        ], resources: [.embedInCode("runbook.md")]),
     program("FlotillaExporterCommand", in: "Services/exporter/Main", ["FlotillaExporter", "FlotillaServing"]),
     program("FlotillaCommand", in: "Services/ctl/Main", ["FlotillaControl"]),
     part("EtcdMessages", in: "Services/etcd/Messages", [protobuf]),
@@ -369,7 +373,8 @@ let testTargets: [Target] = [
     tests(
         "FlotillaExporterTests",
         [
-            "FlotillaExporter", "FlotillaSecurity", "FlotillaServing", "FlotillaWire", arguments, hummingbird,
+            "FlotillaExporter", "FlotillaFleet", "FlotillaSecurity", "FlotillaServing", "FlotillaWire", arguments,
+            hummingbird,
             lifecycle, logging, memoryLogging, nioCore, nioEmbedded, nioHTTP1, nioPosix, nioSSL, x509,
         ]),
     tests(

@@ -1,6 +1,9 @@
 """What the command lines tell a script about failures."""
 
 import json
+import os
+import socket
+import struct
 import subprocess
 import unittest
 
@@ -63,6 +66,40 @@ class HealthTests(unittest.TestCase):
             until("the empty disk is reported", lambda: problems(fleet) >= lost | {("candidate_disk", "n3")})
             fleet.flotilla("node rebuild n3")
             until("only the lost clusters are reported", lambda: problems(fleet) == lost)
+
+    def test_operators_get_in_and_see_the_cause_when_clients_have_used_all_connections(self):
+        with Nodes("a", ["--memory-max-bytes", 256 << 20]) as fleet:
+            fleet.flotilla("cluster start kv --size 1")
+            host, port = fleet.endpoints.split(":")
+
+            def is_admitted():
+                client = self.enterContext(socket.create_connection((host, int(port)), 60))
+                client.sendall(struct.pack("<IIQ4sHHQB", 37, 1, 0, b"FLTL", 1, 0, 0, 2) + os.urandom(8))
+                return client.recv(999)[4:5] == b"\2"
+
+            # The node may notice late that an earlier command has closed its connection.
+            until("health fails", lambda: not is_admitted() and problems(fleet) == {("refuses_clients", "n1")}, pause=0)
+            self.assertIn("connection limit", fleet.flotilla("put a b --timeout 1", status=4))
+            fleet.flotilla("node ready --working")
+            self.assertGreaterEqual(fleet.json("overview")["values"]["refused_connections_total"], 2)
+
+    def test_warnings_and_the_readiness_probe_name_a_node_that_is_left_alone(self):
+        with Nodes("abb") as fleet:
+            fleet.create("kv")
+            until("there is no warning", lambda: not fleet.json("health")["warnings"])
+            fleet.flotilla("health --strict")
+            fleet.flotilla("node can-stop --zone a --wait")
+            self.assertIn("n2, n3 must not stop", fleet.flotilla("node can-stop --zone b", status=1))
+            self.assertIn("no running node is in the zone c", fleet.flotilla("node can-stop --zone c", status=4))
+            fleet.flotilla("server stop kv@n3")
+            until("another member leads", lambda: not problems(fleet))
+            self.assertIn("warning: member kv@n3 is stopped", fleet.flotilla("health --strict", status=1))
+            probe = f"FLOTILLA_READY_WORKING=true flotilla node ready --endpoints {fleet.addresses['n1']}"
+            fleet.shell(probe)
+            for name in ("n2", "n3"):
+                fleet.nodes[name].kill()
+            until("the probe fails", lambda: "not connected to a majority" in fleet.shell(f"{probe} 2>&1 || true"))
+            fleet.flotilla("node ready n1")
 
 
 class ErrorCodeTests(unittest.TestCase):

@@ -1,5 +1,6 @@
-"""How the four services treat SIGHUP and journald."""
+"""How the four services treat SIGHUP, journald and the log format."""
 
+import json
 import os
 import signal
 import subprocess
@@ -67,3 +68,11 @@ class ServiceTests(unittest.TestCase):
                     lines = self.failure_log(command + flags, is_journal=True)
                     self.assertEqual({line[:3] for line in lines} - {"<5>", "<6>"}, priorities, lines)
                     self.assertNotIn("<", {line[:1] for line in self.failure_log(command + flags, is_journal=False)})
+
+    def test_startup_errors_have_the_log_format(self):
+        for name, command in self.services.items():
+            for flags in (["--certs-dir", self.fleet.folder / "absent"], ["--log-level", "loud"]):
+                with self.subTest(name, flags=flags):
+                    lines = self.failure_log([*command, *flags, "--log-format", "json"], is_journal=False)
+                    levels = [json.loads(line)["level"] for line in lines]
+                    self.assertEqual((levels[0], levels[-1]), ("warning", "error"), lines)

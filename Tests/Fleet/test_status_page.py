@@ -49,7 +49,9 @@ class StatusPageTests(unittest.TestCase):
         until("the load shows", lambda: "%" in browser.texts("#clusters tr:last-child td")[5])
         for card in browser.texts(".node"):
             self.assertRegex(card, r"(?s) · \d+\.\d+.*memory\s+[\d.]+ MiB of .*disk\s+[\d.]+ \w+ of ")
-            self.assertIn("members, leaders", card)
+            self.assertRegex(card, r"uptime\s+\d+ (s|min)\s+connections\s+\d+ of [\d,]+\s+members, leaders")
+        self.assertEqual(browser.texts(".depth"), ["1 message", "0 dead letters"])
+        self.assertEqual(browser.texts("#problems span"), ["cluster tenant has reached its own size limit"])
         self.photograph("fleet")
         for order, names in [("size", ["orders", "tenant"]), ("name", ["config"]), ("loop", ["orders"]),
                              ("used", ["tenant"])]:
@@ -68,23 +70,29 @@ class StatusPageTests(unittest.TestCase):
         self.assertEqual(browser.run("document.documentElement.scrollWidth"), 500, "only the table scrolls sideways")
         self.photograph("fleet-phone")
         fleet.nodes["n3"].kill()
-        until("a node is down", lambda: browser.texts("#summary") == ["1 of 3 nodes do not answer"])
+        until("a node is down", lambda: browser.texts("#summary.bad"))
+        self.assertRegex(browser.texts("#problems li")[0], r"(?s)failure.*n3")
+        self.assertEqual(browser.run("document.documentElement.scrollWidth"), 500)
+        self.photograph("problems-phone")
+        browser.resize(1_200, 860)
+        self.photograph("problems")
+        browser.click("#problems a")
+        until("the runbook is shown", lambda: browser.texts("h3:target") == ["FlotillaNodeDown"])
+        self.photograph("runbook")
 
     def expect_headline(self, selector, text):
         until(f"the headline is: {text}", lambda: self.browser.texts(selector) == [text])
 
     def test_missing_data_is_not_shown_as_healthy(self):
-        self.expect_headline("#summary", "all nodes answer")
+        self.expect_headline("#summary", "healthy")
         self.exporter.process.send_signal(signal.SIGSTOP)
         self.expect_headline(".stale #summary.bad", "the state of the fleet is unknown")
         self.photograph("fleet-unknown")
         self.exporter.process.send_signal(signal.SIGCONT)
-        self.expect_headline("body:not(.stale) #summary", "all nodes answer")
-        self.assertEqual(self.browser.run("headline({...latest, leaderless: 1})"),
-                         ["1 of 1 clusters have no leader", "bad"])
+        self.expect_headline("body:not(.stale) #summary", "healthy")
         for node in self.fleet.nodes.values():
             node.kill()
-        self.expect_headline("#summary.bad", "3 of 3 nodes do not answer")
+        self.expect_headline("#summary.bad", "not healthy: 4 failures")
         self.assertEqual(self.browser.texts(".tile .bad"), ["0 / 3", "unknown", "unknown", "unknown"])
         self.exporter.kill()
         self.expect_headline(".stale #summary.bad", "the state of the fleet is unknown")
@@ -98,6 +106,8 @@ class StatusPageTests(unittest.TestCase):
         until("nothing matches", lambda: browser.texts("#clusters tr") == [])
         browser.run(f"location.hash = new URLSearchParams({{cluster: '{MARKUP}'}})")
         until("the name is shown", lambda: browser.texts("#title") == [MARKUP])
+        self.assertEqual(browser.run(f"""drawProblems({{problems: [{{message: '{MARKUP}', runbook: '{MARKUP}'}}]}});
+                                     document.querySelector("#problems span").textContent"""), MARKUP)
         # Machines write the notes of their servers and the names of their values.
         browser.run(f"""drawCluster("a", {{servers: [{{node: '{MARKUP}', state: '{MARKUP}', note: '{MARKUP}'}}],
                     values: [{{name: '{MARKUP}', help: '{MARKUP}', numbers: ["1"]}}]}});

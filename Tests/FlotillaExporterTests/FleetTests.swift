@@ -1,3 +1,4 @@
+import FlotillaFleet
 import FlotillaServing
 import FlotillaWire
 import Foundation
@@ -13,7 +14,7 @@ private enum Sample {
         _ cluster: String, on node: String, state: String, leader: String? = nil, last: UInt64 = 10,
         durable: UInt64 = 10, applied: UInt64 = 10, term: UInt64 = 2, commands: UInt64 = 0
     ) throws -> NodeOverview.Server {
-        NodeOverview.Server(
+        var server = NodeOverview.Server(
             id: try ServerID("\(cluster)@\(node)"), uid: ServerUID(high: 1, low: 1), cluster: try ClusterName(cluster),
             machine: "kv", state: state, leader: try leader.map { try ServerID("\(cluster)@\($0)") }, note: "",
             values: [
@@ -21,12 +22,24 @@ private enum Sample {
                 NamedValue("commit_index", 10), NamedValue("applied_index", applied), NamedValue("members", 3),
                 NamedValue("commands_total", commands), NamedValue("commit_latency_nanoseconds", 2_000_000),
             ])
+        server.membership = try membership(UInt64(cluster.utf8.first ?? 0), on: ["n1", "n2", "n3"])
+        return server
+    }
+
+    static func membership(_ number: UInt64, on nodes: [String]) throws -> ReportedMembership {
+        ReportedMembership(
+            cluster: ClusterID(high: 0, low: number), seats: try nodes.map { .init(node: try NodeName($0)) })
     }
 
     static func node(
-        _ name: String, _ servers: [NodeOverview.Server], peers: [NodeOverview.Peer] = []
+        _ name: String, _ servers: [NodeOverview.Server], peers: [NodeOverview.Peer]? = nil
     ) throws -> Fleet.Node {
         let address = NodeAddress(host: "10.0.0.1", port: 7401)
+        let peers =
+            try peers
+            ?? ["n1", "n2"].filter { $0 != name }.map {
+                .init(name: try NodeName($0), address: address, isUp: true, values: [])
+            }
         var histogram = NamedHistogram("commit_latency_nanoseconds", bounds: [1_000_000, 10_000_000])
         histogram.record(2_000_000, count: 5)
         let overview = NodeOverview(
@@ -35,12 +48,6 @@ private enum Sample {
             values: [NamedValue("servers", UInt64(servers.count)), NamedValue("wal_last_sync_nanoseconds", 1_500_000)],
             peers: peers, servers: servers, histograms: [histogram])
         return Fleet.Node(name: name, address: address, overview: overview)
-    }
-
-    static func listed(_ name: String, _ number: UInt64, on nodes: [String]) throws -> ClusterPage.Cluster {
-        ClusterPage.Cluster(
-            id: ClusterID(high: 0, low: number), name: try ClusterName(name), machine: "kv", leader: nil,
-            members: try nodes.map { try ServerID("\(name)@\($0)") }, version: 0)
     }
 
     static func fleet() throws -> Fleet {
@@ -62,17 +69,33 @@ private enum Sample {
     }
 }
 
-@Suite struct ForgottenNodeTests {
-    @Test func `a node that is down is dropped once no other node lists it as a peer`() throws {
-        let peer = NodeOverview.Peer(
-            name: try NodeName("n3"), address: NodeAddress(host: "10.0.0.3", port: 7401), isUp: false, values: [])
-        let down = Fleet.Node(name: "n3", address: peer.address, failure: "refused")
-        let silent = Fleet.Node(name: "n4", address: NodeAddress(host: "10.0.0.4", port: 7401), failure: "refused")
-        let (knowing, other) = (try Sample.node("n1", [], peers: [peer]), try Sample.node("n2", []))
-        #expect(Fleet.isForgotten("n3", by: [other, down]))
-        #expect(!Fleet.isForgotten("n3", by: [knowing, other, down]))
-        #expect(!Fleet.isForgotten("n3", by: [other, down, silent]), "the other one may know it")
-        #expect(!Fleet.isForgotten("n3", by: [down]))
+extension Fleet {
+    fileprivate init(nodes: [Node], seconds: Double = 0) {
+        let silent = nodes.filter { !$0.isUp }.map {
+            FleetObservation.Silence(name: try? NodeName($0.name), address: $0.address, reason: $0.failure ?? "")
+        }
+        self.init(FleetObservation(nodes: nodes.compactMap(\.overview), silent: silent), seconds: seconds)
+    }
+}
+
+@Suite struct NodeListTests {
+    @Test func `a stopped node is reported once, also if its endpoint is not the address that it advertises`() throws {
+        let endpoint = FleetObservation.Silence(name: nil, address: NodeAddress(host: "alias", port: 1), reason: "")
+        let node = FleetObservation.Silence(
+            name: try NodeName("n3"), address: NodeAddress(host: "n3", port: 1), reason: "")
+        #expect(Fleet(FleetObservation(nodes: [], silent: [endpoint, node, node])).nodes.map(\.name) == ["n3"])
+        #expect(Fleet(FleetObservation(nodes: [], silent: [endpoint])).nodes.map(\.name) == ["alias:1"])
+    }
+
+    @Test(arguments: HealthProblem.Code.allCases)
+    func `the runbook has a section for every problem`(code: HealthProblem.Code) {
+        #expect(RunbookPage.html.contains(" id=\"\(code.runbookAnchor)\">"))
+    }
+
+    @Test func `the runbook's text stays text`() {
+        let page = RunbookPage.page(of: "### Name\n\nUse `a <b>` and [this](#name).\n\n```sh\n# <c>\n```\n")
+        #expect(page.contains(##"<p>Use <code>a &lt;b></code> and <a href="#name">this</a>."##))
+        #expect(page.contains("<pre># &lt;c>\n</pre>"))
     }
 
     @Test func `the status page URL puts an IPv6 address in brackets`() throws {
@@ -126,6 +149,8 @@ private enum Sample {
             "flotilla_commands_total{node=\"n1\"} 7", "flotilla_commands_total{node=\"n2\"} 2",
             "flotilla_servers_in_state{node=\"n1\",state=\"leader\"} 1",
             "flotilla_servers_in_state{node=\"n2\",state=\"halted\"} 1", "flotilla_clusters 2",
+            #"flotilla_problems{code="no_leader",severity="failure"} 1"#,
+            #"flotilla_problems{code="member_halted",severity="warning"} 1"#,
             "flotilla_clusters_without_leader 1", "flotilla_replication_lag_entries{node=\"n2\"} 20",
             "flotilla_replication_lag_entries{node=\"n1\"} 0", "flotilla_apply_lag_entries{node=\"n1\"} 6",
             "flotilla_wal_last_sync_seconds{node=\"n1\"} 0.0015",
@@ -216,17 +241,16 @@ private enum Sample {
 
     /// Returns a fleet with two clusters named `a`. The first has its leader on n1. The second has a single member,
     /// which knows of no leader.
-    private func fleet(secondOn node: String, state: String, listsServers: Bool = true) throws -> Fleet {
-        let first = try Sample.server("a", on: "n1", state: "leader", leader: "n1", last: 900, durable: 900)
+    private func fleet(secondOn node: String, state: String) throws -> Fleet {
+        var first = try Sample.server("a", on: "n1", state: "leader", leader: "n1", last: 900, durable: 900)
         var second = try Sample.server("a", on: node, state: state)
         second.uid = ServerUID(high: 2, low: 2)
-        let identities = ClusterIdentities(
-            clusters: [try Sample.listed("a", 1, on: ["n1"]), try Sample.listed("a", 2, on: [node])],
-            servers: listsServers ? [ids[0]: [first.uid], ids[1]: [second.uid]] : [:])
+        first.membership = try Sample.membership(1, on: ["n1"])
+        second.membership = try Sample.membership(2, on: [node])
         let nodes = try ["n1", "n2"].map { name in
             try Sample.node(name, [first, second].filter { $0.id.node.description == name })
         }
-        return Fleet(nodes: nodes, identities: identities)
+        return Fleet(nodes: nodes)
     }
 
     private func lines(_ fleet: Fleet) -> [Substring] {
@@ -234,9 +258,9 @@ private enum Sample {
             separator: "\n")
     }
 
-    @Test(arguments: [("n2", "follower", true), ("n2", "follower", false), ("n1", "stopped", true)])
-    func `clusters with the same name get ID labels`(node: String, state: String, listsServers: Bool) throws {
-        let fleet = try fleet(secondOn: node, state: state, listsServers: listsServers)
+    @Test(arguments: [("n2", "follower"), ("n1", "stopped")])
+    func `clusters with the same name get ID labels`(node: String, state: String) throws {
+        let fleet = try fleet(secondOn: node, state: state)
         let shown = lines(fleet)
         for line in [
             "flotilla_clusters 2", "flotilla_clusters_without_leader 1",
@@ -286,11 +310,12 @@ private enum Sample {
 @Suite(.realTime) struct FleetViewTests {
     @Test func `the view reports troubled clusters and nodes, and can be searched and limited`() throws {
         let view = FleetView(try Sample.fleet()).page()
-        #expect(view.clusters.map(\.name) == ["a", "b"], "both lack a member")
-        #expect(view.clusters[1].leader == nil && view.leaderless == 1 && view.clusterCount == 2)
+        #expect(view.clusters.map(\.name) == ["b", "a"], "both lack a member, and b also lacks a leader")
+        #expect(view.problems.map(\.code).starts(with: ["unreachable", "no_leader"]) && view.failures == 3)
+        #expect(view.clusters[0].leader == nil && view.leaderless == 1 && view.clusterCount == 2)
         #expect(view.nodes.map(\.isUp) == [true, true, false] && view.nodes[2].failure == "refused")
-        #expect(view.nodes[1].problems == ["1 halted"] && view.nodes[1].lag == 20)
-        #expect(view.clusters[0].members.map(\.lag) == [0, 20])
+        #expect(view.problems.contains { $0.message == "member b@n2 is halted" } && view.nodes[1].lag == 20)
+        #expect(view.clusters[1].members.map(\.lag) == [0, 20])
         #expect(view.page(search: "B").clusters.map(\.name) == ["b"])
         let short = view.page(limit: 1)
         #expect(short.clusters.count == 1 && short.matching == 2)
@@ -301,6 +326,7 @@ private enum Sample {
         let servers = try clusters.map { name, values in
             var server = try Sample.server(name, on: "n1", state: "leader", leader: "n1")
             server.values = values.map(NamedValue.init)
+            server.membership = try Sample.membership(1, on: ["n1"])
             return server
         }
         return Fleet(nodes: [try Sample.node("n1", servers)])
@@ -317,6 +343,20 @@ private enum Sample {
         #expect(names(.trouble) == ["queue", "tree", "busy"] && view.troubled == 2)
         #expect(names(.size) == ["large", "tree", "queue"] && names(.used) == ["tree", "queue", "busy"])
         #expect(names(.name) == ["busy", "large", "queue"] && view.page(order: .loop).clusters[0].loopRatio == 0.4)
+    }
+
+    @Test func `a cluster that rejects puts on a full node is in trouble, and the page names the cause`() throws {
+        var node = try #require(try fleet(["tree": ["state_bytes": 1 << 20]]).nodes.first)
+        node.overview?.freeCapacity.memory = FreeCapacity.Space(freeBytes: 0, bytesWithReserve: 0, smallBytes: 100)
+        let view = FleetView(Fleet(nodes: [node]))
+        #expect(view.troubled == 1 && view.failures == 1 && view.problems.map(\.runbook) == ["flotillagrowthrefused"])
+    }
+
+    @Test func `a queue shows its depth and its dead letters`() throws {
+        let fleet = try fleet(["jobs": ["queue_messages_ready": 4, "queue_messages_held": 1, "queue_dead_letters": 2]])
+        #expect(FleetView(fleet).clusters.map { [$0.queueDepth, $0.deadLetters] } == [[5, 2]])
+        let metrics = FleetMetrics(fleet: fleet, details: DetailFilter(pattern: nil, limit: 0)).text(.prometheus)
+        #expect(metrics.contains(#"flotilla_queue_depth{node="n1",cluster="jobs"} 5"#))
     }
 
     @Test func `a node shows the fuller of its disks`() throws {
@@ -353,22 +393,9 @@ private enum Sample {
         let value = Atomic(0)
     }
 
-    @Test func `a member that no node reports counts as missing, and its node is named if known`() throws {
-        var fleet = try Sample.fleet()
-        fleet.identities = ClusterIdentities(clusters: [try Sample.listed("a", 1, on: ["n1", "n2", "n3"])])
-        let clusters = FleetView(fleet).clusters
-        #expect(clusters.map(\.missingCount) == [1, 1] && clusters.map(\.missingNodes) == [["n3"], []])
-    }
-
-    @Test func `a peer that returned with an empty data directory is reported while it lacks members`() throws {
-        func problems(missing: UInt64) throws -> [String] {
-            let peer = NodeOverview.Peer(
-                name: try NodeName("n3"), address: NodeAddress(host: "10.0.0.3", port: 7401), isUp: true,
-                values: [NamedValue("missing_members", missing)])
-            return FleetView(Fleet(nodes: [try Sample.node("n1", [], peers: [peer])])).nodes[0].problems
-        }
-        #expect(try problems(missing: 2) == ["n3 came back empty: 2 members missing"])
-        #expect(try problems(missing: 0).isEmpty)
+    @Test func `a member that no node reports counts as missing`() throws {
+        let clusters = FleetView(try Sample.fleet()).clusters
+        #expect(clusters.map(\.missingCount) == [1, 1] && clusters.map(\.missingNodes) == [["n3"], ["n3"]])
     }
 
     @Test func `diverged members mark a cluster as troubled even if it has a leader`() throws {
@@ -376,6 +403,7 @@ private enum Sample {
             let servers = try ["a", "b"].map { name in
                 var server = try Sample.server(name, on: "n1", state: "leader", leader: "n1")
                 server.values = [NamedValue("members_differ", name == "b" ? differing : 0)]
+                server.membership = try Sample.membership(1, on: ["n1"])
                 server.note = differing == 1 && name == "b" ? "they differ" : ""
                 return server
             }
@@ -383,8 +411,8 @@ private enum Sample {
         }
         let view = FleetView(try fleet(differing: 1)).page()
         #expect(view.clusters.map(\.name) == ["b", "a"] && view.clusters.map(\.hasTrouble) == [true, false])
-        #expect(view.nodes[0].problems == ["1 with members that differ"] && view.clusters[0].members[0].note != nil)
-        #expect(FleetView(try fleet(differing: 0)).nodes[0].problems.isEmpty)
+        #expect(view.problems.map(\.code) == ["members_differ"] && view.clusters[0].members[0].note != nil)
+        #expect(FleetView(try fleet(differing: 0)).problems.isEmpty)
     }
 }
 

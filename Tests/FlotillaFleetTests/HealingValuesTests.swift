@@ -27,8 +27,9 @@ struct HealingValuesTests {
     }
 
     @Test func `a member that reaches no quorum is no target for optional transfers, but campaigns normally`() {
-        let fitness = Handover.Fitness(appliesEntries: true, isFull: false, hasUnfitDisk: false, seesQuorum: false)
-        #expect(!fitness.canLead && !fitness.isReluctant)
+        var fitness = MemberFitness()
+        fitness.seesQuorum = false
+        #expect(!fitness.canLead && !fitness.isReluctantToLead)
     }
 
     @Test func `a node allows four concurrent member copies, and twenty leadership transfers per second`() {

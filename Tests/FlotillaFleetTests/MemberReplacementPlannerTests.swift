@@ -5,6 +5,40 @@ import Testing
 
 @Suite("The member replacement planner")
 struct MemberReplacementPlannerTests {
+    private func unfit(_ change: (inout MemberFitness) -> Void) -> MemberFitness {
+        var fitness = MemberFitness()
+        change(&fitness)
+        return fitness
+    }
+
+    @Test(arguments: 0..<5) func `a resize removes unfit voters first`(first: Int) throws {
+        let faults = [
+            unfit { $0.disk = .low }, unfit { $0.memory = .exhausted }, unfit { $0.storesEntries = false },
+            unfit { $0.appliesEntries = false },
+        ]
+        for fault in faults {
+            var scene = try Scene(zones: "aaaaa", on: [0, 1, 2, 3, 4])
+            let names = try [first, (first + 1) % 5].map { try NodeName("n\($0)") }
+            for name in names { scene.cluster.fitness[name] = fault }
+            while case .take(let step, _) = scene.decision { scene.apply(step) }
+            #expect(scene.hosts.count == 3 && !scene.hosts.contains { names.contains($0.name) })
+        }
+    }
+
+    @Test func `a resize is blocked if every removal would cost a fit majority`() throws {
+        var scene = try Scene(zones: "aaaaa", on: [0, 1, 2, 3, 4])
+        for number in 0..<4 {
+            scene.cluster.fitness[try NodeName("n\(number)")] = unfit {
+                if number < 2 { $0.disk = .exhausted } else { $0.appliesEntries = false }
+            }
+        }
+        guard case .blocked(let reason) = scene.decision else {
+            Issue.record("the decision is \(scene.decision)")
+            return
+        }
+        #expect(reason.hasPrefix("the majority needs c@n"))
+    }
+
     @Test func `an unreachable catalogue voter is removed before a retired voter that the majority needs`() throws {
         var scene = try Scene(zones: "aaaaa", on: [0, 1, 2, 3, 4])
         scene.cluster.name = ClusterName(catalogue: ClusterID(high: 1, low: 1))

@@ -5,8 +5,15 @@ import Testing
 @Suite struct ConnectionLimitTests {
     @Test func `the memory limit restricts client connections, and some connections are reserved for nodes`() {
         let limit = ConnectionLimit(openFiles: 65_536, memoryBytes: 128 << 20)
-        #expect(limit.allows(1_984, withNewClient: true) && !limit.allows(1_985, withNewClient: true))
-        #expect(limit.allows(2_048, withNewClient: false) && limit.cause == "memory-max-bytes")
+        #expect(limit.allows(1_984, with: .client) && !limit.allows(1_985, with: .client))
+        #expect(limit.allows(2_048, with: .unidentified) && limit.cause == "memory-max-bytes")
+    }
+
+    @Test func `operators have a reserve, and do not displace other clients`() {
+        let limit = ConnectionLimit(openFiles: 65_536, memoryBytes: 128 << 20)
+        #expect(limit.allows(2_000, with: .fleetOperator) && !limit.allows(2_001, with: .fleetOperator))
+        #expect(limit.allows(1_986, with: .client, operators: 2) && !limit.allows(1_987, with: .client, operators: 2))
+        #expect(!limit.allows(2_001, with: .client, operators: 500), "the other nodes keep their connections")
     }
 
     @Test func `the same memory allows fewer connections when they are encrypted`() {

@@ -40,21 +40,6 @@ package struct Handover {
         package init(uid: ServerUID) { self.uid = uid }
     }
 
-    /// Decides whether a member is fit to be leader.
-    package struct Fitness {
-        /// Whether the member should start elections later than the other members. The member is only delayed, and can
-        /// still be elected.
-        package let isReluctant: Bool
-        /// Whether the member is a suitable target for an optional leadership transfer, such as one that balances
-        /// leaders.
-        package let canLead: Bool
-
-        package init(appliesEntries: Bool, isFull: Bool, hasUnfitDisk: Bool, seesQuorum: Bool) {
-            isReluctant = !appliesEntries || isFull
-            canLead = !isReluctant && !hasUnfitDisk && seesQuorum
-        }
-    }
-
     private struct Attempts {
         let reason: Reason
         let term: Term

@@ -48,7 +48,7 @@ package struct LeaderHealingState {
     private var settled: (basis: Basis, until: Instant?)?
     private var copies: [ServerUID: Copy] = [:]
     private var avoided: [NodeID: (reason: String, until: Instant)] = [:]
-    private var declinedUntil: [ServerUID: Instant] = [:]
+    private var declined: [ServerUID: (until: Instant, appliesEntries: Bool)] = [:]
     private var blockage: String?
     private var cancellation: (text: String, until: Instant)?
 
@@ -71,8 +71,8 @@ package struct LeaderHealingState {
     package mutating func settle(on basis: Basis, at now: Instant) {
         guard copies.isEmpty else { return }
         avoided = avoided.filter { now < $0.value.until }
-        declinedUntil = declinedUntil.filter { now < $0.value }
-        settled = (basis, blockage == nil && avoided.isEmpty && declinedUntil.isEmpty ? nil : now + patience / 10)
+        declined = declined.filter { now < $0.value.until }
+        settled = (basis, blockage == nil && avoided.isEmpty && declined.isEmpty ? nil : now + patience / 10)
     }
 
     package mutating func note(_ decision: MemberReplacementPlanner.Decision) {
@@ -96,11 +96,16 @@ package struct LeaderHealingState {
 
     /// Records whether a member has reported that it can become leader. If the member cannot, leader balancing skips
     /// that member for the duration of `patience`.
-    package mutating func note(_ member: ServerUID, canLead: Bool, at now: Instant) {
-        declinedUntil[member] = canLead ? nil : now + patience
+    package mutating func note(_ member: ServerUID, canLead: Bool, appliesEntries: Bool = true, at now: Instant) {
+        declined[member] = canLead ? nil : (now + patience, appliesEntries)
     }
 
-    package func declining(at now: Instant) -> Set<ServerUID> { Set(declinedUntil.filter { now < $0.value }.keys) }
+    package func declining(at now: Instant) -> Set<ServerUID> { Set(declined.filter { now < $0.value.until }.keys) }
+
+    /// Returns whether a member has recently reported that it applies no entries.
+    package func isHalted(_ member: ServerUID, at now: Instant) -> Bool {
+        declined[member].map { now < $0.until && !$0.appliesEntries } ?? false
+    }
 
     // MARK: New members
 

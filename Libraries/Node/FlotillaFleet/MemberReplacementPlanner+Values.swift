@@ -35,6 +35,8 @@ extension MemberReplacementPlanner {
         package var absent: Set<ServerUID> = []
         /// The members that have recently reported that they cannot become leader.
         package var declining: Set<ServerUID> = []
+        /// What the members can do, by node. A member without an entry is considered fit unless it is `absent`.
+        package var fitness: [NodeName: MemberFitness] = [:]
         /// New members that their nodes have rejected, or whose copies have stopped making progress, with the reasons.
         package var stalled: [ServerUID: String] = [:]
         /// Whether each node is eligible to host a new member of the cluster. A node without an entry is considered
@@ -47,6 +49,28 @@ extension MemberReplacementPlanner {
             self.name = name
             self.configuration = configuration
             self.leader = leader
+        }
+
+        func fitness(on node: NodeName) -> MemberFitness {
+            var member = fitness[node] ?? MemberFitness()
+            member.isReached = !configuration.members.contains { $0.id.node == node && absent.contains($0.uid) }
+            return member
+        }
+
+        /// Returns why a voter must stay: without the voter, no majority could store and apply new data, although a
+        /// majority can do so now. Returns `nil` if the voter may be removed.
+        ///
+        /// - Parameter successor: A member that takes over the voter's vote.
+        package func reasonToKeep(_ voter: Member, replacedBy successor: Member? = nil) -> String? {
+            var seats = configuration.removing(voter.uid).seatList()
+            if voter.isVoter, let next = seats.firstIndex(where: { $0.node == successor?.id.node }) {
+                seats[next].isVoter = true
+            }
+            let before = ClusterFitness(configuration.seatList()) { fitness(on: $0.node) }
+            let after = ClusterFitness(seats) { fitness(on: $0.node) }
+            guard let lost = after.loss(since: before, of: [.vote, .store, .apply, .grow]) else { return nil }
+            let unable = after.nodes { !$0.can(lost) }.map { "\(ServerID(cluster: name, node: $0)) \(lost.lack)" }
+            return "the majority needs \(voter.id): \(unable.listed)"
         }
     }
 

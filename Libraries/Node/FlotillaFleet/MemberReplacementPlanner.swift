@@ -143,15 +143,16 @@ package struct MemberReplacementPlanner: Equatable, Sendable {
                 Decision.blocked)
                 ?? .wait(reason: "no other node can take a member")
         }
-        func dispensability(_ member: Member) -> (Int, Int, Int, UInt64) {
+        func dispensability(_ member: Member) -> (Int, Int, Int, Int, UInt64) {
             (
                 isLost(member, of: cluster.configuration) ? 2 : cluster.absent.contains(member.uid) ? 1 : 0,
-                member.isVoter ? 0 : 1, targets.neighbours(of: member.id.node),
-                Placement.rank(of: member.id.node, for: cluster.name)
+                member.isVoter ? 0 : 1, cluster.fitness(on: member.id.node).shortcomings,
+                targets.neighbours(of: member.id.node), Placement.rank(of: member.id.node, for: cluster.name)
             )
         }
-        return voters.max { dispensability($0) < dispensability($1) }.map { .take(.remove($0), reason: reason) }
-            ?? .rest
+        let ranked = voters.sorted { dispensability($0) > dispensability($1) }
+        return ranked.first { cluster.reasonToKeep($0) == nil }.map { .take(.remove($0), reason: reason) }
+            ?? ranked.first.flatMap { cluster.reasonToKeep($0) }.map(Decision.blocked) ?? .rest
     }
 
     private func waitForLearners(of cluster: Cluster) -> Decision {

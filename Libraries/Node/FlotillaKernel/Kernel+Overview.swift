@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaLog
 import FlotillaMachine
 import FlotillaStorage
@@ -7,16 +8,21 @@ import FlotillaWire
 /// Builds the response to `ClientRequest.overview`, which contains the metrics and state of this node, its peers and
 /// its members.
 extension Kernel {
+    /// How long a write must wait before the disk is reported as stalled. Clients outlast a shorter stall by default.
+    private static let longStall = Duration.seconds(5)
+
     /// Returns the overview of this node, with one page of its members sorted by name.
     ///
     /// - Parameters:
     ///   - last: The last member of the previous page, or `nil` for the first page.
     ///   - limit: The maximum number of members in the page, or 0 for no limit.
-    func overview(after last: ServerID? = nil, limit: UInt32 = 0) -> NodeOverview {
+    ///   - detail: The facts that the client has asked for, or `nil` for all facts in the plain encoding.
+    package func overview(after last: ServerID? = nil, limit: UInt32 = 0, detail: OverviewDetail? = nil) -> NodeOverview
+    {
         func isWanted(_ id: ServerID) -> Bool { last.map { id > $0 } ?? true }
         var rest: [(id: ServerID, show: () -> NodeOverview.Server)] = []
         for server in servers where !server.isCatalogue && isWanted(server.creation.id) {
-            rest.append((server.creation.id, { self.overview(of: server) }))
+            rest.append((server.creation.id, { self.overview(of: server, detail) }))
         }
         for server in lost.values where !server.isCatalogue {
             guard let shown = overview(ofLost: server), isWanted(shown.id) else { continue }
@@ -37,12 +43,14 @@ extension Kernel {
                     values: peer.counters.values + [
                         NamedValue("missing_members", UInt64(missing)),
                         NamedValue("queued_bytes", UInt64(queuedBytes(for: peer))),
+                        NamedValue("recent_restarts", UInt64(peer.restarts.count(at: now))),
                     ])
             },
             servers: rest.prefix(count).map { $0.show() }, histograms: [commitLatency, disk.syncLatency],
             more: rest.count > count,
             dataDirectory: configuration.dataDirectory, zone: configuration.zone, release: .current)
         result.freeCapacity = capacity.estimator.free
+        result.detail = detail
         return result
     }
 
@@ -50,12 +58,15 @@ extension Kernel {
     /// appears only in the `lost_servers` count.
     private func overview(ofLost server: LostServer) -> NodeOverview.Server? {
         server.creation.map { creation in
-            NodeOverview.Server(
+            var shown = NodeOverview.Server(
                 id: creation.id, uid: server.uid, cluster: creation.clusterName, machine: creation.machine,
                 state: "lost", leader: nil,
                 note: server.damage?.description
                     ?? "it was given up: its files were damaged, or another member has gone on alone",
                 values: [])
+            shown.membership = ReportedMembership(
+                cluster: creation.clusterID, seats: creation.initial.seatList(), appliesEntries: false)
+            return shown
         }
     }
 
@@ -74,12 +85,16 @@ extension Kernel {
             NamedValue("drained", drainedUntil == nil ? 0 : 1),
             NamedValue("leads_as_last_resort", configuration.leadsAsLastResort ? 1 : 0),
             NamedValue("connections", UInt64(links.count)),
+            NamedValue("operator_connections", UInt64(operatorConnections)),
             NamedValue("plain_connections", UInt64(plainConnections)),
             NamedValue("memory_table_bytes", UInt64(clamping: entryMemory.bytes)),
             NamedValue("answer_bytes", UInt64(answerBudget.usedBytes)),
+            NamedValue("answer_max_bytes", UInt64(answerBudget.limitBytes)),
+            NamedValue("answer_refusals_total", counters.refusedRequests),
             NamedValue("worst_peer_queued_bytes", UInt64(peers.map(queuedBytes).max() ?? 0)),
             NamedValue("event_loop_delay_nanoseconds", eventLoopLoad.worstDelay.wholeNanoseconds),
             NamedValue("out_of_room", isFull ? 1 : 0),
+            NamedValue("disk_stalled", disk.isStalled && disk.waited(until: now) >= Self.longStall ? 1 : 0),
             NamedValue("data_disk_full", isDataDiskFull ? 1 : 0),
             NamedValue("frames_received_total", counters.framesReceived),
             NamedValue("unknown_frames_total", counters.unknownFrames),
@@ -102,14 +117,33 @@ extension Kernel {
         }
     }
 
-    private func overview(of server: HostedServer) -> NodeOverview.Server {
-        NodeOverview.Server(
+    private func overview(of server: HostedServer, _ detail: OverviewDetail?) -> NodeOverview.Server {
+        var shown = NodeOverview.Server(
             id: server.creation.id, uid: server.uid, cluster: server.creation.clusterName,
-            machine: server.creation.machine,
-            state: state(of: server),
-            leader: knownLeader(of: server), note: note(on: server),
-            values: positions(of: server) + server.counters.values + slowness(of: server) + server.machine.overview,
+            machine: server.creation.machine, state: state(of: server), leader: knownLeader(of: server),
+            note: note(on: server), values: positions(of: server) + failedWrites(of: server),
             vote: server.core.vote.flatMap { server.name(of: $0) })
+        // A joining member may briefly have an empty configuration.
+        let members = server.core.configuration.members.isEmpty ? server.creation.initial : server.core.configuration
+        shown.membership = ReportedMembership(
+            cluster: server.creation.clusterID, seats: members.seatList { $0 == server.uid || server.core.isUp($0) },
+            appliesEntries: !server.cannotServe, isEnding: server.core.committedEnd != nil)
+        if detail == .health {
+            shown.reduceToHealth(adding: server.machine.overview)
+        } else {
+            shown.values += server.counters.values + slowness(of: server) + server.machine.overview
+        }
+        return shown
+    }
+
+    /// Returns the metrics that show that clients' commands are rejected or wait long. They are absent otherwise.
+    private func failedWrites(of server: HostedServer) -> [NamedValue] {
+        guard server.core.role == .leader else { return [] }
+        let wait = server.commitLatencyTimer.oldest.map { now - $0 } ?? .zero
+        return [
+            capacity.refusals.bytes(for: server.uid).map { NamedValue("refused_growth_bytes", UInt64($0)) },
+            wait >= .seconds(1) ? NamedValue("oldest_command_nanoseconds", wait.wholeNanoseconds) : nil,
+        ].compactMap { $0 }
     }
 
     private func slowness(of server: HostedServer) -> [NamedValue] {
@@ -183,6 +217,8 @@ struct NodeCounters {
     /// The number of received frames whose type is unknown to this release or is not permitted for the sender.
     var unknownFrames: UInt64 = 0
     var refusedConnections: UInt64 = 0
+    /// The number of requests that were rejected because the `AnswerBudget` was used up.
+    var refusedRequests: UInt64 = 0
     /// The number of frames that violated the protocol and caused their connection to be closed.
     var brokenFrames: UInt64 = 0
     /// The number of Raft messages that were addressed to members that this node does not host.

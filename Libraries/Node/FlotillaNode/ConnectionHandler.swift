@@ -46,7 +46,7 @@ final class ConnectionHandler: ChannelInboundHandler {
 
     func channelActive(context: ChannelHandlerContext) {
         self.context = context
-        guard dial != nil || runtime.hasCapacity(forClient: false) else { return context.close(promise: nil) }
+        guard dial != nil || runtime.admits(.unidentified) else { return context.close(promise: nil) }
         context.channel.keepSendQueueShort()
         if dial == nil { context.channel.noticeVanishedHost() }
         let speaker = boundary?.name.map { Speaker.certified($0) } ?? .anybody
@@ -74,19 +74,19 @@ final class ConnectionHandler: ChannelInboundHandler {
             if link.isFromClient { flush(link) }
             return refuse(FlotillaError(.refused, error.description), context: context)
         }
-        if !isAdmitted, link.isFromClient { admit(context: context) }
+        if !isAdmitted, link.isFromClient { admit(link, context: context) }
     }
 
     /// Accepts a connection that has just identified itself as a client, or closes it if the remaining connections are
-    /// reserved for other nodes.
-    private func admit(context: ChannelHandlerContext) {
+    /// reserved for others.
+    private func admit(_ link: Link, context: ChannelHandlerContext) {
         isAdmitted = true
         if runtime.uploads != nil, runtime.connectionCount > Self.fewConnections {
             // Ignore errors: setting an option fails only on a channel that is closing.
             try? context.channel.syncOptions?.setOption(.maxMessagesPerRead, value: 1)
             try? context.channel.syncOptions?.setOption(.recvAllocator, value: AdaptiveRecvByteBufferAllocator())
         }
-        guard !runtime.hasCapacity(forClient: true) else { return }
+        guard !runtime.admits(link.isFromOperator ? .fleetOperator : .client) else { return }
         let reason = "the node has reached its connection limit, which follows from \(runtime.connectionLimit.cause)"
         refuse(FlotillaError(.refused, reason), context: context)
     }

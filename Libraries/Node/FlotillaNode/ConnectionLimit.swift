@@ -7,7 +7,8 @@ struct ConnectionLimit {
     /// The number of file descriptors reserved for the node's own files, in addition to `segments`. Together, the two
     /// reservations take at most half of the process's limit.
     private static let ownFiles = 64
-    /// The number of connections reserved for other nodes, which clients cannot use.
+    /// The number of connections that ordinary clients cannot use. Operators may use a quarter of these connections,
+    /// and the rest is reserved for other nodes.
     private static let nodes = 64
     /// The memory of an idle connection, which is mostly its read buffer.
     private static let connectionBytes = 64 << 10
@@ -18,8 +19,8 @@ struct ConnectionLimit {
     /// How many segments the node may keep open for reading.
     let segments: Int
     private let most: Int
-    /// The connection limit for clients. A client is refused if it would raise the total number of connections above
-    /// this value.
+    /// The connection limit for ordinary clients. Such a client is refused if it would raise the number of connections,
+    /// apart from those of operators, above this value.
     let mostWithClients: Int
     /// The name of the setting that determines the connection limit, for use in messages: either the memory limit or
     /// the limit on open files.
@@ -43,9 +44,23 @@ struct ConnectionLimit {
     /// The maximum number of accepted connections that have not yet completed their handshake.
     var unknown: Int { min(512, max(1, most / 8)) }
 
-    /// Whether `count` connections are within the limit. A lower limit applies when the newest connection is a
-    /// client's.
-    func allows(_ count: Int, withNewClient: Bool) -> Bool { count <= (withNewClient ? mostWithClients : most) }
+    /// The number of connections that are reserved for operators.
+    var forOperators: Int { (most - mostWithClients + 3) / 4 }
+
+    /// The kind of connection that is checked against the limit.
+    enum Newcomer { case unidentified, client, fleetOperator }
+
+    /// Returns whether `count` connections, which include the newcomer, are within the limit for that newcomer.
+    ///
+    /// - Parameter operators: How many of the connections are from operators. Evaluated only near the limit.
+    func allows(_ count: Int, with newcomer: Newcomer, operators: @autoclosure () -> Int = 0) -> Bool {
+        guard count > mostWithClients else { return true }
+        return switch newcomer {
+        case .unidentified: count <= most
+        case .client: count - min(operators(), forOperators) <= mostWithClients
+        case .fleetOperator: count <= mostWithClients + forOperators
+        }
+    }
 
     /// Returns whether to log a warning about a refused connection. Returns `true` at most once a minute.
     mutating func isWarningDue(_ now: Instant) -> Bool {

@@ -52,7 +52,7 @@ extension NodeRuntime {
         guard let security else { return try pipeline.addHandler(ConnectionHandler(runtime: self, dial: nil)) }
         // At the connection limit, try to evict a connection that is still in its handshake. Otherwise unauthenticated
         // connections could lock out legitimate clients and nodes.
-        guard hasCapacity(forClient: false) || security.handshakes.makeRoom() else {
+        guard admits(.unidentified) || security.handshakes.makeRoom() else {
             throw ChannelError.ioOnClosedChannel
         }
         let name = kernel.name

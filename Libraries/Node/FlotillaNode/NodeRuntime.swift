@@ -123,12 +123,12 @@ final class NodeRuntime {
 
     var connectionCount: Int { connections.count }
 
-    /// Whether the connection limit allows one more connection. If `isClient` is `true`, checks instead whether an
-    /// already counted connection that has just identified itself as a client may stay open. Logs a rate-limited
-    /// warning if not.
-    func hasCapacity(forClient isClient: Bool) -> Bool {
-        let count = connections.count + (security?.handshakes.count ?? 0) + (isClient ? 0 : 1)
-        if connectionLimit.allows(count, withNewClient: isClient) { return true }
+    /// Returns whether the connection limit allows a new connection, or allows a connection that has just identified
+    /// itself to stay open. Counts the refusal, and logs a rate-limited warning, if not.
+    func admits(_ newcomer: ConnectionLimit.Newcomer) -> Bool {
+        let count = connections.count + (security?.handshakes.count ?? 0) + (newcomer == .unidentified ? 1 : 0)
+        if connectionLimit.allows(count, with: newcomer, operators: kernel.operatorConnections) { return true }
+        kernel.countRefusedConnection()
         if connectionLimit.isWarningDue(Self.now) {
             logger.warning(
                 "connections are refused: \(connections.count) are open, and \(connectionLimit.cause) allows no more")

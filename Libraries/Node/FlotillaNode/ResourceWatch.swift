@@ -20,6 +20,8 @@ final class ResourceWatch {
     private var runtime: NodeRuntime?
     private let directories: (data: String, log: String)
     private let limit: Int?
+    /// The metrics that do not change while the node runs.
+    private let constants: [NamedValue]
     private let threads: JobThreads
     private let loop: any EventLoop
     private let start = NodeRuntime.now
@@ -39,6 +41,12 @@ final class ResourceWatch {
         self.loop = loop
         directories = (storage.directory.path, storage.settings.directory)
         limit = configuration.ownsProcess ? configuration.kernel.memoryMaxBytes : nil
+        constants = [
+            NamedValue("max_connections", UInt64(runtime.connectionLimit.mostWithClients)),
+            NamedValue("max_operator_connections", UInt64(runtime.connectionLimit.forOperators)),
+            NamedValue("wal_max_bytes", storage.settings.maxTotalBytes),
+            NamedValue("start_time_seconds", UInt64(clamping: flotilla_wall_nanoseconds()) / 1_000_000_000),
+        ]
         trimmer = configuration.ownsProcess ? HeapTrimmer(limit: limit) : nil
         if let bytes = trimmer?.retainedBytes { flotilla_keep_freed_buffers(bytes) }
         // Recovered members start compacting before the first background measurement arrives, and a compaction must
@@ -70,8 +78,7 @@ final class ResourceWatch {
         }
         var use = measured
         if let limit { use.memoryLimitBytes = min(use.memoryLimitBytes ?? .max, UInt64(limit)) }
-        runtime.resourceValues =
-            use.values + [NamedValue("max_connections", UInt64(runtime.connectionLimit.mostWithClients))]
+        runtime.resourceValues = use.values + constants
         runtime.kernel.measured(SystemReading(residentBytes: resident, disk: use.dataDisk?.reading))
         log(runtime.kernel.capacityShortage, to: runtime.logger)
         let isChanging = abs(counted - last.counted) + abs((resident ?? 0) - last.resident) > 256 << 10

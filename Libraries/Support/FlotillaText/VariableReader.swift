@@ -15,7 +15,7 @@ package enum VariableReader: String, CaseIterable, Sendable {
     /// The names of the environment variables that this program reads, without the prefix `FLOTILLA_`.
     package var names: [String] {
         switch self {
-        case .commandLine: ["ENDPOINTS", "CERTS_DIR", "STORE_ID"]
+        case .commandLine: ["ENDPOINTS", "CERTS_DIR", "STORE_ID", "READY_WORKING"]
         case .node:
             [
                 "CONFIG", "NAME", "LISTEN", "ADVERTISE", "ZONE", "LEAD", "DATA_DIR", "CERTS_DIR", "TLS", "ACCESS_FILE",

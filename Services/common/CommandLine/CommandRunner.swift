@@ -5,6 +5,9 @@ package protocol ControlCommand: ParsableCommand {
     func execute(_ context: ControlContext) async throws
 }
 
+/// A command that inspects or repairs the fleet, and so must work while clients have used up the nodes' connections.
+package protocol OperatorCommand: ControlCommand {}
+
 /// Thrown when a child process fails. The child's exit status becomes this process's exit code. An error message is
 /// printed only if the output format is JSON.
 package struct ProgramEnded: Error {
@@ -48,6 +51,8 @@ package struct CommandRunner {
             guard let command = command as? any ControlCommand else { return help(command) }
             try UnusedInput.check(arguments, for: command, of: program, context)
             for note in notes { context.note(note) }
+            var context = context
+            context.isOperator = command is any OperatorCommand
             try await command.execute(context)
             return 0
         } catch is ControlOutput.Ended {

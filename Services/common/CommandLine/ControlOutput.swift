@@ -95,10 +95,12 @@ package struct ControlContext: Sendable {
     package var environment: [String: String]
     /// The descriptor from which standard input is read.
     package var standardInput = STDIN_FILENO
-    /// The text before each note, such as a priority for journald.
-    package var notePrefix = ""
-    /// The text before each line of an error message.
-    package var failurePrefix = ""
+    /// Formats the line of a note, for example with a priority for journald.
+    package var noteLine: @Sendable (String) -> String = { $0 }
+    /// Formats each line of an error message.
+    package var failureLine: @Sendable (String) -> String = { $0 }
+    /// Whether the running command is an `OperatorCommand`.
+    package var isOperator = false
 
     /// Creates a context that reads the standard input of the process.
     package init(output: ControlOutput, errors: ControlOutput, environment: [String: String]) {
@@ -114,7 +116,7 @@ package struct ControlContext: Sendable {
     }
 
     /// Prints a one-line note about input that is unused, or is read in a way that the user may not intend.
-    package func note(_ text: String) { errors.line("\(notePrefix)note: \(VisibleText.line(text))") }
+    package func note(_ text: String) { errors.line(noteLine("note: \(VisibleText.line(text))")) }
 
     /// Writes a value to `output` as one line of JSON with sorted keys.
     package func json(_ value: some Encodable) throws { output.write(try JSON.encode(value) + [UInt8(ascii: "\n")]) }

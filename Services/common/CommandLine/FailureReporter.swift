@@ -39,7 +39,7 @@ struct FailureReporter {
             context.errors.write(json + [UInt8(ascii: "\n")])
         } else if let text {
             for line in text.split(separator: "\n", omittingEmptySubsequences: false) {
-                context.errors.line(context.failurePrefix + line)
+                context.errors.line(context.failureLine(String(line)))
             }
         }
         return failure.exitCode

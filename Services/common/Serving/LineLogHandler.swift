@@ -6,6 +6,14 @@ import Logging
 package enum LogFormat: String, CaseIterable, Sendable {
     case text
     case json
+
+    /// Formats a line for standard error that is written without a logger, such as the reason why a service can't
+    /// start.
+    package func reportLine(_ text: String, _ level: Logger.Level, of program: VariableReader) -> String {
+        let handler = LineLogHandler(logLevel: level, format: self, label: program.rawValue)
+        return LogDestination.standardError.prefix(for: level)
+            + (self == .json ? handler.line(level, text) : VisibleText.line(text))
+    }
 }
 
 /// A log handler that writes each message to standard error as one line of text or JSON.
@@ -31,13 +39,15 @@ package struct LineLogHandler: LogHandler {
     }
 
     /// Formats an event as a single line, even if its message has control characters.
-    func line(for event: LogEvent) -> String {
-        let own = metadata.merging(event.metadata ?? [:]) { _, new in new }
+    func line(for event: LogEvent) -> String { line(event.level, "\(event.message)", event.metadata ?? [:]) }
+
+    func line(_ level: Logger.Level, _ message: String, _ added: Logger.Metadata = [:]) -> String {
+        let own = metadata.merging(added) { _, new in new }
         let pairs = own.sorted { $0.key < $1.key }.map { ($0.key, "\($0.value)") }
         let time = Date.now.formatted(Date.ISO8601FormatStyle(includingFractionalSeconds: true))
         return switch format {
-        case .text: text(event.level, "\(event.message)", pairs, time)
-        case .json: json(event.level, "\(event.message)", pairs, time)
+        case .text: text(level, message, pairs, time)
+        case .json: json(level, message, pairs, time)
         }
     }
 

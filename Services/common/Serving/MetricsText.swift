@@ -1,3 +1,5 @@
+import Foundation
+
 /// Builds a metrics page in the Prometheus text format or in the OpenMetrics 1.0 format.
 ///
 /// The samples are grouped by metric. The metrics appear in the order in which they were first added.
@@ -75,6 +77,13 @@ package struct MetricsText: Sendable {
         }
         append(to: name, .histogram, help, "\(name)_sum\(Self.text(labels)) \(Self.text(sum))")
         append(to: name, .histogram, help, "\(name)_count\(Self.text(labels)) \(total)")
+    }
+
+    /// Adds the time at which this process started. A change of the value shows a restart.
+    package mutating func addStartTime() {
+        add(
+            "process_start_time_seconds", .gauge, "When the process started, in seconds since 1970.", [],
+            ServiceProgram.startTime.timeIntervalSince1970.rounded(.down))
     }
 
     private mutating func append(to name: String, _ kind: Kind, _ help: String, _ sample: String) {

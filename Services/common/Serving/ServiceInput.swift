@@ -8,6 +8,8 @@ package struct ServiceInput {
     private let program: VariableReader
     /// The notes about unused input that have not been logged yet.
     package var notes: [String]
+    /// The format of the lines that `report` prints.
+    package var logFormat = LogFormat.text
 
     /// Collects notes about the unused arguments and environment variables of this process.
     ///
@@ -24,9 +26,10 @@ package struct ServiceInput {
     package consuming func run(
         as label: String, logLevel: String?, logFormat: String?, _ serve: (ServiceSettings, Logger) async throws -> Void
     ) async throws {
+        let settings = ServiceSettings()
+        self.logFormat = LogFormat(rawValue: settings.text("log-format", logFormat) ?? "") ?? .text
         do {
             try checkEncoding()
-            let settings = ServiceSettings()
             let logger = try settings.logger(label, level: logLevel, format: logFormat)
             logNotes(to: logger)
             try await serve(settings, logger)
@@ -51,12 +54,10 @@ package struct ServiceInput {
     /// Prints a fatal error as one line on standard error. Notes that have not been logged yet are printed first,
     /// because a misspelled variable may be the cause of the error.
     package func report(_ error: any Error) {
-        let log = LogDestination.standardError
         let lines =
-            notes.map { "\(log.prefix(for: .warning))note: \($0)" } + [
-                "\(log.prefix(for: .error))\(program.rawValue): \(error)"
-            ]
+            notes.map { logFormat.reportLine("note: \($0)", .warning, of: program) }
+            + [logFormat.reportLine("\(program.rawValue): \(error)", .error, of: program)]
         // If this write fails, there is nowhere to report it.
-        try? FileHandle.standardError.write(contentsOf: Data(lines.map { VisibleText.line($0) + "\n" }.joined().utf8))
+        try? FileHandle.standardError.write(contentsOf: Data(lines.map { $0 + "\n" }.joined().utf8))
     }
 }

@@ -10,6 +10,8 @@ import UnixSignals
 package enum ServiceProgram {
     /// The exit status for invalid usage. The systemd units do not restart a service that exits with this status.
     package static let usage: Int32 = 2
+    /// When the service started. `ServiceSettings` reads the value first, so that the value is set at startup.
+    static let startTime = Date.now
 
     /// Parses the process's arguments, runs the command, and exits the process with the resulting status.
     package static func main(_ program: any AsyncParsableCommand.Type) async -> Never {

@@ -19,6 +19,7 @@ package struct ServiceSettings: Sendable {
     /// Creates a reader for the given environment variables.
     package init(environment: [String: String] = ProcessInfo.processInfo.environment) {
         self.environment = environment
+        _ = ServiceProgram.startTime
     }
 
     /// Returns the flag's value, or else the environment variable's. A variable's value is trimmed of spaces and line

@@ -121,6 +121,7 @@ struct GlobalOptions: ParsableArguments {
     func clientConfiguration(_ context: ControlContext, about name: String? = nil) throws -> ClientConfiguration {
         var configuration = ClientConfiguration()
         configuration.timeout = duration
+        configuration.isOperator = context.isOperator
         configuration.certsDirectory = certsDirectory(context)
         if let id { configuration.clusterIDs[try Self.named(name ?? cluster)] = id }
         return configuration

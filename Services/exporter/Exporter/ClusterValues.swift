@@ -31,7 +31,7 @@ struct ClusterValues: Encodable {
         servers = members.map { node, server in
             Server(
                 node: node, state: server.state, note: server.note,
-                clusterID: fleet.identities.cluster(of: server)?.description)
+                clusterID: server.membership?.cluster.description)
         }
         let names = Set(members.flatMap { $0.server.values.map(\.name) })
         // List the gauges before the counters, whose names end in `_total`.

@@ -10,7 +10,8 @@ struct ExporterPages: Sendable {
     let watcher: FleetWatcher
     let details: DetailFilter
 
-    /// Adds the routes: `/metrics` for Prometheus, and `/`, `/fleet.json` and `/cluster.json` for the status page.
+    /// Adds the routes: `/metrics` for Prometheus, and `/`, `/fleet.json`, `/cluster.json` and `/runbook` for the
+    /// status page.
     func add(to router: Router<BasicRequestContext>) {
         router.get("/metrics") { request, _ in
             let format = MetricsText.Format(accept: request.headers[.accept])
@@ -32,6 +33,7 @@ struct ExporterPages: Sendable {
             let name = request.uri.queryParameters["name"].map { String($0) } ?? ""
             return try Self.json(ClusterValues(named: name, in: await views.current().fleet))
         }
+        router.get("/runbook") { _, _ in Response.text(RunbookPage.html, type: "text/html; charset=utf-8") }
         router.get("/") { _, _ in Response.text(FleetPage.html, type: "text/html; charset=utf-8") }
     }
 

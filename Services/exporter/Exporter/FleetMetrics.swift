@@ -1,3 +1,4 @@
+import FlotillaFleet
 import FlotillaServing
 import FlotillaWire
 
@@ -17,10 +18,11 @@ struct FleetMetrics {
     /// Returns the complete metrics page in the given format.
     func text(_ format: MetricsText.Format) -> String {
         var text = MetricsText(format)
+        text.addStartTime()
         for node in fleet.nodes { addNode(node, to: &text) }
-        let clusters = fleet.clusters
-        addClusters(clusters, to: &text)
-        addDetails(clusters, to: &text)
+        addProblems(to: &text)
+        addClusters(to: &text)
+        addDetails(fleet.clusters, to: &text)
         text.add(
             "flotilla_exporter_scrape_duration_seconds", .gauge, "How long it took to ask all nodes.", [], fleet.seconds
         )
@@ -76,9 +78,9 @@ struct FleetMetrics {
         }
     }
 
-    /// Adds series for the ten clusters on a node with the highest event loop usage, tree size ratio and number of
-    /// compacted triggers. If no cluster exceeds a metric's threshold, that metric has a single series with the value
-    /// 0.
+    /// Adds series for the ten clusters on a node with the highest event loop usage, tree size ratio, number of
+    /// compacted triggers, queue depth and number of dead letters. If no cluster exceeds a metric's threshold, that
+    /// metric has a single series with the value 0.
     private func addWorstClusters(of overview: NodeOverview, _ label: MetricsText.Label, to text: inout MetricsText) {
         func addWorst(_ name: String, _ help: String, above floor: Double, _ value: (NodeOverview.Server) -> Double) {
             let worst = overview.servers.map { ("\($0.cluster)", value($0)) }.filter { $0.1 > floor }.sorted {
@@ -104,6 +106,12 @@ struct FleetMetrics {
         }
         addWorst("flotilla_tree_compacted_triggers", MetricHelp.text(for: "tree_compacted_triggers"), above: 0) {
             Double($0["tree_compacted_triggers"] ?? 0)
+        }
+        addWorst("flotilla_queue_depth", "Messages of a queue that are ready, held or delayed.", above: 0) {
+            Double($0.queueDepth ?? 0)
+        }
+        addWorst("flotilla_queue_dead_letters", MetricHelp.text(for: "queue_dead_letters"), above: 0) {
+            Double($0["queue_dead_letters"] ?? 0)
         }
     }
 
@@ -136,20 +144,25 @@ struct FleetMetrics {
 
     // MARK: Clusters
 
-    private func addClusters(_ clusters: [FleetCluster], to text: inout MetricsText) {
+    private func addProblems(to text: inout MetricsText) {
+        for code in HealthProblem.Code.allCases {
+            text.add(
+                "flotilla_problems", .gauge, "The failures and warnings that 'flotilla health' reports.",
+                [("code", code.rawValue), ("severity", code.severity.rawValue)], Double(fleet.count(of: code)))
+        }
+    }
+
+    private func addClusters(to text: inout MetricsText) {
         text.add(
             "flotilla_clusters", .gauge, "Clusters with a member on a node that answers.", [],
-            Double(clusters.count { !$0.isReplaced }))
+            Double(fleet.clusterCount))
         text.add(
-            "flotilla_clusters_without_leader", .gauge, "Clusters of which no member knows a leader.", [],
-            Double(clusters.count(where: \.lacksLeader)))
+            "flotilla_clusters_without_leader", .gauge, "Clusters without a leader that a majority confirms.", [],
+            Double(fleet.count(of: .noLeader)))
         text.add(
             "flotilla_clusters_short", .gauge, "Clusters with fewer voters than they should have.", [],
-            Double(clusters.count { $0.shortage != nil }))
-        var lags: [String: UInt64] = [:]
-        for cluster in clusters {
-            for server in cluster.servers { lags[server.node] = max(lags[server.node] ?? 0, server.lag ?? 0) }
-        }
+            Double(fleet.clusters.count { $0.shortage != nil }))
+        let lags = fleet.lags
         for node in fleet.nodes where node.isUp {
             text.add(
                 "flotilla_replication_lag_entries", .gauge,

@@ -34,6 +34,12 @@ enum FleetPage {
         dl { display: grid; grid-template-columns: 1fr auto; gap: 1px 12px; margin: 0; font-size: 14px; }
         dt { color: var(--soft); } dd { margin: 0; text-align: right; font-variant-numeric: tabular-nums; }
         .problem { color: var(--bad); font-size: 13px; margin: 6px 0 0; overflow-wrap: anywhere; }
+        #summary.warn { font-weight: 600; }
+        #problems { list-style: none; margin: 0; padding: 0; background: var(--card); border: 1px solid var(--line); border-radius: 8px; }
+        #problems li { display: flex; gap: 2px 12px; padding: 7px 14px; font-size: 14px; border-top: 1px solid var(--line); }
+        #problems li:first-child { border-top: 0; } #problems b { flex: 0 0 58px; } #problems span { flex: 1; overflow-wrap: anywhere; }
+        #problems a { color: var(--lead); }
+        @media (max-width: 500px) { #problems li { flex-wrap: wrap; justify-content: space-between; } #problems span { order: 1; flex-basis: 100%; } }
         input { width: 100%; max-width: 320px; font: inherit; color: inherit; background: var(--card); padding: 6px 10px;
           border: 1px solid var(--line); border-radius: 6px; }
         .scroll { overflow-x: auto; margin-top: 10px; background: var(--card); border: 1px solid var(--line); border-radius: 8px; }
@@ -42,6 +48,7 @@ enum FleetPage {
         tr:last-child td { border-bottom: 0; } th { color: var(--soft); font-weight: 500; white-space: nowrap; }
         td.n { text-align: right; font-variant-numeric: tabular-nums; white-space: nowrap; }
         .member { display: inline-block; margin: 0 10px 2px 0; white-space: nowrap; } .leader { color: var(--lead); font-weight: 600; }
+        .depth { display: block; white-space: nowrap; font-variant-numeric: tabular-nums; }
         .id { display: block; color: var(--soft); overflow-wrap: anywhere; }
         th.n { text-align: right; } th a { text-decoration: none; } th[aria-sort] { color: var(--ink); font-weight: 600; }
         th[aria-sort="descending"] a::after { content: " ↓"; } th[aria-sort="ascending"] a::after { content: " ↑"; }
@@ -57,6 +64,7 @@ enum FleetPage {
         <section id="one" hidden><h2><a href="#" id="back">All clusters</a> › <span id="title"></span></h2>
         <div class="scroll"><table><thead id="servers"></thead><tbody id="values"></tbody></table></div></section>
         <section id="all">
+        <section id="trouble" hidden><h2>Problems</h2><ul id="problems"></ul></section>
         <h2>Fleet</h2><div class="tiles" id="tiles"></div>
         <h2>Nodes</h2><div class="nodes" id="nodes"></div>
         <h2>Clusters</h2>
@@ -91,6 +99,9 @@ enum FleetPage {
         const time = s => s === null ? "–" : s < 0.001 ? Math.round(s * 1e6) + " µs" : s < 1 ? (s * 1e3).toFixed(s < 0.01 ? 1 : 0) + " ms"
           : s.toFixed(1) + " s";
         const percent = r => (r > 0 && r < 0.1 ? (r * 100).toFixed(1) : Math.floor(r * 100)) + " %";
+        const age = s => s < 60 ? Math.floor(s) + " s" : s < 3600 ? Math.floor(s / 60) + " min"
+          : s < 172800 ? Math.floor(s / 3600) + " h" : Math.floor(s / 86400) + " days";
+        const counted = (n, noun) => whole(n) + " " + noun + (n === 1 ? "" : "s");
         const meter = ratio => Object.assign(make("meter"), { low: 0.7, high: 0.85, optimum: 0, value: ratio });
         // Counters begin anew with their node.
         const rate = (now, then, seconds) => then === undefined || seconds <= 0 || now < then ? null : (now - then) / seconds;
@@ -108,6 +119,16 @@ enum FleetPage {
           return node.latencyCounts.map((n, i) => fits ? n - old.latencyCounts[i] : 0);
         };
         const bound = s => s === null ? "–" : s === Infinity ? "above 10 s" : "≤ " + time(s);
+        function drawProblems(fleet) {
+          const items = fleet.problems.map(problem => { const item = make("li");
+            item.append(make("b", problem.severity, problem.severity === "failure" ? "bad" : "warn"), make("span", problem.message),
+              Object.assign(make("a", "runbook"), { href: "runbook#" + problem.runbook }));
+            return item; });
+          const rest = fleet.failures + fleet.warnings - items.length;
+          if (rest > 0) items.push(make("li", "and " + whole(rest) + " more of the same kinds; flotilla health --output json lists all"));
+          $("problems").replaceChildren(...items);
+          $("trouble").hidden = !items.length;
+        }
         function draw(fleet) {
           // The exporter repeats its answer until it has asked the nodes again.
           fleet.place = location.hash;
@@ -126,11 +147,12 @@ enum FleetPage {
             if (node.latencyBounds.length) { bounds = node.latencyBounds;
               all = rates[node.name].latency.map((n, i) => n + (all[i] || 0)); }
           }
+          drawProblems(fleet);
           // Only nodes report clusters, so the counts are unknown while no node responds.
-          const count = (label, n, isBad) => up.length ? [label, whole(n), isBad && "bad"] : [label, "unknown", "bad"];
+          const count = (label, n, name) => up.length ? [label, whole(n), n && name] : [label, "unknown", "bad"];
           const tiles = [["nodes up", up.length + " / " + fleet.nodes.length, up.length < fleet.nodes.length && "bad"],
-            count("clusters", fleet.clusterCount), count("in trouble", fleet.troubled, fleet.troubled),
-            count("without leader", fleet.leaderless, fleet.leaderless),
+            count("clusters", fleet.clusterCount), count("in trouble", fleet.troubled, fleet.failures ? "bad" : "warn"),
+            count("without leader", fleet.leaderless, "bad"),
             ["commands/s", known ? shown(commands) : "–"],
             ["commit, median", bound(quantile(bounds, all, 0.5))], ["commit, 99 %", bound(quantile(bounds, all, 0.99))]];
           $("tiles").replaceChildren(...tiles.map(([label, value, name]) => { const tile = make("div", undefined, "tile");
@@ -144,6 +166,9 @@ enum FleetPage {
               ["data in memory", node.stateBytes, node.stateMaxBytes],
               ["disk", node.diskBytes - node.diskFreeBytes, node.diskBytes]])
               if (used >= 0 && all) list.append(make("dt", label), make("dd", bytes(used) + " of " + bytes(all)), meter(used / all));
+            if (node.uptimeSeconds >= 0) list.append(make("dt", "uptime"), make("dd", age(node.uptimeSeconds)));
+            if (node.connections >= 0) list.append(make("dt", "connections"),
+              make("dd", whole(node.connections) + (node.maxConnections ? " of " + whole(node.maxConnections) : "")));
             for (const [label, value] of [["members, leaders", whole(node.servers) + ", " + whole(node.leaders)],
               ["commands/s, queries/s", shown(r.commands) + ", " + shown(r.queries)], ["written/s", r.written === null ? "–" : bytes(r.written)],
               ["last sync", time(node.lastSync)], ["log in memory", bytes(node.memoryBytes)], ["furthest behind", whole(node.lag) + " entries"]])
@@ -161,16 +186,17 @@ enum FleetPage {
               members.append(span);
             }
             for (const node of cluster.missingNodes) members.append(make("span", node + " missing", "member bad"));
-            const unnamed = cluster.missingCount - cluster.missingNodes.length;
-            if (unnamed > 0) members.append(make("span", unnamed + " missing", "member bad"));
             if (!cluster.leader) members.append(make("span", "no leader", "member bad"));
             if (cluster.shortage) members.append(make("p", cluster.shortage, "problem"));
             if (cluster.usedRatio >= 1) members.append(make("span", "full", "member bad"));
             const then = before && before.clusters.find(c => c.name === cluster.name && c.id === cluster.id);
-            const name = make("td", undefined, "name" + (cluster.hasTrouble ? " bad" : ""));
+            const name = make("td", undefined, "name" + (cluster.isFailing ? " bad" : cluster.hasTrouble ? " warn" : ""));
             name.append(Object.assign(make("a", cluster.name), { href: link({ cluster: cluster.name }) }));
             if (cluster.id) name.append(make("small", cluster.id, "id"));
-            row.append(name, make("td", cluster.machine), members, make("td", bytes(cluster.bytes), "n"),
+            const machine = make("td", cluster.machine);
+            if (cluster.queueDepth >= 0) machine.append(make("small", counted(cluster.queueDepth, "message"), "depth"),
+              make("small", counted(cluster.deadLetters || 0, "dead letter"), "depth" + (cluster.deadLetters ? " warn" : "")));
+            row.append(name, machine, members, make("td", bytes(cluster.bytes), "n"),
               make("td", cluster.limitBytes ? percent(cluster.usedRatio) + " of " + bytes(cluster.limitBytes) : "–",
                 "n" + (cluster.usedRatio >= 1 ? " bad" : cluster.usedRatio > 0.8 ? " warn" : "")),
               make("td", cluster.loopRatio ? percent(cluster.loopRatio) : "–", "n" + (cluster.loopRatio > 0.5 ? " warn" : "")),
@@ -228,10 +254,9 @@ enum FleetPage {
           drawHeadline();
         }
         function headline(fleet) {
-          const down = fleet.nodes.filter(n => !n.isUp).length;
-          if (down) return [down + " of " + fleet.nodes.length + " nodes do not answer", "bad"];
-          if (fleet.leaderless) return [whole(fleet.leaderless) + " of " + whole(fleet.clusterCount) + " clusters have no leader", "bad"];
-          return ["all nodes answer", ""];
+          const warnings = fleet.warnings ? counted(fleet.warnings, "warning") : "";
+          if (fleet.failures) return ["not healthy: " + counted(fleet.failures, "failure") + (warnings && ", " + warnings), "bad"];
+          return warnings ? ["healthy, with " + warnings, "warn"] : ["healthy", ""];
         }
         // A timer also calls this function, because a request to a frozen exporter neither succeeds nor fails.
         function drawHeadline() {

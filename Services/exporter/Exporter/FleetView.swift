@@ -1,8 +1,18 @@
+import FlotillaFleet
 import FlotillaWire
 import Foundation
 
 /// The response of `/fleet.json`: the status of the fleet in the form that the status page displays.
 struct FleetView: Encodable {
+    struct Problem: Encodable {
+        var code: String
+        var severity: String
+        var cluster: String?
+        var message: String
+        /// The anchor of the section of the runbook that says what to do.
+        var runbook: String
+    }
+
     struct Node: Encodable {
         var name: String
         var address: String
@@ -19,6 +29,10 @@ struct FleetView: Encodable {
         /// The node's release. This and the following optional values are `nil` if the node runs an earlier release
         /// that does not report them.
         var release: String?
+        var uptimeSeconds: Double?
+        /// The connections that count towards `maxConnections`.
+        var connections: UInt64?
+        var maxConnections: UInt64?
         var residentBytes: UInt64?
         var memoryLimitBytes: UInt64?
         var stateBytes: UInt64?
@@ -33,7 +47,7 @@ struct FleetView: Encodable {
         /// The histogram of the commit latency: the buckets' upper bounds in seconds, and their counts.
         var latencyBounds: [Double]
         var latencyCounts: [UInt64]
-        /// A short description of each problem of the node.
+        /// The problems of the node that concern no particular cluster.
         var problems: [String]
     }
 
@@ -51,10 +65,12 @@ struct FleetView: Encodable {
         var id: String?
         var machine: String
         var leader: String?
+        /// Whether the cluster has any problem, and whether it has a failure.
         var hasTrouble: Bool
+        var isFailing: Bool
         var commands: UInt64
         var members: [Member]
-        /// The number of members that no node has reported, and the nodes of those members as far as they are known.
+        /// The number of members that no node has reported, and the nodes of those members.
         var missingCount: Int
         var missingNodes: [String]
         /// The leader's explanation of why the cluster has too few voters; `nil` if it has enough.
@@ -66,6 +82,9 @@ struct FleetView: Encodable {
         var usedRatio: Double?
         /// The largest fraction of a node's event loop time that a member of the cluster has recently used.
         var loopRatio: Double
+        /// The waiting messages and the dead letters of a queue; `nil` for other state machines.
+        var queueDepth: UInt64?
+        var deadLetters: UInt64?
     }
 
     /// The sort order of the clusters. Every order except `name` lists troubled clusters or the highest values first.
@@ -75,6 +94,10 @@ struct FleetView: Encodable {
 
     /// When the nodes were queried, in milliseconds since 1970.
     var time: Int64
+    /// The first problems of each kind, and the numbers of all failures and all warnings.
+    var problems: [Problem]
+    var failures: Int
+    var warnings: Int
     var nodes: [Node]
     /// The numbers of all clusters, of clusters without a leader, of clusters with any problem, and of clusters that
     /// match the search.
@@ -87,18 +110,20 @@ struct FleetView: Encodable {
 
     /// Creates a view that contains all clusters of the fleet, sorted by name.
     init(_ fleet: Fleet) {
-        let all = fleet.clusters
-        var lags: [String: UInt64] = [:]
-        for cluster in all {
-            for server in cluster.servers { lags[server.node] = max(lags[server.node] ?? 0, server.lag ?? 0) }
-        }
         time = Int64(fleet.time.timeIntervalSince1970 * 1_000)
-        nodes = fleet.nodes.map { Node($0, lag: lags[$0.name] ?? 0) }
-        clusterCount = all.count { !$0.isReplaced }
-        leaderless = all.count(where: \.lacksLeader)
-        matching = all.count
-        clusters = all.map { Cluster($0) }
-        troubled = clusters.count(where: \.hasTrouble)
+        problems = fleet.health.problems.abridged(to: 5).shown.map {
+            Problem(
+                code: $0.code.rawValue, severity: $0.severity.rawValue, cluster: $0.cluster?.description,
+                message: $0.message, runbook: $0.code.runbookAnchor)
+        }
+        (failures, warnings) = (fleet.health.failures.count, fleet.health.warnings.count)
+        let lags = fleet.lags
+        nodes = fleet.nodes.map { Node($0, lag: lags[$0.name] ?? 0, in: fleet) }
+        clusterCount = fleet.clusterCount
+        leaderless = fleet.count(of: .noLeader)
+        clusters = fleet.clusters.map { Cluster($0) }
+        matching = clusters.count
+        troubled = clusters.count(where: \.hasTrouble) + fleet.count(of: .clusterLost)
     }
 
     /// Returns a copy of the view with the clusters filtered, sorted and limited for display.
@@ -118,7 +143,7 @@ struct FleetView: Encodable {
 }
 
 extension FleetView.Node {
-    fileprivate init(_ node: Fleet.Node, lag: UInt64) {
+    fileprivate init(_ node: Fleet.Node, lag: UInt64, in fleet: Fleet) {
         let overview = node.overview
         let latency = overview?.histograms.first { $0.name == "commit_latency_nanoseconds" }
         func sum(_ name: String) -> UInt64 { overview?.servers.reduce(0) { $0 &+ ($1[name] ?? 0) } ?? 0 }
@@ -126,6 +151,8 @@ extension FleetView.Node {
             guard let bytes = overview?["\(name)_bytes"], let free = overview?["\(name)_free_bytes"] else { return nil }
             return (bytes, free)
         }
+        let uptime = overview?["start_time_seconds"].map { max(0, fleet.time.timeIntervalSince1970 - Double($0)) }
+        let problems = node.isUp ? fleet.health.problems.filter { $0.cluster == nil && $0.node == node.name } : []
         let disk = disks.min { Double($0.free) * Double($1.bytes) < Double($1.free) * Double($0.bytes) }
         self.init(
             name: node.name, address: "\(overview?.node.address ?? node.address)", isUp: node.isUp,
@@ -134,52 +161,26 @@ extension FleetView.Node {
             commands: sum("commands_total"), queries: sum("queries_total"),
             writtenBytes: overview?["wal_written_bytes_total"] ?? 0,
             memoryBytes: overview?["memory_table_bytes"] ?? 0, release: overview?.release.map { "\($0)" },
+            uptimeSeconds: uptime, connections: overview?.countedConnections,
+            maxConnections: overview?["max_connections"],
             residentBytes: overview?["resident_memory_bytes"], memoryLimitBytes: overview?["memory_limit_bytes"],
             stateBytes: overview?["state_bytes"], stateMaxBytes: overview?["state_max_bytes"],
             diskBytes: disk?.bytes, diskFreeBytes: disk?.free, lag: lag,
             lastSync: Double(overview?["wal_last_sync_nanoseconds"] ?? 0) / 1e9,
             latencyBounds: latency?.bounds.map { Double($0) / 1e9 } ?? [], latencyCounts: latency?.counts ?? [],
-            problems: overview.map { Self.problems(of: $0) } ?? [])
-    }
-
-    private static func problems(of overview: NodeOverview) -> [String] {
-        var problems: [String] = []
-        if overview["growth_refused"] == 1 { problems.append("no room to grow") }
-        if overview["wal_disk_full"] == 1 { problems.append("disk full") }
-        if overview["data_disk_full"] == 1 { problems.append("no room for segments and snapshots") }
-        if overview["wal_limit_reached"] == 1 { problems.append("log limit reached") }
-        if overview["candidate_disk"] == 1 { problems.append("the fleet counts on another disk") }
-        if overview["catalogue_unreachable"] == 1 { problems.append("no leader of the catalogue of names") }
-        let halted = overview.servers.count { $0.state == "halted" }
-        if halted > 0 { problems.append("\(halted) halted") }
-        if let lost = overview["lost_servers"], lost > 0 { problems.append("\(lost) damaged") }
-        if let names = overview["duplicate_names"], names > 0 { problems.append("\(names) with a duplicate name") }
-        if let count = overview["failing_snapshots"], count > 0 { problems.append("\(count) with failing snapshots") }
-        let differing = overview.servers.count { $0["members_differ"] == 1 }
-        if differing > 0 { problems.append("\(differing) with members that differ") }
-        for peer in overview.peers {
-            guard let missing = peer.values.first(where: { $0.name == "missing_members" })?.value, missing > 0 else {
-                continue
-            }
-            problems.append("\(peer.name) came back empty: \(missing) members missing")
-        }
-        var seen: Set<String> = []
-        let apart = overview.peers.sorted { $0.isUp && !$1.isUp }.filter {
-            seen.insert($0.name.description).inserted && !$0.isUp
-        }
-        if !apart.isEmpty {
-            problems.append("not connected to " + apart.map(\.name.description).joined(separator: ", "))
-        }
-        return problems
+            problems: problems.map(\.message))
     }
 }
 
 extension FleetView.Cluster {
     fileprivate init(_ cluster: FleetCluster) {
         let servers = cluster.servers.map(\.server)
+        let (leader, missing) = (cluster.observed.leader, cluster.observed.missingNodes.map(\.description))
+        let latest = leader ?? servers.max { $0["applied_index"] ?? 0 < $1["applied_index"] ?? 0 }
         self.init(
-            name: cluster.name, id: cluster.namesakeID?.description, machine: cluster.machine, leader: cluster.leader,
-            hasTrouble: cluster.hasTrouble,
+            name: cluster.name, id: cluster.namesakeID?.description, machine: servers[0].machine,
+            leader: cluster.problems.contains { $0.code == .noLeader } ? nil : leader?.id.description,
+            hasTrouble: !cluster.problems.isEmpty, isFailing: cluster.problems.contains { $0.severity == .failure },
             commands: cluster.servers.reduce(0) { $0 &+ ($1.server["commands_total"] ?? 0) },
             members: cluster.servers.map { member in
                 FleetView.Member(
@@ -187,15 +188,16 @@ extension FleetView.Cluster {
                     applied: member.server["applied_index"] ?? 0,
                     note: member.server.note.isEmpty || member.server.note == cluster.shortage
                         ? nil : member.server.note)
-            }, missingCount: cluster.missingCount, missingNodes: cluster.missingNodes, shortage: cluster.shortage,
+            }, missingCount: missing.count, missingNodes: missing, shortage: cluster.shortage,
             bytes: servers.map(\.size).max() ?? 0, limitBytes: servers.compactMap(\.limit).max(),
             usedRatio: servers.compactMap(\.usedRatio).max(),
-            loopRatio: Double(servers.compactMap { $0["event_loop_permille"] }.max() ?? 0) / 1_000)
+            loopRatio: Double(servers.compactMap { $0["event_loop_permille"] }.max() ?? 0) / 1_000,
+            queueDepth: latest?.queueDepth, deadLetters: latest?["queue_dead_letters"])
     }
 
     fileprivate func weight(in order: FleetView.Order) -> Double {
         switch order {
-        case .trouble: hasTrouble ? 1 : 0
+        case .trouble: isFailing ? 2 : hasTrouble ? 1 : 0
         case .name: 0
         case .size: Double(bytes)
         case .used: usedRatio ?? -1

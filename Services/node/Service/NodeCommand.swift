@@ -195,11 +195,14 @@ package struct NodeCommand: AsyncParsableCommand {
     /// Runs the node until it receives SIGTERM or SIGINT. A fatal error is printed as one line on standard error.
     package func run() async throws {
         var input = ServiceInput(of: .node, repeatable: ["--peer", "--cluster-setting"])
+        let environment = ProcessInfo.processInfo.environment
+        // The configuration file may choose the format too, but reading the file can fail.
+        input.logFormat = LogFormat(rawValue: logFormat ?? environment["FLOTILLA_LOG_FORMAT"] ?? "") ?? .text
         do {
             try input.checkEncoding()
-            let environment = ProcessInfo.processInfo.environment
             let layers = try SettingLayers(
                 flags: flags, environment: environment, file: config ?? environment["FLOTILLA_CONFIG"])
+            input.logFormat = LogFormat(rawValue: layers.text(.logFormat) ?? "") ?? .text
             let settings = try NodeSettings(layers)
             let logger = Logger(label: "flotilla.\(settings.node.name)") { label in
                 LineLogHandler(logLevel: settings.logLevel, format: settings.logFormat, label: label)

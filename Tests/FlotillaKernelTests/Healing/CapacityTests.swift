@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaMachine
 import FlotillaMachines
 import FlotillaStorage
@@ -21,6 +22,8 @@ private struct Heavy: StateMachine {
         sum += command.amount
         return sum
     }
+
+    func mayGrow(_ command: Counter.Command) -> Bool { true }
 
     func answer(_ query: Nothing, at context: QueryContext) -> Int64 { sum }
 }
@@ -45,6 +48,49 @@ struct CapacityTests {
         let command = CapacityRig.encoded(Counter.Command(amount: megabytes))
         _ = fleet.client(of: fleet[leader]).submit([command], to: try #require(fleet.server(name, on: leader)).uid)
         fleet.run(milliseconds: 300)
+    }
+
+    /// Leaves free only a share of the disk space that each node keeps in reserve.
+    private func fillDisks(_ numbers: Int..., in fleet: KernelFleet, leaving share: Double = 0.75) {
+        for number in numbers {
+            fleet[number].kernel.measured(SystemReading(disk: (1 << 30, 1 << 30)))
+            let free = Int(Double(fleet[number].kernel.diskReserve) * share)
+            fleet[number].kernel.measured(SystemReading(disk: (1 << 30, free)))
+        }
+        fleet.run(milliseconds: 2_000)
+    }
+
+    @Test(arguments: [(1, 2), (3, 4), (5, 1)])
+    func `a resize removes the voters that lack disk space`(first: Int, second: Int) throws {
+        let fleet = try fleet("aaaaa")
+        try fill("wide", 20, on: [1, 2, 3, 4, 5], in: fleet)
+        fillDisks(first, second, in: fleet)
+        let leader = try #require(fleet.leader(of: "wide"))
+        let uid = try #require(fleet.server("wide", on: leader)).uid
+        fleet.ask(.setIntent(uid, Intent(voters: 3, isManaged: true)), at: leader)
+        #expect(fleet.run { fleet.voters(of: "wide").count == 3 })
+        #expect(Set(fleet.voters(of: "wide")).isDisjoint(with: [first, second]))
+    }
+
+    @Test func `a move is cancelled if it would leave no majority with disk space`() throws {
+        let fleet = try fleet("aaaa", heals: false)
+        fillDisks(2, in: fleet)
+        let (leader, old) = (try #require(fleet.server("c", on: 1)), try #require(fleet.server("c", on: 3)))
+        // The new member fits into the reserve of n4, but could not grow there.
+        fillDisks(4, in: fleet, leaving: 1)
+        _ = try fleet[1].kernel.moveMember(old.uid, to: fleet[4].name, by: leader)
+        #expect(fleet.run { fleet.members()?.move == nil } && fleet.voters() == [1, 2, 3])
+        #expect(fleet.summary()?.obstacle.contains("the majority needs c@n3") == true)
+    }
+
+    @Test func `rejected commands are counted by resource, and make the health check fail`() throws {
+        let fleet = try fleet("aaa")
+        fillDisks(2, 3, in: fleet)
+        #expect(try fleet.add(1, at: 1) == nil)
+        let nodes = (1...3).map { fleet[$0].kernel.overview(detail: .health) }
+        #expect(nodes[0]["disk_refusals_total"] == 1 && nodes[0]["memory_refusals_total"] == 0)
+        #expect(nodes[0].servers[0]["refused_growth_bytes"] != nil)
+        #expect(FleetHealth(ObservedFleet(FleetObservation(nodes: nodes))).failures.map(\.code) == [.noRoom])
     }
 
     @Test(arguments: [4, 5], [90, 114 as Int64])

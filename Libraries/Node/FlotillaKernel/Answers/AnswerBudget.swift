@@ -43,6 +43,7 @@ final class AnswerBudget {
     }
 
     var usedBytes: Int { requests.used + output.used }
+    var limitBytes: Int { 2 * halfBytes }
 
     // MARK: Waiting requests
 

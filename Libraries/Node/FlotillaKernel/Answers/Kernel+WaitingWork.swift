@@ -30,6 +30,7 @@ extension Kernel {
         run: @escaping () -> Bool, refuse: @escaping (FlotillaError) -> Void
     ) {
         guard need == .nothing || answerBudget.admitsRequest(of: bytes, flow: flow) else {
+            counters.refusedRequests += 1
             return refuse(FlotillaError(.busy, "too many requests are waiting on \(identity.name)"))
         }
         answerBudget.chargeRequest(of: bytes, flow: flow)

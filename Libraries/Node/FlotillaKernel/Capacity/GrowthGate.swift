@@ -73,7 +73,7 @@ struct GrowthGate {
     /// - Parameter size: the amount of that resource that the cluster already uses.
     func verdict(adding bytes: Int, to size: Int, in space: FreeCapacity.Space?) -> Verdict {
         guard let space else { return .fits }
-        let free = size + bytes <= space.smallBytes ? space.bytesWithReserve : space.freeBytes
+        let free = space.availableBytes(toReach: size + bytes)
         if spentBytes + bytes <= free { return .fits }
         return bytes <= free || space.isFreeing ? .later : .noRoom
     }

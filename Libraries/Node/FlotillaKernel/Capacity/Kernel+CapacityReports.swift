@@ -18,6 +18,7 @@ extension Kernel {
     /// Called by the periodic checks.
     func updateCapacity() {
         updateReservations()
+        capacity.refusals.expire(at: now)
         updateOwnCapacity()
         let unapplied =
             capacity.gate.mayBeExceeded(byEntries: entryMemory.bytes)
@@ -69,6 +70,9 @@ extension Kernel {
         capacity.estimator.lacksMemory ? Self.noMemory : capacity.estimator.lacksDisk ? Self.noDisk : nil
     }
 
+    /// The disk space that large clusters must leave free.
+    package var diskReserve: Int { capacity.estimator.diskReserve }
+
     static let noMemory = "memory-max-bytes leaves no memory for more data"
     static let noDisk = "the data disk is nearly full"
 
@@ -78,9 +82,9 @@ extension Kernel {
             NamedValue("history_bytes", UInt64(capacity.states.historyBytes)),
             NamedValue("state_max_bytes", UInt64(capacity.estimator.plan?.states ?? 0)),
             NamedValue("memory_table_max_bytes", UInt64(clamping: configuration.memoryTableBytes)),
-            NamedValue("disk_reserve_bytes", UInt64(capacity.estimator.diskReserve)),
+            NamedValue("disk_reserve_bytes", UInt64(diskReserve)),
             NamedValue("growth_refused", capacityShortage == nil ? 0 : 1),
-        ]
+        ] + capacity.refusals.values
     }
 }
 

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
@@ -26,7 +27,7 @@ extension Kernel {
     }
 
     /// Returns the free memory and disk space that `node` last reported, or `nil` if the node is down.
-    private func reportedCapacity(of node: NodeID) -> FreeCapacity? {
+    func reportedCapacity(of node: NodeID) -> FreeCapacity? {
         node == identity.id ? capacity.estimator.free : peersByID[node].flatMap { $0.isUp ? $0.freeCapacity : nil }
     }
 
@@ -36,9 +37,11 @@ extension Kernel {
         return server.core.configuration.hasMajority(where: others.contains) ? [] : voters.filter(lacksDisk)
     }
 
-    /// Returns the error with which to reject commands that may grow the state by `bytes`, or `nil` if the voters have
-    /// enough memory and disk space.
-    func refusalOfGrowth(by bytes: Int, of server: HostedServer, on link: Link) -> FlotillaError? {
+    /// Returns the error with which to reject commands that may grow the state by `bytes`, and the resource that is
+    /// lacking. Returns `nil` if the voters have enough memory and disk space.
+    func refusalOfGrowth(
+        by bytes: Int, of server: HostedServer, on link: Link
+    ) -> (error: FlotillaError, lack: Eligibility.Resource)? {
         let voters = runningVoters(of: server)
         func memory(_ voter: Voter) -> GrowthGate.Verdict {
             capacity.gate.verdict(adding: bytes, to: stateBytes(of: server), in: voter.freeCapacity.memory)
@@ -46,23 +49,25 @@ extension Kernel {
         func disk(_ voter: Voter) -> GrowthGate.Verdict {
             capacity.gate.verdict(adding: bytes, to: server.liveBytes, in: voter.freeCapacity.disk)
         }
-        func reason(where lacks: (GrowthGate.Verdict) -> Bool) -> String? {
+        func reason(where lacks: (GrowthGate.Verdict) -> Bool) -> (text: String, lack: Eligibility.Resource)? {
             let withoutMemory = voters.filter { lacks(memory($0)) }
             let short = withoutMemory.isEmpty ? blocking(voters, of: server) { lacks(disk($0)) } : withoutMemory
             guard !short.isEmpty else { return nil }
-            return
-                "\(server.creation.clusterName) can't grow: \(withoutMemory.isEmpty ? Self.noDisk : Self.noMemory) on "
-                + short.map(\.node.description).joined(separator: ", ")
+            let (cause, nodes) = (withoutMemory.isEmpty ? Self.noDisk : Self.noMemory, short.map(\.node.description))
+            return (
+                "\(server.creation.clusterName) can't grow: \(cause) on \(nodes.joined(separator: ", "))",
+                withoutMemory.isEmpty ? .disk : .memory
+            )
         }
         guard let final = reason(where: { $0 == .noRoom }) else {
-            return reason { $0 != .fits }.map { FlotillaError(.busy, $0) }
+            return reason { $0 != .fits }.map { (FlotillaError(.busy, $0.text), $0.lack) }
         }
         // Return the permanent error `noRoom` only if a retry cannot help. In particular, a new leader that has applied
         // no entry of its term cannot yet recognize retries of applied commands.
         let isFinal =
             link.features.understandsNoRoom && server.appliedTerm == server.core.term
             && !capacity.gate.expectsCapacity(for: bytes, data: capacity.states.dataBytes)
-        return FlotillaError(isFinal ? .noRoom : .busy, "\(final); delete data, or add capacity")
+        return (FlotillaError(isFinal ? .noRoom : .busy, "\(final.text); delete data, or add capacity"), final.lack)
     }
 
     /// Returns the memory used by the member's state machine. Prefers the state machine's own estimate, because on a

@@ -6,6 +6,7 @@ import FlotillaStorage
 struct NodeCapacity {
     var backlog = LogBacklog()
     var gate = GrowthGate()
+    var refusals = GrowthRefusals()
     var estimator: CapacityEstimator
     var states = StateLedger()
     var halted = MemoryWaiters()

@@ -19,6 +19,9 @@ struct CommitLatencyTimer {
     /// The latency of the command that was applied last, in nanoseconds.
     private(set) var latest: UInt64 = 0
 
+    /// When the oldest command that has not been applied was appended, or `nil` if there is no such command.
+    var oldest: Instant? { (hasOlder ? older.first : newest)?.at }
+
     /// Records that `count` commands, ending at index `last`, were appended at `now`.
     mutating func appended(through last: LogIndex, count: Int, at now: Instant) {
         guard let before = newest else { return newest = (last, count, now) }

@@ -88,7 +88,8 @@ extension Kernel {
         for command in commands
         where refusals[command.offset] == nil && command.session.map(sessions.hasApplied) != true {
             guard server.machine.mayGrow(command.bytes, at: version) else { continue }
-            refusals[command.offset] = noRoom
+            refusals[command.offset] = noRoom.error
+            capacity.refusals.record(bytes: bytes, for: server.uid, lacking: noRoom.lack, at: now)
             server.counters.busyRejections += 1
         }
         return refusals

@@ -63,6 +63,11 @@ struct RemoteCapabilities {
     /// Whether the node can be asked how far a member has applied the log.
     var answersProgressQueries: Bool { has(Hello.fleetFeature) }
 
+    // MARK: Clients since release 0.6
+
+    /// Whether the client inspects or repairs the fleet, and may use the connections that are reserved for operators.
+    var isOperator: Bool { has(Hello.operatorFeature) }
+
     // MARK: Nodes since release 0.4
 
     /// Whether the node accepts a snapshot chunk before requesting the chunk.

@@ -35,6 +35,12 @@ extension Kernel {
         if let peer = peers.first(where: { $0.dial == dial.number }) { dialEnded(peer, failed: true) }
     }
 
+    /// Counts a connection that the owner has refused because of the connection limit.
+    package func countRefusedConnection() { counters.refusedConnections += 1 }
+
+    /// The number of connections to clients that inspect or repair the fleet.
+    package var operatorConnections: Int { links.all.count(where: \.isFromOperator) }
+
     /// Reports that a connection was closed by either side.
     public func closed(_ id: LinkID, reason: String) {
         guard let link = links.remove(id) else { return }
@@ -44,4 +50,9 @@ extension Kernel {
         case .unidentified(nil), .client, .limitedClient, .refused: break
         }
     }
+}
+
+extension Link {
+    /// Whether the other end is a client that inspects or repairs the fleet.
+    package var isFromOperator: Bool { isFromClient && features.isOperator }
 }

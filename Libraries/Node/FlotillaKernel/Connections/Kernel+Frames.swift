@@ -79,6 +79,12 @@ extension Kernel {
             withServer(uid, link, header.correlation) {
                 holdLog(from: index, of: $0, ticket(header.correlation, on: link))
             }
+        case .overview:
+            guard case .overview(let last, let limit)? = try request(type, header, body, on: link) else { return }
+            let detail = OverviewDetail(requestedBy: body)
+            list(for: ticket(header.correlation, on: link)) {
+                .nodeOverview($0.overview(after: last, limit: limit, detail: detail))
+            }
         default:
             guard let request = try request(type, header, body, on: link) else { return }
             func serve() { receive(request, correlation: header.correlation, on: link) }

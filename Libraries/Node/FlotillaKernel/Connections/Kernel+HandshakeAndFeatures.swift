@@ -127,6 +127,7 @@ extension Kernel {
         // If a different node responded at the address, record the attempt as failed, so that the intended node is not
         // redialled immediately.
         if let dialled { dialEnded(dialled, failed: dialled !== peer) }
+        peer.restarts.connected(as: node.incarnation, at: now)
         let isNew = node.incarnation > peer.incarnation
         if isNew {
             // The peer has restarted, so drop the old process's connection even if it is still open. Update the address

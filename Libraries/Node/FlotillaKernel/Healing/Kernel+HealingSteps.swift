@@ -50,6 +50,7 @@ extension Kernel {
         }
         cluster.absent = Set(server.core.peerOverview.filter { !$0.isUp }.map(\.uid))
         cluster.declining = server.healingState?.declining(at: now) ?? []
+        cluster.fitness = Dictionary(members.members.map { ($0.id.node, fitness(of: $0, in: server)) }) { $1 }
         cluster.stalled = server.healingState?.stalled(at: now) ?? [:]
         cluster.avoided = server.healingState?.avoidedNodes(at: now) ?? [:]
         guard members.isManaged || !cluster.absent.isEmpty else { return cluster }
@@ -58,6 +59,19 @@ extension Kernel {
             cluster.verdicts[id] = eligibility.verdict(on: facts(about: id, named: peer.name, for: cluster.name))
         }
         return cluster
+    }
+
+    /// Returns what a member can do, as far as its leader `server` knows.
+    private func fitness(of member: Member, in server: HostedServer) -> MemberFitness {
+        guard let free = reportedCapacity(of: member.nodeID) else { return .absent }
+        var fitness = member.uid == server.uid ? fitness(of: server) : MemberFitness()
+        if member.uid != server.uid {
+            fitness.storesEntries = !isFull(member.uid, of: server)
+            fitness.appliesEntries = server.healingState?.isHalted(member.uid, at: now) != true
+        }
+        fitness.memory = MemberFitness.Capacity(free.memory, size: stateBytes(of: server))
+        fitness.disk = MemberFitness.Capacity(free.disk, size: server.liveBytes)
+        return fitness
     }
 
     /// Returns the planner's next healing step, or `wait` if automatic healing is disabled. That setting does not apply
@@ -116,6 +130,11 @@ extension Kernel {
         _ step: MemberReplacementPlanner.Step, for cluster: MemberReplacementPlanner.Cluster, by server: HostedServer,
         because reason: String
     ) {
+        // A voter is removed only after the others have stored a probe entry. Their reports arrive before that, so the
+        // planner then knows which voters are halted.
+        if case .remove(let member) = step, member.isVoter {
+            for voter in cluster.configuration.voters { askForProgress(of: voter.uid, server) }
+        }
         let isTaken =
             switch step {
             case .add(let node): beginCopy(to: node, replacing: nil, for: cluster, by: server)

@@ -50,6 +50,7 @@ extension Kernel {
                 return .hindered(reason: "\(member.id) applies no entries (flotilla node status \(node))")
             }
             if applied < move.target { return .reached(move.target.rawValue + applied.rawValue) }
+            if let obstacle = obstacleToMove(of: server) { return .hindered(reason: obstacle) }
             if move.successors?.isEmpty == true { return .hindered(reason: "no other voter is able to become leader") }
         }
         if let transfer = server.log.outgoing[member.uid] {

@@ -61,17 +61,19 @@ extension Kernel {
 
     // MARK: Leaders that can't serve
 
-    func fitness(of server: HostedServer) -> Handover.Fitness {
-        Handover.Fitness(
-            appliesEntries: server.failure == nil && server.hasMachine, isFull: isFull,
-            hasUnfitDisk: disk.slowSince != nil || cannotWriteFiles(server),
-            seesQuorum: server.core.seesMajority)
+    func fitness(of server: HostedServer) -> MemberFitness {
+        var fitness = MemberFitness()
+        fitness.appliesEntries = server.failure == nil && server.hasMachine
+        fitness.storesEntries = !isFull
+        fitness.hasUnfitDisk = disk.slowSince != nil || cannotWriteFiles(server)
+        fitness.seesQuorum = server.core.seesMajority
+        return fitness
     }
 
     /// Makes a member that is unfit to be leader start elections later than the other members. If the member is leader
     /// and its state machine has failed, the member also transfers leadership.
     func checkFitnessToLead(of server: HostedServer) {
-        let isReluctant = fitness(of: server).isReluctant
+        let isReluctant = fitness(of: server).isReluctantToLead
         if isReluctant != server.core.isReluctantToLead { step(server, .reluctantToLead(isReluctant)) }
         if server.failure != nil { handOver(server, because: .cannotServe) }
     }

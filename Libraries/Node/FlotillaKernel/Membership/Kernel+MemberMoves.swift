@@ -82,9 +82,10 @@ extension Kernel {
         if new.isPromotable, old.isVoter || !server.core.configuration.promotesInPairs {
             var voter = new
             voter.role = .voter
+            guard server.core.hasReachedTarget(new), obstacleToMove(of: server) == nil else { return }
             // Ignore an error, which means that the leader may not change the membership now. The next periodic check
             // retries.
-            if server.core.hasReachedTarget(new) { _ = try? change(.add(voter), by: server) }
+            _ = try? change(.add(voter), by: server)
         } else if old.uid == server.uid, handOverForMove(server) {
             // Transfer leadership before this member is removed. A leader that removes itself rejects commands until
             // the removal is committed, and cannot choose its successor.
@@ -93,6 +94,15 @@ extension Kernel {
             // Report the move only if the removal was accepted. Otherwise the move stays unfinished and is retried.
             output.events.append(.memberMoved(old.id, to: new.id.node))
         }
+    }
+
+    /// Returns why the new member of the leader's move must not take over the old member's vote, or `nil` if it may.
+    func obstacleToMove(of server: HostedServer) -> String? {
+        let members = server.core.configuration
+        guard let move = members.move, let old = members.member(move.old), let new = members.member(move.new),
+            new.isPromotable
+        else { return nil }
+        return planned(server).reasonToKeep(old, replacedBy: new)
     }
 
     /// Transfers leadership from a leader that is being moved to a voter that can become leader. Waits until such a
@@ -155,7 +165,7 @@ extension Kernel {
             server.moveProgress?.applied = report.applied
         }
         let canLead = report.applied != nil && report.canLead
-        server.healingState?.note(member.uid, canLead: canLead, at: now)
+        server.healingState?.note(member.uid, canLead: canLead, appliesEntries: report.applied != nil, at: now)
         server.moveProgress?.successors?.remove(member.uid)
         if canLead { server.moveProgress?.successors?.insert(member.uid) }
         guard canLead, server.core.membershipRefusal == nil,

@@ -144,6 +144,7 @@ final class Peer {
     var listed: Set<ServerUID> = []
 
     var counters = PeerCounters()
+    var restarts = RecentRestarts()
 
     init(name: NodeName, address: NodeAddress, configuration: KernelConfiguration, now: Instant) {
         self.name = name

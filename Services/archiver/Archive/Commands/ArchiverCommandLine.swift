@@ -1,6 +1,7 @@
 import ArgumentParser
 import FlotillaCommandLine
 import FlotillaServing
+import FlotillaText
 import FlotillaWire
 import GRDB
 import Logging
@@ -29,8 +30,10 @@ package enum ArchiverCommandLine {
         guard arguments.first == RunCommand.configuration.commandName else { return await run(arguments) }
         ServiceProgram.ignoreHangups()
         var context = ControlContext.process
-        context.notePrefix = LogDestination.standardError.prefix(for: .warning)
-        context.failurePrefix = LogDestination.standardError.prefix(for: .error)
+        let option = TypedArguments(arguments).values(of: "--log-format").last
+        let format = LogFormat(rawValue: ServiceSettings().text("log-format", option) ?? "") ?? .text
+        context.noteLine = { format.reportLine($0, .warning, of: .archiver) }
+        context.failureLine = { format.reportLine($0, .error, of: .archiver) }
         return await run(arguments, in: context)
     }
 

@@ -18,6 +18,7 @@ struct ArchiverPages: Sendable {
 
     func metrics(_ format: MetricsText.Format) async -> MetricsText {
         var text = MetricsText(format)
+        text.addStartTime()
         let now = counters.now
         text.add(
             "flotilla_archiver_clusters", .gauge, "Clusters that are archived.", Double(now.clusters.count))

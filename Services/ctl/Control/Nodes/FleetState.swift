@@ -112,10 +112,10 @@ struct FleetState: Sendable {
         return cluster.followers.filter { name in
             guard let node = overview(of: name) else { return false }
             let missed = Set(node.peers.map(\.name)).subtracting(node.peers.filter(\.isUp).map(\.name) + [name])
-            return Handover.Fitness(
-                appliesEntries: true, isFull: node["out_of_room"] == 1, hasUnfitDisk: false,
-                seesQuorum: 2 * voters.count(where: missed.contains) < voters.count
-            ).canLead
+            var fitness = MemberFitness()
+            fitness.storesEntries = node.storesEntries
+            fitness.seesQuorum = 2 * voters.count(where: missed.contains) < voters.count
+            return fitness.canLead
         }
     }
 }
@@ -149,15 +149,9 @@ extension NodeOverview {
     var willingness: Willingness {
         self["drained"] == 1 ? .drained : self["leads_as_last_resort"] == 1 ? .lastResort : .willing
     }
-
-    /// Returns the node's metric with the given name, or `nil` if the node does not report it.
-    subscript(name: String) -> UInt64? { values.first { $0.name == name }?.value }
 }
 
 extension NodeOverview.Server {
-    /// Returns the member's metric with the given name, or `nil` if the member does not report it.
-    subscript(name: String) -> UInt64? { values.first { $0.name == name }?.value }
-
     /// Whether the member is the leader or a voting follower.
     var isServing: Bool { state == "leader" || state == "follower" }
 

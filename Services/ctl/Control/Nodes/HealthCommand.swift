@@ -1,77 +1,77 @@
 import ArgumentParser
 import FlotillaClient
 import FlotillaCommandLine
+import FlotillaFleet
 import FlotillaText
 import FlotillaWire
 
-struct HealthCommand: ControlCommand {
+struct HealthCommand: OperatorCommand {
     static let configuration = CommandConfiguration(
         commandName: "health",
-        abstract: "Checks the fleet. Exits with 0 only if all nodes respond and every cluster has a leader.",
+        abstract: "Checks the fleet. Exits with 0 only if all nodes and all clusters serve clients.",
         discussion: """
-            A node must use the data directory that the fleet expects, and a leader must be confirmed by a majority \
-            of its cluster's voters. The command prints one line for each problem and exits with 1. It exits with 4 \
-            if no node is reachable.
+            Every node must respond, accept new clients and use the data directory that the fleet expects. Every \
+            cluster must have a leader that a majority of its voters confirms, and must accept writes. The command \
+            prints one line for each failure and exits with 1. It exits with 4 if no node is reachable.
+
+            Warnings, such as a halted member or an isolated node, are printed on standard error.
             """)
 
+    @Flag(help: "Also exit with 1 if there are warnings.") var strict = false
     @OptionGroup var global: GlobalOptions
 
-    private struct View: Encodable {
-        var healthy: Bool
-        var nodes: Int
-        var clusters: Int
-        var problems: [HealthProblem]
-    }
-
     func execute(_ context: ControlContext) async throws {
-        let view = try await global.withClient(context) { try await check($0) }
+        let fleet = try await global.withClient(context) { client in
+            var observation = try await client.observeReachableFleet()
+            await client.addLostClusters(to: &observation)
+            return ObservedFleet(observation)
+        }
+        let health = FleetHealth(fleet)
+        let (failures, warnings) = (health.failures, health.warnings)
         if global.output == .json {
-            try context.json(view)
-        } else if view.healthy {
-            context.output.line("healthy: \(view.nodes.counted("node")), \(view.clusters.counted("cluster"))")
+            try context.json(HealthView(health, nodes: fleet.nodes.count))
         } else {
-            for problem in view.problems { context.output.line(VisibleText.line(problem.message)) }
+            for failure in failures { context.output.line(VisibleText.line(failure.message)) }
+            if failures.isEmpty {
+                let counts = [fleet.nodes.count.counted("node"), health.clusterCount.counted("cluster")]
+                context.output.line("healthy: \(counts.joined(separator: ", "))")
+            }
+            let (shown, omitted) = warnings.abridged()
+            for warning in shown { context.errors.line("flotilla: warning: \(VisibleText.line(warning.message))") }
+            if omitted > 0 { context.errors.line("flotilla: \(omitted.counted("more warning")) (see --output json)") }
         }
-        guard view.healthy else {
-            throw ControlFailure(
-                ControlFailure.refused, "the fleet is not healthy: \(view.problems.count.counted("problem"))",
-                code: .checkFailed)
+        guard !failures.isEmpty || strict && !warnings.isEmpty else { return }
+        let summary =
+            failures.isEmpty
+            ? "the fleet has \(warnings.count.counted("warning"))"
+            : "the fleet is not healthy: \(failures.count.counted("problem"))"
+        throw ControlFailure(ControlFailure.refused, summary, code: .checkFailed)
+    }
+}
+
+/// What `health` prints as JSON.
+private struct HealthView: Encodable {
+    struct Problem: Encodable {
+        var code: String
+        var node: String?
+        var cluster: String?
+        var message: String
+
+        init(_ problem: HealthProblem) {
+            (code, node) = (problem.code.rawValue, problem.node)
+            (cluster, message) = (problem.cluster?.description, problem.message)
         }
     }
 
-    private func check(_ client: FlotillaClient) async throws -> View {
-        // The requests run concurrently, so that an unresponsive node delays the command only once.
-        async let (listed, shown, roster) = (client.clusterList(), client.overviews(), client.roster())
-        let (list, overviews) = try await (listed, shown)
-        let silent = list.silent + overviews.silent
-        let state = FleetState(nodes: overviews.nodes, silent: silent, clusters: [], roster: try await roster)
-        let clusters = ClusterHealth(
-            list, fullNodes: Set(state.nodes.filter { $0["out_of_room"] == 1 }.map(\.node.name)))
-        var problems = HealthProblem.ofNodes(in: state, listed: list.nodes) + clusters.problems
-        if silent.isEmpty {
-            problems += try await lostClusters(besides: list, leftovers: clusters.leftovers, client)
-        } else {
-            problems.append(.incomplete("clusters hosted only on unreachable nodes were not checked"))
-        }
-        return View(healthy: problems.isEmpty, nodes: list.nodes.count, clusters: clusters.count, problems: problems)
-    }
+    var healthy: Bool
+    var nodes: Int
+    var clusters: Int
+    /// The failures.
+    var problems: [Problem]
+    var warnings: [Problem]
 
-    /// Asks the catalogue for clusters that exist although no node has a member.
-    private func lostClusters(
-        besides list: FlotillaClient.ClusterList, leftovers: [ClusterName], _ client: FlotillaClient
-    ) async throws -> [HealthProblem] {
-        let unlisted: [ClusterName]
-        do { unlisted = try await client.lostClusters(besides: list.clusters.map(\.name)) } catch let error
-            as FlotillaError
-        {
-            return [.incomplete("could not check for clusters that have no members left: \(error.message)")]
-        }
-        let undeleted = try await inParallel(leftovers) { name -> ClusterName? in
-            let absence = FlotillaError(.unknownCluster, "only removed members are left")
-            return await client.doubting(absence, about: name) == absence ? nil : name
-        }
-        return (unlisted + undeleted.compactMap(\.self)).map {
-            HealthProblem(code: .clusterLost, cluster: "\($0)", message: "cluster \($0) has no members left")
-        }
+    init(_ health: FleetHealth, nodes: Int) {
+        (problems, warnings) = (health.failures.map(Problem.init), health.warnings.map(Problem.init))
+        (healthy, self.nodes, clusters) = (problems.isEmpty, nodes, health.clusterCount)
     }
 }

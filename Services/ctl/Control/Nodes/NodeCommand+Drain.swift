@@ -4,7 +4,7 @@ import FlotillaCommandLine
 import FlotillaWire
 
 extension NodeCommand {
-    struct Drain: ControlCommand {
+    struct Drain: OperatorCommand {
         static let configuration = CommandConfiguration(
             abstract: "Transfers leadership of all clusters from a node to other nodes.",
             discussion: """
@@ -70,7 +70,7 @@ extension NodeCommand {
         }
     }
 
-    struct Undrain: ControlCommand {
+    struct Undrain: OperatorCommand {
         static let configuration = CommandConfiguration(
             abstract: "Transfers a fair share of cluster leadership back to a node.",
             discussion: """

@@ -5,7 +5,7 @@ import FlotillaText
 import FlotillaWire
 
 extension NodeCommand {
-    struct Status: ControlCommand {
+    struct Status: OperatorCommand {
         static let configuration = CommandConfiguration(
             abstract: "Lists all nodes, or the missing and lagging members of one node.",
             discussion: """

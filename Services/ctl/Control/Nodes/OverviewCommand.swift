@@ -4,7 +4,7 @@ import FlotillaCommandLine
 import FlotillaText
 import FlotillaWire
 
-struct OverviewCommand: ControlCommand {
+struct OverviewCommand: OperatorCommand {
     static let configuration = CommandConfiguration(
         commandName: "overview", abstract: "Prints the state and metrics of a node, its peers and its members.")
 

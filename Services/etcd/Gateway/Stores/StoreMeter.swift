@@ -54,6 +54,7 @@ final class StoreMeter: Sendable {
     /// Returns the text of the `/metrics` page for the given stores.
     static func text(of tenants: [Tenant], as format: MetricsText.Format) -> String {
         var text = MetricsText(format)
+        text.addStartTime()
         // Omit the metric if the resident size is unknown, as on a system without /proc.
         if case let resident = flotilla_resident_bytes(), resident > 0 {
             text.add("process_resident_memory_bytes", .gauge, "Memory of the gateway.", [], Double(resident))
