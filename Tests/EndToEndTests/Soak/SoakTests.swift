@@ -29,6 +29,18 @@ import Testing
         }
     }
 
+    @Test func `health and can-stop agree with what clients experience`() async throws {
+        try await SoakStage.with("health") { stage in
+            let health = try await SoakHealth(on: stage)
+            stage.startClock()
+            try await stage.run([{ try await health.run() }], checking: [{}])
+            guard SoakStage.seconds >= Self.longRun else { return }
+            for kind in SoakHealth.Fault.allCases.map({ "fault \($0)" }) + ["approved stop", "refused stop"] {
+                #expect(stage.journal.successes(of: kind) >= Self.leastSuccesses, "\(kind)")
+            }
+        }
+    }
+
     @Test func `programs with embedded nodes share their clusters under faults`() async throws {
         try await SoakStage.with("embedded") { stage in
             let hosts = try await SoakHosts(on: stage)

@@ -46,6 +46,10 @@ package struct Violation: Error, Equatable, Sendable, CustomStringConvertible {
         case trueShortage = "a shortage is reported truthfully"
         case ownHistory = "deletions and removals reach their history"
         case oneFleet = "an empty node rejoins its fleet and becomes ready"
+        case noFalseAllClear = "health fails when clients fail"
+        case noFalseAlarm = "health succeeds when clients succeed"
+        case safeStop = "an approved stop keeps clusters writable"
+        case safeRemoval = "a removal keeps a cluster writable"
     }
 
     package var rule: Rule

@@ -20,6 +20,8 @@ final class FleetScenario {
     var excluded: Set<ServerUID> = []
     /// When the last temporary fault ends.
     private var faultsEnd: UInt64 = 0
+    /// When the last fault was injected.
+    private var lastChange: UInt64 = 0
 
     init(_ world: World) {
         self.world = world
@@ -37,17 +39,27 @@ final class FleetScenario {
         world.checker.healing.oracle = oracle
         watch()
         guard startFleet() else { return false }
+        // Only half of the simulations have a client, because idle clusters take other paths than busy clusters.
+        let probe = random.chance(perMille: 500) ? HealthProbe(self) : nil
+        defer { probe?.close() }
+        probe?.run()
         let start = world.scheduler.now
         for planned in world.plan.faults {
             guard case .fleet(let fault) = planned.fault else { continue }
             wait(until: start + planned.time)
+            random = .of("stop of a fleet", planned.number, seed: world.plan.seed)
+            // The nodes must have noticed the last fault before their reports can be trusted.
+            if let probe, lastChange + FleetTruth.noticeTime <= world.scheduler.now { tryStop(probe) }
             random = .of("fault of a fleet", planned.number, seed: world.plan.seed)
             world.trace.add(world.scheduler.now, .fault, UInt64(planned.number), note: fault.rawValue)
             if world.isRunning, inject(fault) { world.report.count(fault.rawValue) }
+            lastChange = world.scheduler.now
         }
         awaitEndOfFaults()
         world.note("the fleet must heal")
-        return checkOutcome()
+        guard checkOutcome() else { return false }
+        if let probe { for _ in 0..<2 where world.isRunning { tryFullDisks(probe) } }
+        return true
     }
 
     private func watch() {

@@ -21,6 +21,10 @@ final class FleetTruth {
     /// The size of each cluster's state, both in memory and on disk.
     var stateBytes: [ClusterID: Int] = [:]
 
+    /// The hosts on which another program uses so much disk space that only a part of the node's reserve is free.
+    var fullHosts: Set<Int> = [] { didSet { formerlyFull.formUnion(oldValue) } }
+    private var formerlyFull: Set<Int> = []
+
     /// For each pair of node IDs, the latest period in which both nodes were running and could reach each other.
     private var links: [Set<NodeID>: ClosedRange<UInt64>] = [:]
     /// For each pair of node IDs, the last time at which the two nodes had been connected for at least `noticeTime`.
@@ -90,10 +94,15 @@ final class FleetTruth {
 
     /// Reports the disk usage to a node, as the real runtime does at startup and then periodically.
     func measureDisk(of computer: Computer) {
-        guard let size = computer.diskBytes else { return }
+        let isFull = fullHosts.contains(computer.number)
+        guard let size = computer.diskBytes ?? (isFull || formerlyFull.contains(computer.number) ? 1 << 40 : nil) else {
+            return
+        }
         let written = usedBytes(on: computer.number) { $0.liveBytes > 0 }
         if written > size { world.fail(.bound, "the members on \(computer.name) exceed its disk") }
-        computer.process?.kernel?.measured(SystemReading(disk: (size, size - written)))
+        guard let kernel = computer.process?.kernel else { return }
+        let free = isFull ? min(size - written, kernel.diskReserve / 4 * 3) : size - written
+        kernel.measured(SystemReading(disk: (size, free)))
     }
 
     /// Returns whether the members on a host fit into its memory, but a second copy of the largest state does not. An
@@ -109,7 +118,7 @@ final class FleetTruth {
     /// unchanged for a second.
     func hasAmpleCapacity(_ host: Int, for cluster: ClusterID) -> Bool {
         guard let bytes = stateBytes[cluster] else { return true }
-        guard let load = loads[host], load.since + Self.second <= now else { return false }
+        guard !fullHosts.contains(host), let load = loads[host], load.since + Self.second <= now else { return false }
         let total = load.bytes + bytes
         return world.computers[host].memoryBytes.map { total <= $0 / 32 * 15 } ?? true
             && world.computers[host].diskBytes.map { total + 2 * Self.largestState <= $0 / 2 } ?? true

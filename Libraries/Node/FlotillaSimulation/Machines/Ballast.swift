@@ -19,6 +19,8 @@ struct Ballast: StateMachine {
         return bytes
     }
 
+    func mayGrow(_ command: Counter.Command) -> Bool { true }
+
     func answer(_ query: Nothing, at context: QueryContext) -> Int64 { bytes }
 
     func snapshot() -> StateSnapshot? { StateSnapshot(of: bytes) }

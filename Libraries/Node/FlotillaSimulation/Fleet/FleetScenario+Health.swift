@@ -1,0 +1,61 @@
+import FlotillaConsensus
+import FlotillaFleet
+import FlotillaKernel
+import FlotillaStorage
+import FlotillaWire
+
+/// Checks that clusters stay writable after a stop that `can-stop` has approved, and after an automatic removal.
+extension FleetScenario {
+    /// Asks whether one or two nodes may stop. If they may, stops them until every cluster that accepted writes before
+    /// accepts writes again. No other fault may begin meanwhile.
+    func tryStop(_ probe: HealthProbe) {
+        let hosts = Array(random.shuffled(truth.running).prefix(random.pick([1, 1, 2])))
+        let fleet = probe.observe()
+        let check = StopCheck(stopping: Set(hosts.map { world.computers[$0].name }), in: fleet, after: fleet)
+        guard check.obstacles.isEmpty else { return world.report.count("stops that can-stop refuses") }
+        world.report.count("stops that can-stop approves")
+        let working = clusters.filter { probe.works($0, for: 2) }
+        for host in hosts { world.computers[host].kill("can-stop has approved") }
+        expectWrites(in: working, probe, else: .safeStop, after: "the stop of \(hosts.map { "n\($0 + 1)" })")
+        for host in hosts { world.computers[host].start() }
+        _ = world.serve(hosts)
+        world.wait(FleetTruth.noticeTime)
+    }
+
+    /// Lets another program fill the disks of some hosts, and then stops nodes or makes a cluster smaller.
+    func tryFullDisks(_ probe: HealthProbe) {
+        let full = random.shuffled(truth.running).prefix(random.pick([1, 2, 2, 3]))
+        world.note("the disks of \(full.map { "n\($0 + 1)" }) are nearly full")
+        truth.fullHosts = Set(full)
+        world.wait(2 * FleetTruth.noticeTime)
+        for cluster in clusters where probe.works(cluster, for: 2) { tryRemovals(from: cluster, probe) }
+        tryStop(probe)
+        if !clusters.allSatisfy({ probe.works($0) }) {
+            world.report.count("full disks that make clients fail")
+            world.wait(UInt64(HealthProbe.roundsToReport) * FleetTruth.second)
+        }
+        truth.fullHosts = []
+    }
+
+    /// Resizes a managed cluster from five voters to three.
+    private func tryRemovals(from cluster: ClusterID, _ probe: HealthProbe) {
+        guard truth.hosts.allSatisfy(truth.isWellConnected), let members = oracle.configurations[cluster],
+            members.isManaged, members.seats > 3, manage(cluster, voters: 3)
+        else { return }
+        world.report.count("resizes beside full disks")
+        _ = world.advance(for: 20 * FleetTruth.second) { oracle.configurations[cluster]?.members.count == 3 }
+        expectWrites(in: [cluster], probe, else: .safeRemoval, after: "a resize")
+    }
+
+    private func expectWrites(
+        in clusters: [ClusterID], _ probe: HealthProbe, else rule: Violation.Rule, after cause: String
+    ) {
+        probe.forgetSuccesses()
+        var waiting = clusters
+        _ = world.advance(for: 20 * FleetTruth.second, every: FleetTruth.second / 4) {
+            waiting.removeAll { probe.works($0) }
+            return waiting.isEmpty
+        }
+        if let failing = waiting.first { world.fail(rule, "clients fail after \(cause): \(world.state(of: failing))") }
+    }
+}
