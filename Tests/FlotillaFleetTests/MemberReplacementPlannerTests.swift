@@ -36,7 +36,7 @@ struct MemberReplacementPlannerTests {
             Issue.record("the decision is \(scene.decision)")
             return
         }
-        #expect(reason.hasPrefix("the majority needs c@n"))
+        #expect(reason.hasPrefix("c would lose its working majority: c@n"))
     }
 
     @Test func `an unreachable catalogue voter is removed before a retired voter that the majority needs`() throws {

@@ -35,7 +35,8 @@ extension MemberReplacementPlanner {
         package var absent: Set<ServerUID> = []
         /// The members that have recently reported that they cannot become leader.
         package var declining: Set<ServerUID> = []
-        /// What the members can do, by node. A member without an entry is considered fit unless it is `absent`.
+        /// What the members can do, and what a new member could do on other nodes. A member without an entry is
+        /// considered fit unless it is `absent`.
         package var fitness: [NodeName: MemberFitness] = [:]
         /// New members that their nodes have rejected, or whose copies have stopped making progress, with the reasons.
         package var stalled: [ServerUID: String] = [:]
@@ -57,20 +58,31 @@ extension MemberReplacementPlanner {
             return member
         }
 
-        /// Returns why a voter must stay: without the voter, no majority could store and apply new data, although a
-        /// majority can do so now. Returns `nil` if the voter may be removed.
+        /// Returns why a change of the voters must not be made: the cluster can store and apply new data now, but could
+        /// not do so afterwards. Returns `nil` if the change does no such harm.
         ///
-        /// - Parameter successor: A member that takes over the voter's vote.
-        package func reasonToKeep(_ voter: Member, replacedBy successor: Member? = nil) -> String? {
-            var seats = configuration.removing(voter.uid).seatList()
-            if voter.isVoter, let next = seats.firstIndex(where: { $0.node == successor?.id.node }) {
-                seats[next].isVoter = true
-            }
+        /// - Parameters:
+        ///   - old: The member to remove.
+        ///   - node: The node of a member that becomes a voter, or that takes over the role of `old`.
+        package func harm(removing old: Member? = nil, adding node: NodeName? = nil) -> String? {
+            guard old?.isVoter != false else { return nil }
+            // Members that await promotion are about to vote if the cluster is growing.
+            let joining = old == nil ? configuration.members.filter(\.isPromotable).map(\.id.node) : []
+            let added = joining + (node.map { [$0] } ?? [])
+            let kept = (old.map { configuration.removing($0.uid) } ?? configuration).seatList()
+            let seats = kept.filter { !added.contains($0.node) } + added.map { ReportedMembership.Seat(node: $0) }
             let before = ClusterFitness(configuration.seatList()) { fitness(on: $0.node) }
             let after = ClusterFitness(seats) { fitness(on: $0.node) }
-            guard let lost = after.loss(since: before, of: [.vote, .store, .apply, .grow]) else { return nil }
-            let unable = after.nodes { !$0.can(lost) }.map { "\(ServerID(cluster: name, node: $0)) \(lost.lack)" }
-            return "the majority needs \(voter.id): \(unable.listed)"
+            // Raft's own rules promote a new member only when it is reachable and has caught up.
+            if let lost = after.loss(since: before, of: old == nil ? [.grow] : [.vote, .store, .apply, .grow]) {
+                let unable = after.nodes { !$0.can(lost) }.map { "\(ServerID(cluster: name, node: $0)) \(lost.lack)" }
+                return "\(name) would lose its working majority: \(unable.listed)"
+            }
+            // A repair may use a node's last memory, because redundancy matters more than growth.
+            guard old.map({ fitness(on: $0.id.node).isReached }) != false, before.nodesWithoutMemory.isEmpty,
+                let full = after.nodesWithoutMemory.first
+            else { return nil }
+            return "\(name) would reject new data: node \(full) has too little memory (memory-max-bytes)"
         }
     }
 

@@ -137,12 +137,17 @@ package struct MemberReplacementPlanner: Equatable, Sendable {
             return voters.count < wanted ? .wait(reason: "it is pinned (flotilla cluster resize)") : .rest
         }
         let reason = "its wanted size is \(wanted)"
-        let targets = PlacementTargets(for: cluster, apartFrom: voters.map(\.id.node), among: nodes)
         guard voters.count > wanted else {
+            var cluster = cluster
+            for (id, node) in nodes where cluster.verdicts[id] ?? .fits != .fits && cluster.avoided[id] == nil {
+                cluster.avoided[id] = cluster.harm(adding: node.name)
+            }
+            let targets = PlacementTargets(for: cluster, apartFrom: voters.map(\.id.node), among: nodes)
             return targets.best(.troubled).map { .take(.add($0), reason: reason) } ?? targets.refusals.map(
                 Decision.blocked)
                 ?? .wait(reason: "no other node can take a member")
         }
+        let targets = PlacementTargets(for: cluster, apartFrom: voters.map(\.id.node), among: nodes)
         func dispensability(_ member: Member) -> (Int, Int, Int, Int, UInt64) {
             (
                 isLost(member, of: cluster.configuration) ? 2 : cluster.absent.contains(member.uid) ? 1 : 0,
@@ -151,8 +156,8 @@ package struct MemberReplacementPlanner: Equatable, Sendable {
             )
         }
         let ranked = voters.sorted { dispensability($0) > dispensability($1) }
-        return ranked.first { cluster.reasonToKeep($0) == nil }.map { .take(.remove($0), reason: reason) }
-            ?? ranked.first.flatMap { cluster.reasonToKeep($0) }.map(Decision.blocked) ?? .rest
+        return ranked.first { cluster.harm(removing: $0) == nil }.map { .take(.remove($0), reason: reason) }
+            ?? ranked.first.flatMap { cluster.harm(removing: $0) }.map(Decision.blocked) ?? .rest
     }
 
     private func waitForLearners(of cluster: Cluster) -> Decision {

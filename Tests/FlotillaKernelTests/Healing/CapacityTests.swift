@@ -72,15 +72,49 @@ struct CapacityTests {
         #expect(Set(fleet.voters(of: "wide")).isDisjoint(with: [first, second]))
     }
 
-    @Test func `a move is cancelled if it would leave no majority with disk space`() throws {
+    @Test func `a move is refused if it would leave no majority with disk space`() throws {
         let fleet = try fleet("aaaa", heals: false)
         fillDisks(2, in: fleet)
-        let (leader, old) = (try #require(fleet.server("c", on: 1)), try #require(fleet.server("c", on: 3)))
         // The new member fits into the reserve of n4, but could not grow there.
         fillDisks(4, in: fleet, leaving: 1)
+        let (leader, old) = (try #require(fleet.server("c", on: 1)), try #require(fleet.server("c", on: 3)))
+        let error = #expect(throws: FlotillaError.self) {
+            try fleet[1].kernel.moveMember(old.uid, to: fleet[4].name, by: leader)
+        }
+        #expect(error?.message.hasPrefix("c would lose its working majority: c@n2 has too little disk") == true)
+    }
+
+    @Test func `a move is cancelled if another disk fills up while the new member catches up`() throws {
+        let fleet = try fleet("aaaa", heals: false)
+        fillDisks(4, in: fleet, leaving: 1)
+        let (leader, old) = (try #require(fleet.server("c", on: 1)), try #require(fleet.server("c", on: 3)))
         _ = try fleet[1].kernel.moveMember(old.uid, to: fleet[4].name, by: leader)
-        #expect(fleet.run { fleet.members()?.move == nil } && fleet.voters() == [1, 2, 3])
-        #expect(fleet.summary()?.obstacle.contains("the majority needs c@n3") == true)
+        fleet[1].kernel.measured(SystemReading(disk: (1 << 30, 200 << 20)))
+        fleet[1].kernel.updateOwnCapacity()
+        #expect(fleet.run { fleet.summary()?.obstacle.contains("would lose its working majority") == true })
+        #expect(fleet.run { fleet.members()?.members.count == 3 } && fleet.voters() == [1, 2, 3])
+    }
+
+    @Test func `a move is refused if the new member would use up its node's memory`() throws {
+        let fleet = try fleet("aaaa", heals: false)
+        try fill("other", 90, on: [4], in: fleet)
+        fleet.run(milliseconds: 2_000)
+        let (leader, old) = (try #require(fleet.server("c", on: 1)), try #require(fleet.server("c", on: 3)))
+        let error = #expect(throws: FlotillaError.self) {
+            try fleet[1].kernel.moveMember(old.uid, to: fleet[4].name, by: leader)
+        }
+        #expect(error?.message.hasPrefix("c would reject new data: node n4") == true)
+    }
+
+    @Test func `a cluster does not grow onto nodes on which it would reject new data`() throws {
+        let fleet = try fleet("aaa")
+        try fill("one", 20, on: [1], in: fleet)
+        fillDisks(2, 3, in: fleet, leaving: 1)
+        let leader = try #require(fleet.server("one", on: 1))
+        fleet.ask(.setIntent(leader.uid, Intent(voters: 3, isManaged: true)), at: 1)
+        #expect(fleet.run { fleet[1].kernel.shortage(of: leader)?.contains("would lose its working majority") == true })
+        fillDisks(2, in: fleet, leaving: 3)
+        #expect(fleet.run { fleet.voters(of: "one") == [1, 2, 3] })
     }
 
     @Test func `rejected commands are counted by resource, and make the health check fail`() throws {

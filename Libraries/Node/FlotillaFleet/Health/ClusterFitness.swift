@@ -26,6 +26,10 @@ package struct ClusterFitness: Sendable {
         abilities.first { before.can($0) && !can($0) }
     }
 
+    /// The nodes whose lack of memory makes the cluster reject new data. Every running voter must have the memory,
+    /// because a follower cannot refuse to apply entries.
+    var nodesWithoutMemory: [NodeName] { nodes { $0.isNodeReached && $0.memory == .exhausted } }
+
     /// Returns the nodes of the voters that satisfy `isMeant`, sorted by name.
     func nodes(where isMeant: (MemberFitness) -> Bool) -> [NodeName] {
         voters.filter { isMeant($0.fitness) }.map(\.seat.node).sorted()

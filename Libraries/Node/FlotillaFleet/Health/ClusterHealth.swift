@@ -46,8 +46,7 @@ struct ClusterHealth {
         // A full node rejects only the commands that a state machine declares as growing. Whether an application's
         // state machine declares any is known only from a rejection.
         guard Self.growingMachines.contains(leader.machine) || leader["refused_growth_bytes"] != nil else { return nil }
-        // Every running voter must have the memory, because a follower cannot refuse to apply entries.
-        let withoutMemory = voters.nodes { $0.isNodeReached && $0.memory == .exhausted }
+        let withoutMemory = voters.nodesWithoutMemory
         guard withoutMemory.isEmpty else { return "memory-max-bytes is reached on \(withoutMemory.listed)" }
         guard !voters.can(.grow) else { return nil }
         return "the data disk is nearly full on \(voters.nodes { $0.isNodeReached && $0.disk == .exhausted }.listed)"

@@ -27,13 +27,13 @@ package struct MemberFitness: Equatable, Sendable {
         ///
         /// - Parameters:
         ///   - size: The amount of that resource that the cluster already uses.
-        ///   - refused: The size of the commands that the cluster has recently rejected for lack of capacity.
-        package init(_ space: FreeCapacity.Space?, size: Int, refused: Int = 0) {
+        ///   - needing: The bytes that the cluster is known to need in addition, such as those of a rejected command.
+        package init(_ space: FreeCapacity.Space?, size: Int, needing bytes: Int = 0) {
             guard let space else {
                 self = .ample
                 return
             }
-            let needed = max(Self.smallestGrowth, refused)
+            let needed = max(Self.smallestGrowth, bytes)
             let (grown, overflows) = size.addingReportingOverflow(needed)
             let available = space.availableBytes(toReach: overflows ? .max : grown)
             self = available < needed ? .exhausted : available / 8 < space.smallBytes ? .low : .ample

@@ -78,8 +78,8 @@ package struct ObservedFleet: Sendable {
         fitness.storesEntries = node.storesEntries
         fitness.appliesEntries = server?.appliesEntries == true
         let refused = bytes("refused_growth_bytes")
-        fitness.memory = MemberFitness.Capacity(node.freeCapacity.memory, size: bytes("state_bytes"), refused: refused)
-        fitness.disk = MemberFitness.Capacity(node.freeCapacity.disk, size: bytes("live_bytes"), refused: refused)
+        fitness.memory = MemberFitness.Capacity(node.freeCapacity.memory, size: bytes("state_bytes"), needing: refused)
+        fitness.disk = MemberFitness.Capacity(node.freeCapacity.disk, size: bytes("live_bytes"), needing: refused)
         return fitness
     }
 

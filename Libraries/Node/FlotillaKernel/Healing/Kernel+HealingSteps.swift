@@ -57,6 +57,8 @@ extension Kernel {
         let eligibility = eligibility(for: .healing, in: server)
         for (id, peer) in peersByID where peer.isUp && !members.members.contains(where: { $0.nodeID == id }) {
             cluster.verdicts[id] = eligibility.verdict(on: facts(about: id, named: peer.name, for: cluster.name))
+            // A node that has returned with a new data directory still has the name of its absent member.
+            if cluster.fitness[peer.name] == nil { cluster.fitness[peer.name] = fitness(ofCopyOf: server, on: peer) }
         }
         return cluster
     }
@@ -71,6 +73,14 @@ extension Kernel {
         }
         fitness.memory = MemberFitness.Capacity(free.memory, size: stateBytes(of: server))
         fitness.disk = MemberFitness.Capacity(free.disk, size: server.liveBytes)
+        return fitness
+    }
+
+    /// Returns what a new member of the leader's cluster could do on a node, once the member has all data.
+    func fitness(ofCopyOf server: HostedServer, on peer: Peer) -> MemberFitness {
+        var fitness = MemberFitness()
+        fitness.memory = MemberFitness.Capacity(peer.freeCapacity.memory, size: 0, needing: stateBytes(of: server))
+        fitness.disk = MemberFitness.Capacity(peer.freeCapacity.disk, size: 0, needing: server.liveBytes)
         return fitness
     }
 

@@ -60,6 +60,9 @@ extension Kernel {
             throw FlotillaError(.unreachable, "node \(node) is not connected, so no member is moved there")
         }
         try eligibility(for: .request, in: leader).check(facts(about: nodeID, named: node, for: name))
+        var cluster = planned(leader)
+        cluster.fitness[node] = fitness(ofCopyOf: leader, on: peer)
+        if let harm = cluster.harm(removing: old, adding: node) { throw FlotillaError(.refused, harm) }
         let new = Member(
             id: id, uid: .random(using: &random), nodeID: nodeID, address: address, role: old.roleOfSuccessor)
         let index = try change(.move(uid, to: new), by: leader)
@@ -102,7 +105,7 @@ extension Kernel {
         guard let move = members.move, let old = members.member(move.old), let new = members.member(move.new),
             new.isPromotable
         else { return nil }
-        return planned(server).reasonToKeep(old, replacedBy: new)
+        return planned(server).harm(removing: old, adding: new.id.node)
     }
 
     /// Transfers leadership from a leader that is being moved to a voter that can become leader. Waits until such a

@@ -24,7 +24,8 @@ extension FleetScenario {
 
     /// Lets another program fill the disks of some hosts, and then stops nodes or makes a cluster smaller.
     func tryFullDisks(_ probe: HealthProbe) {
-        let full = random.shuffled(truth.running).prefix(random.pick([1, 2, 2, 3]))
+        let full =
+            hostsThatAResizeWouldKeep() ?? Array(random.shuffled(truth.running).prefix(random.pick([1, 2, 2, 3])))
         world.note("the disks of \(full.map { "n\($0 + 1)" }) are nearly full")
         truth.fullHosts = Set(full)
         world.wait(2 * FleetTruth.noticeTime)
@@ -35,6 +36,15 @@ extension FleetScenario {
             world.wait(UInt64(HealthProbe.roundsToReport) * FleetTruth.second)
         }
         truth.fullHosts = []
+    }
+
+    /// Returns the two hosts that the placement prefers among those of a large cluster with five voters, if there is
+    /// such a cluster. Full disks on random hosts would rarely matter to a resize.
+    private func hostsThatAResizeWouldKeep() -> [Int]? {
+        let large = clusters.filter { truth.stateBytes[$0, default: 0] > 0 }.compactMap { world.leader(of: $0)?.server }
+        guard let leader = large.first(where: { $0.core.configuration.seats == 5 }) else { return nil }
+        func rank(_ voter: Member) -> UInt64 { Placement.rank(of: voter.id.node, for: leader.creation.clusterName) }
+        return leader.core.configuration.voters.sorted { rank($0) < rank($1) }.prefix(2).compactMap(truth.host)
     }
 
     /// Resizes a managed cluster from five voters to three.
