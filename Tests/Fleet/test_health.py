@@ -59,7 +59,8 @@ class HealthTests(unittest.TestCase):
             until("the files of removed members are no problem", lambda: not problems(fleet))
             fleet.flotilla("node can-stop n3 --wait --ignore-small")
             fleet.nodes["n3"].kill()
-            self.assertEqual(problems(fleet), {("unreachable", "n3"), ("incomplete", None)})
+            silent = {("unreachable", "n3"), ("incomplete", None), ("no_leader", "single"), ("no_leader", "moved")}
+            until("the catalogue has a leader that names the clusters", lambda: problems(fleet) == silent)
             fleet.replace_disks("n3")
             self.assertTrue(problems(fleet))
             lost = {("cluster_lost", "single"), ("cluster_lost", "moved")}

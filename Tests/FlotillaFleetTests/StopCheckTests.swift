@@ -46,6 +46,16 @@ import Testing
         #expect(try sighting.obstacles(toStopping: 1, 2) == ["3 of 5 voters are needed; kv@n5 is 7 entries behind"])
     }
 
+    @Test mutating func `a small cluster is worth waiting for only if it is about to grow`() throws {
+        sighting = try Sighting(voters: 1, nonVoters: 2)
+        func kinds() throws -> [StopCheck.Obstacle.Kind] {
+            StopCheck(stopping: [try Sighting.name(1)], in: sighting.fleet, after: sighting.fleet).obstacles.map(\.kind)
+        }
+        #expect(try kinds() == [.smallCluster])
+        sighting.set("short", ofMembers: 1)
+        #expect(try kinds() == [.growingCluster])
+    }
+
     @Test mutating func `the remaining voters must reach each other`() throws {
         sighting.cut(2, from: 3)
         #expect(

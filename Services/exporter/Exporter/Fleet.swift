@@ -24,6 +24,8 @@ struct Fleet: Sendable {
     /// The clusters, sorted by name and then by ID.
     let clusters: [FleetCluster]
     let health: FleetHealth
+    /// The number of clusters that exist, but have no member on a responding node.
+    let absentClusterCount: Int
     /// When the nodes were queried, and how many seconds the queries took.
     let time = Date.now
     let seconds: Double
@@ -31,6 +33,7 @@ struct Fleet: Sendable {
     init(_ observation: FleetObservation, seconds: Double = 0) {
         let observed = ObservedFleet(observation)
         (health, self.seconds) = (FleetHealth(observed), seconds)
+        absentClusterCount = observation.lostClusters.count
         let silent = observed.silentNodes.isEmpty ? observed.silentEndpoints : observed.silentNodes
         let up = observed.nodes.map { Node(name: "\($0.node.name)", address: $0.node.address, overview: $0) }
         let down = silent.map {

@@ -37,7 +37,7 @@ enum FleetPage {
         #summary.warn { font-weight: 600; }
         #problems { list-style: none; margin: 0; padding: 0; background: var(--card); border: 1px solid var(--line); border-radius: 8px; }
         #problems li { display: flex; gap: 2px 12px; padding: 7px 14px; font-size: 14px; border-top: 1px solid var(--line); }
-        #problems li:first-child { border-top: 0; } #problems b { flex: 0 0 58px; } #problems span { flex: 1; overflow-wrap: anywhere; }
+        #problems li:first-child { border-top: 0; } #problems b { flex: 0 0 68px; } #problems span { flex: 1; overflow-wrap: anywhere; }
         #problems a { color: var(--lead); }
         @media (max-width: 500px) { #problems li { flex-wrap: wrap; justify-content: space-between; } #problems span { order: 1; flex-basis: 100%; } }
         input { width: 100%; max-width: 320px; font: inherit; color: inherit; background: var(--card); padding: 6px 10px;
@@ -151,7 +151,7 @@ enum FleetPage {
           // Only nodes report clusters, so the counts are unknown while no node responds.
           const count = (label, n, name) => up.length ? [label, whole(n), n && name] : [label, "unknown", "bad"];
           const tiles = [["nodes up", up.length + " / " + fleet.nodes.length, up.length < fleet.nodes.length && "bad"],
-            count("clusters", fleet.clusterCount), count("in trouble", fleet.troubled, fleet.failures ? "bad" : "warn"),
+            count("clusters", fleet.clusterCount), count("in trouble", fleet.troubled, fleet.problems.some(p => p.cluster && p.severity === "failure") ? "bad" : "warn"),
             count("without leader", fleet.leaderless, "bad"),
             ["commands/s", known ? shown(commands) : "–"],
             ["commit, median", bound(quantile(bounds, all, 0.5))], ["commit, 99 %", bound(quantile(bounds, all, 0.99))]];

@@ -123,7 +123,7 @@ struct FleetView: Encodable {
         leaderless = fleet.count(of: .noLeader)
         clusters = fleet.clusters.map { Cluster($0) }
         matching = clusters.count
-        troubled = clusters.count(where: \.hasTrouble) + fleet.count(of: .clusterLost)
+        troubled = clusters.count(where: \.hasTrouble) + fleet.absentClusterCount
     }
 
     /// Returns a copy of the view with the clusters filtered, sorted and limited for display.

@@ -16,6 +16,8 @@ actor FleetWatcher {
     /// The most recent result, and the time at which it was collected, by the monotonic clock.
     private var latest: (fleet: Fleet, at: ContinuousClock.Instant)?
     private var running: Task<Fleet, Never>?
+    /// The last roster that could be read. It says which nodes belong to the fleet while no node responds.
+    private var roster: Roster?
     private var ledger = CounterLedger()
     private var failures: FailureLog
 
@@ -68,6 +70,8 @@ actor FleetWatcher {
         do {
             let client = try await connected()
             var observation = await client.observe(.all).observation
+            roster = observation.roster ?? roster
+            observation.roster = roster
             await client.addLostClusters(to: &observation)
             return observation
         } catch {

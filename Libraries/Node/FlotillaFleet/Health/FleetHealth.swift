@@ -41,7 +41,9 @@ package struct FleetHealth: Sendable {
         }
         return problems
             + fleet.observation.lostClusters.map {
-                HealthProblem(.clusterLost, cluster: $0, "cluster \($0) has no members left")
+                fleet.observation.silent.isEmpty
+                    ? HealthProblem(.clusterLost, cluster: $0, "cluster \($0) has no members left")
+                    : HealthProblem(.noLeader, cluster: $0, "cluster \($0) has no member on a reachable node")
             }
     }
 }

@@ -10,7 +10,6 @@ struct NodeHealth {
         ("wal_disk_full", "has no disk space for its write-ahead log"),
         ("data_disk_full", "has no disk space for segments and snapshots"),
         ("out_of_room", "has no memory or write-ahead log space for more log entries"),
-        ("growth_refused", "has too little memory or disk space for large clusters to grow"),
     ]
 
     private(set) var problems: [HealthProblem] = []
@@ -25,7 +24,12 @@ struct NodeHealth {
             !node.reaches(other) && node.peers.contains { $0.name == other }
         }
         if !apart.isEmpty { add(node.isIsolated ? .isolated : .disconnected, "is not connected to \(apart.listed)") }
-        if let (_, text) = Self.shortages.first(where: { node[$0.0] == 1 }) { add(.nodeFull, text) }
+        if let (_, text) = Self.shortages.first(where: { node[$0.0] == 1 }) {
+            add(.nodeFull, text)
+        } else if node["growth_refused"] == 1 {
+            let hasMemory = MemberFitness.Capacity(node.freeCapacity.memory, size: .max) == .ample
+            add(.nodeFull, "has too little \(hasMemory ? "disk space" : "memory") for large clusters to grow")
+        }
         if node["disk_stalled"] == 1 { add(.diskStalled, "can't store log entries, because its disk is stalled") }
         // Only other nodes count a node's restarts, because a crash loses the count.
         let restarts = fleet.nodes.flatMap(\.peers).filter { $0.name == name }.compactMap { $0["recent_restarts"] }

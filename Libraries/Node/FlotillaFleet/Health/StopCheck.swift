@@ -5,12 +5,14 @@ import FlotillaWire
 ///
 /// A shortage that a cluster already has is no obstacle, so a full fleet can be restarted with more capacity.
 package struct StopCheck: Sendable {
-    /// A cluster that would have no leader, or would reject writes, while the nodes are stopped.
+    /// A cluster that would have no working majority, or would reject writes, while the nodes are stopped.
     package struct Obstacle: Equatable, Sendable, CustomStringConvertible {
         package enum Kind: Sendable {
             /// The cluster is configured with only one or two voters, and so needs all of them. Waiting does not remove
             /// such an obstacle.
             case smallCluster
+            /// Like `smallCluster`, but the cluster is meant to have more voters, and the fleet has nodes for them.
+            case growingCluster
             case noQuorum
             case noWrites
         }
@@ -19,6 +21,7 @@ package struct StopCheck: Sendable {
         package var reason: String
         package var kind: Kind
 
+        package var isSmall: Bool { kind == .smallCluster || kind == .growingCluster }
         package var description: String { "\(cluster): \(reason)" }
     }
 
@@ -43,7 +46,7 @@ package struct StopCheck: Sendable {
                 Obstacle(cluster: "\(cluster.name)", reason: $0.reason, kind: $0.kind)
             }
         }
-        if obstacles.allSatisfy({ $0.kind == .smallCluster }), let last = obstacleOfCatalogue { obstacles.append(last) }
+        if obstacles.allSatisfy(\.isSmall), let last = obstacleOfCatalogue { obstacles.append(last) }
     }
 
     private func losesVoter(_ cluster: ObservedCluster) -> Bool {
@@ -80,7 +83,11 @@ package struct StopCheck: Sendable {
             guard intended <= 2 else {
                 return ("only \(voters.count) of its \(intended) voters have their vote yet", .noQuorum)
             }
-            return (voters.count == 2 ? "it has only 2 voters" : "it has no other voter", .smallCluster)
+            let mayGrow = cluster.leader?["short"] == 1 && fleet.nodes.count > 2
+            return (
+                voters.count == 2 ? "it has only 2 voters" : "it has no other voter",
+                mayGrow ? .growingCluster : .smallCluster
+            )
         }
         guard let before = fleet.fitness(of: cluster) else { return ("it has no leader", .noQuorum) }
         let others = voters.map(\.node).filter { !stopping.contains($0) }
@@ -117,12 +124,14 @@ package struct StopCheck: Sendable {
     private func delay(of node: NodeName, in cluster: ObservedCluster, committed: UInt64) -> String? {
         if isDrained(node) { return "is drained" }
         guard let server = cluster.server(on: node) else { return "is down or missing" }
+        if server.state == "preCandidate" || server.state == "candidate" { return "has no leader" }
         guard ["leader", "follower", "halted"].contains(server.state) else { return "is \(server.state)" }
         // A member on a full node cannot catch up. Such a member is an obstacle only if the cluster accepts writes now.
         guard server.soundIndex < committed, fleet.fitness(on: node, of: cluster, ledFrom: node).storesEntries else {
             return nil
         }
-        return "is \(committed - server.soundIndex) entries behind"
+        let lag = committed - server.soundIndex
+        return "is \(lag) \(lag == 1 ? "entry" : "entries") behind"
     }
 
     private func quorum(of cluster: ObservedCluster) -> String {

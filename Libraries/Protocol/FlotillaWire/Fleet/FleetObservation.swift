@@ -20,7 +20,7 @@ package struct FleetObservation: Sendable {
     package var silent: [Silence]
     /// The fleet's list of its nodes, or `nil` if the list could not be read or the fleet runs a release before 0.3.
     package var roster: Roster?
-    /// The clusters that are in the catalogue, but have no member on any node.
+    /// The clusters that are in the catalogue, but have no member on any node that responded.
     package var lostClusters: [ClusterName] = []
     /// A sentence for each part of the observation that failed, other than the requests to the nodes in `silent`.
     package var gaps: [String] = []

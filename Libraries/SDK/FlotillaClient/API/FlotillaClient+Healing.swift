@@ -73,9 +73,14 @@ extension FlotillaClient {
 
     /// Returns the names in the catalogue, or an empty set if the fleet has no catalogue. Asks all nodes, although only
     /// the node of the catalogue's leader returns the names.
-    private func registeredNames() async throws -> Set<ClusterName> {
+    ///
+    /// - Parameter nodes: The only nodes to ask, or `nil` for all nodes.
+    func registeredNames(from nodes: Set<NodeID>? = nil) async throws -> Set<ClusterName> {
         let deadline = deadline(nil)
-        let (connected, _) = try await wholeFleet(deadline)
+        let connected =
+            if let nodes { try await connectedNodes(deadline).filter { nodes.contains($0.node.id) } } else {
+                try await wholeFleet(deadline).connected
+            }
         let answers = await askEach(connected) { address in
             var names: [ClusterName] = []
             while true {

@@ -20,8 +20,10 @@ extension FlotillaClient {
         let reports = answers.compactMap(\.value)
         var observation = FleetObservation(
             nodes: Self.overviews(from: reports),
-            silent: (fleet.silent + answers.compactMap(\.silence)).map {
-                FleetObservation.Silence(name: $0.name, address: $0.address, reason: $0.description)
+            silent: (fleet.silent + answers.compactMap(\.silence)).map { node in
+                let title = node.name.map { node.description.contains("node \($0) ") ? "" : "node \($0): " } ?? ""
+                return FleetObservation.Silence(
+                    name: node.name, address: node.address, reason: title + node.description)
             })
         do { observation.roster = try await roster } catch {
             if !reports.isEmpty { observation.gaps.append("could not read the list of nodes: \(error.reasonOfEnd)") }
@@ -46,17 +48,23 @@ extension FlotillaClient {
         return Self.overviews(from: [try await report(at: address, of: name, .health)])[0]
     }
 
-    /// Asks the catalogue for the clusters that exist although no node has a member, and adds them to an observation.
-    /// Does nothing unless all nodes have responded.
+    /// Asks the catalogue for the clusters that exist although no responding node has a member, and adds them to an
+    /// observation.
     package func addLostClusters(to observation: inout FleetObservation) async {
-        func names(in observation: FleetObservation) -> [ClusterName]? {
-            observation.silent.isEmpty && !observation.nodes.isEmpty
-                ? observation.nodes.flatMap(\.servers).filter { $0.state != "removed" }.map(\.cluster) : nil
+        func names(in observation: FleetObservation) -> [ClusterName] {
+            observation.nodes.flatMap(\.servers).filter { $0.state != "removed" }.map(\.cluster)
         }
-        guard let seen = names(in: observation) else { return }
+        guard !observation.nodes.isEmpty else { return }
+        guard observation.silent.isEmpty else {
+            // An error is ignored, because the silent nodes make the observation incomplete anyway.
+            let registered = try? await registeredNames(from: Set(observation.nodes.map(\.node.id)))
+            observation.lostClusters = registered?.subtracting(names(in: observation)).sorted() ?? []
+            return
+        }
         do {
-            observation.lostClusters = try await lostClusters(besides: seen) {
-                names(in: await observe(.health).observation)
+            observation.lostClusters = try await lostClusters(besides: names(in: observation)) {
+                let again = await observe(.health).observation
+                return again.silent.isEmpty && !again.nodes.isEmpty ? names(in: again) : nil
             }
         } catch {
             observation.gaps.append("could not check for clusters that have no members left: \(error.reasonOfEnd)")

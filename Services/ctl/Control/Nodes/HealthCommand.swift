@@ -28,11 +28,12 @@ struct HealthCommand: OperatorCommand {
         }
         let health = FleetHealth(fleet)
         let (failures, warnings) = (health.failures, health.warnings)
+        let passes = failures.isEmpty && (!strict || warnings.isEmpty)
         if global.output == .json {
             try context.json(HealthView(health, nodes: fleet.nodes.count))
         } else {
             for failure in failures { context.output.line(VisibleText.line(failure.message)) }
-            if failures.isEmpty {
+            if passes {
                 let counts = [fleet.nodes.count.counted("node"), health.clusterCount.counted("cluster")]
                 context.output.line("healthy: \(counts.joined(separator: ", "))")
             }
@@ -40,7 +41,7 @@ struct HealthCommand: OperatorCommand {
             for warning in shown { context.errors.line("flotilla: warning: \(VisibleText.line(warning.message))") }
             if omitted > 0 { context.errors.line("flotilla: \(omitted.counted("more warning")) (see --output json)") }
         }
-        guard !failures.isEmpty || strict && !warnings.isEmpty else { return }
+        guard !passes else { return }
         let summary =
             failures.isEmpty
             ? "the fleet has \(warnings.count.counted("warning"))"

@@ -52,14 +52,14 @@ extension NodeCommand {
                 if obstacles.isEmpty { context.output.line("\(title) may stop\(leads)") }
             }
             guard !obstacles.isEmpty else { return }
-            let harm = obstacles.contains { $0.kind == .noWrites } ? "reject writes" : "have no leader"
+            let harm = obstacles.contains { $0.kind == .noWrites } ? "reject writes" : "have no working majority"
             throw ControlFailure(
                 ControlFailure.refused, "\(title) must not stop: \(obstacles.count.counted("cluster")) would \(harm)",
                 code: .checkFailed)
         }
 
         private func hindering(_ check: StopCheck) -> [StopCheck.Obstacle] {
-            check.obstacles.filter { !ignoreSmall || $0.kind != .smallCluster }
+            check.obstacles.filter { !ignoreSmall || !$0.isSmall }
         }
 
         /// Returns the named nodes and the running nodes of the zone, sorted by name.
@@ -96,7 +96,10 @@ extension NodeCommand {
                 let hindering = hindering(check)
                 if hindering.isEmpty { return (names, check) }
                 // In a busy cluster, only a second observation shows whether a member keeps up with its leader.
-                guard exchange(&earlier, with: fleet) != nil else { continue }
+                guard exchange(&earlier, with: fleet) != nil else {
+                    try await Task.sleep(for: .milliseconds(250))
+                    continue
+                }
                 if hindering.contains(where: { $0.kind == .smallCluster }) || .now >= end { return (names, check) }
                 let others = hindering.count > 1 ? " (and for \((hindering.count - 1).counted("other cluster")))" : ""
                 let text = "flotilla: waiting for \(hindering[0])\(others)"
