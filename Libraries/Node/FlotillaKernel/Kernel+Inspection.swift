@@ -17,7 +17,7 @@ extension Kernel {
     /// be readable again after the next restart.
     package var keepsLogOfUnread: Bool { !unreadServers.isEmpty }
     /// The creation records of the members whose files could not be read at startup because of a file system error.
-    package var unreadServers: [ServerCreation] { lost.values.filter(\.mayComeBack).compactMap(\.creation) }
+    package var unreadServers: [ServerCreation] { servers.lost.filter(\.mayComeBack).compactMap(\.creation) }
 
     /// Returns the members that have had no state machine for at least `time`, because a file system error prevents
     /// them from reading their snapshot. Such members keep their votes and Raft logs, and are not replaced until an
@@ -53,8 +53,7 @@ extension Kernel {
 
     /// Returns whether this node has a running, stopped or `lost` member of `cluster`.
     package func hasAnything(of cluster: ClusterID) -> Bool {
-        servers[cluster] != nil || stopped[cluster] != nil
-            || lost.values.contains { $0.creation?.clusterID == cluster }
+        servers[runningOrStopped: cluster] != nil || !servers.lost { $0.clusterID == cluster }.isEmpty
     }
 
     /// The number of deleted clusters of which this node keeps a record.

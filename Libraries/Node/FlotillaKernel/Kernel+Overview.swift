@@ -24,7 +24,7 @@ extension Kernel {
         for server in servers where !server.isCatalogue && isWanted(server.creation.id) {
             rest.append((server.creation.id, { self.overview(of: server, detail) }))
         }
-        for server in lost.values where !server.isCatalogue {
+        for server in servers.lost where !server.isCatalogue {
             guard let shown = overview(ofLost: server), isWanted(shown.id) else { continue }
             rest.append((shown.id, { shown }))
         }
@@ -73,8 +73,8 @@ extension Kernel {
     private var nodeValues: [NamedValue] {
         [
             NamedValue("servers", UInt64(servers.runningCount)),
-            NamedValue("stopped_servers", UInt64(stopped.all.count)),
-            NamedValue("lost_servers", UInt64(lost.values.count { !$0.isCatalogue })),
+            NamedValue("stopped_servers", UInt64(servers.stopped.count)),
+            NamedValue("lost_servers", UInt64(servers.lost.count { !$0.isCatalogue })),
             NamedValue("failing_snapshots", UInt64(servers.count { $0.snapshotRetry.fault != nil })),
             NamedValue("deletions", UInt64(deletions.count)),
             NamedValue("duplicate_names", UInt64(duplicateNames)),

@@ -236,14 +236,7 @@ public final class Kernel {
     // MARK: Servers
 
     let servers = ServerTable()
-    /// The members that an operator has stopped.
-    var stopped = StoppedServers()
-    /// The members in the `lost` state: their data is unusable, or a shrink has excluded them. These members do not
-    /// participate in their clusters.
-    var lost: [ServerUID: LostServer] = [:]
-    /// The members that a shrink has excluded, but that cannot be quarantined until a job has finished writing their
-    /// segments. Each value is the node that reported the exclusion.
-    var leftBehindHere: [ServerUID: NodeName] = [:]
+    var stops = PendingStops()
     /// Client requests that wait until a write-ahead log record is durable. Records are numbered consecutively from the
     /// start of the node.
     var durableWaiters = WaitList<UInt64>()

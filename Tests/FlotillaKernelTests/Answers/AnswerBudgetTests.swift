@@ -76,7 +76,7 @@ import Testing
     @Test func `queued queries are rejected when their cluster is deleted`() {
         let client = stalledClient(asking: 10)
         fleet.client(of: fleet[1]).ask(.deleteCluster(busy.uid, timeoutMilliseconds: 1_000))
-        #expect(fleet.run { busy.isDeleted })
+        #expect(fleet.run { busy.isObsolete })
         fleet.setStalled(false, client.link, of: fleet[1])
         #expect(client.results.count == 3 && client.rejections.count == 7 && kernel.bytesForAnswers == 0)
     }

@@ -36,7 +36,7 @@ import Testing
         #expect(!rig.fleet[node].kernel.fitness(of: old).canLead)
 
         try await rig.send(Queue.Command.settle(Array(1...18)), to: "c")
-        try #require(await rig.files.run(atMost: 45_000) { old.isDeleted })
+        try #require(await rig.files.run(atMost: 45_000) { old.isObsolete })
         rig.files.disk(node).isFull.withLock { $0 = false }
         #expect(await rig.files.run(atMost: 20_000) { other.core.configuration.voters.count == 3 })
         #expect(try rig.server("c", on: node).log.storedBytes < 300_000)
@@ -49,7 +49,7 @@ import Testing
         try await rig.send(Queue.Command.settle(Array(1...18)), to: "c")
         try #require(await rig.files.run(atMost: 45_000) { rig.fleet.leader(of: "c") ?? 1 != 1 })
         #expect(rig.fleet.leader(of: "c") == 5 - second)
-        #expect(await rig.files.run(atMost: 30_000) { full.contains { $0.isDeleted } })
+        #expect(await rig.files.run(atMost: 30_000) { full.contains { $0.isObsolete } })
     }
 
     @Test func `low disk space is reported until space is free again`() async throws {
@@ -69,7 +69,7 @@ import Testing
         await rig.files.run(milliseconds: 15_000)
         rig.files.disk(3).isFull.withLock { $0 = false }
         await rig.files.run(milliseconds: 45_000)
-        #expect(!old.isDeleted && old.log.storedBytes < 300_000)
+        #expect(!old.isObsolete && old.log.storedBytes < 300_000)
     }
 
     @Test func `a full separate log disk causes no replacement, and is reported if it blocks healing`() async throws {

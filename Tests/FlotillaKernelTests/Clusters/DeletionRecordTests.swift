@@ -82,7 +82,7 @@ import Testing
         #expect(fleet[stopped].kernel.stopServer(of: try ClusterName("c")) == nil)
         await files.run(milliseconds: 100)
         try await delete()
-        #expect(await files.run { fleet[stopped].kernel.stopped.isEmpty })
+        #expect(await files.run { fleet[stopped].kernel.servers.stopped.isEmpty })
         #expect(fleet[stopped].kernel.startServer(of: try ClusterName("c"))?.code == .unknownServer)
     }
 

@@ -55,7 +55,7 @@ import Testing
         try #require(running.core.commitIndex < end, "not as planned")
         fleet.run(milliseconds: 95_000)
 
-        #expect(!running.isDeleted, "the voter that runs was deleted")
+        #expect(!running.isObsolete, "the voter that runs was deleted")
         try #require(fleet[stopped].kernel.startServer(of: name) == nil, "the stopped voter was deleted")
         fleet.run(milliseconds: 35_000)
         #expect(fleet.waitForLeader())

@@ -29,7 +29,8 @@ import Testing
         let kernel = fleet[number].kernel
         #expect(kernel.isForgotten && fleet[number].events.contains(.forgottenByFleet))
         #expect(fleet.client(of: fleet[number]).hellos == 0)
-        #expect(kernel.servers.runningCount == 0 && kernel.stopped.all.map(\.core.term) == [term], "nothing is deleted")
+        #expect(
+            kernel.servers.runningCount == 0 && kernel.servers.stopped.map(\.core.term) == [term], "nothing is deleted")
     }
 
     /// - Parameter delay: the network delay to the surviving node, in milliseconds. Frames between the two forgotten
@@ -63,7 +64,7 @@ import Testing
         #expect(fleet.run { (2...3).allSatisfy { fleet.server("c", on: $0)?.core.leader != nil } })
         let (client, server) = (fleet.client(of: fleet[2]), try #require(fleet.server("c", on: 2)))
         fleet.heal()
-        #expect(fleet.run { fleet.hosts == [1] && (2...3).allSatisfy { !fleet[$0].kernel.stopped.isEmpty } })
+        #expect(fleet.run { fleet.hosts == [1] && (2...3).allSatisfy { !fleet[$0].kernel.servers.stopped.isEmpty } })
         #expect(client.link.map { fleet[2].kernel.links[$0] == nil } == true)
         for number in 2...3 { expectNoService(from: number, term: server.core.term) }
     }

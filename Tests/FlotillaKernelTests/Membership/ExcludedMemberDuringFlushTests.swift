@@ -40,13 +40,13 @@ import Testing
         #expect(fleet.run { node.kernel.isConnected(to: fleet[1].name) })
         fleet.run(milliseconds: 2_000)
         #expect(fleet.server("c", on: 3) == nil, "it leads the old members on")
-        #expect(node.kernel.lost.isEmpty, "what is not in segments yet would be lost with the log files")
+        #expect(node.kernel.servers.lost.isEmpty, "what is not in segments yet would be lost with the log files")
 
         let segment = Samples.segment(of: second.uid, 1...last)
         node.kernel.jobEnded(
             StorageOutcome(number: flush.number, server: second.uid, result: .success(.flushed([segment]))))
         fleet.run(milliseconds: 2_000)
-        #expect(node.kernel.lost.keys.contains(second.uid))
+        #expect(node.kernel.servers[lost: second.uid] != nil)
         #expect(fleet.server("c", on: 2) == nil && fleet.leader(of: "c") == 1)
     }
 }

@@ -28,7 +28,7 @@ import Testing
         fleet.run(milliseconds: 20_000)
         for number in 2...5 {
             #expect(fleet.server("c", on: number) == nil, "n\(number)")
-            #expect(fleet[number].kernel.lost.count == 1, "its data stays")
+            #expect(fleet[number].kernel.servers.lost.count == 1, "its data stays")
         }
         #expect(fleet.leader(of: "c") == 1)
     }

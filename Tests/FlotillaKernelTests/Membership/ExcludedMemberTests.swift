@@ -63,7 +63,7 @@ import Testing
         fleet.run(milliseconds: 20_000)
         for number in 2...3 {
             #expect(fleet.server("c", on: number) == nil)
-            #expect(fleet[number].kernel.lost.count == 1, "its data stays")
+            #expect(fleet[number].kernel.servers.lost.count == 1, "its data stays")
             #expect(fleet[number].events.contains(.serverLeftBehind(try ServerID("c@n\(number)"), by: fleet[1].name)))
         }
         // An excluded member stays quarantined after another restart of its node.

@@ -35,6 +35,6 @@ import Testing
         try fleet.restart(fleet[hurt], damaged: [old])
         #expect(fleet.run(atMost: 30_000) { fleet.server("c", on: hurt) != nil }, "it is never replaced")
         #expect(fleet.server("c", on: hurt)?.uid != old)
-        #expect(fleet[hurt].kernel.lost.isEmpty)
+        #expect(fleet[hurt].kernel.servers.lost.isEmpty)
     }
 }

@@ -135,7 +135,7 @@ import Testing
         fleet.run(milliseconds: 1_000)
         fleet.heal()
         fleet.run(milliseconds: 35_000)
-        for member in members { #expect(!member.isDeleted, "a member of the second survivor was deleted") }
+        for member in members { #expect(!member.isObsolete, "a member of the second survivor was deleted") }
         #expect(fleet.server("c", on: 2) != nil)
         #expect(try fleet.add(1, at: try #require(fleet.leader(of: "c"))) == 8)
     }
@@ -155,7 +155,7 @@ import Testing
                 term: first.core.term.next)
             fleet[1].kernel.receiveClusterEnds([end], from: peer)
             fleet.run(milliseconds: 25_000)
-            try #require(!first.isDeleted, "a member of the second survivor was deleted")
+            try #require(!first.isObsolete, "a member of the second survivor was deleted")
             #expect(first.core.term == term && fleet.waitForLeader())
         }
         #expect(fleet[1].events.count { $0 == .endRefused(first.creation.id, toldBy: fleet[3].name) } == 1)
@@ -170,7 +170,7 @@ import Testing
         try endFirst()
         let second = try #require(fleet.server("c", on: 1))
         fleet.run(milliseconds: 65_000)
-        try #require(!second.isDeleted, "a member of the second survivor was deleted")
+        try #require(!second.isObsolete, "a member of the second survivor was deleted")
         try fleet.restart(fleet[3])
         #expect(fleet.waitForLeader())
         #expect(try fleet.add(1, at: try #require(fleet.leader(of: "c"))) == 8)

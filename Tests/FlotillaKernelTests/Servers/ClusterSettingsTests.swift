@@ -38,7 +38,7 @@ import Testing
             #expect(try fleet.add(1, at: 1, of: name) == 1)
             let uid = try #require(fleet.server(name, on: 1)).uid
             if isStopped { #expect(fleet[1].kernel.stopServer(of: try ClusterName(name)) == nil) }
-            let server = try #require(fleet[1].kernel.hosted(uid))
+            let server = try #require(fleet[1].kernel.servers[runningOrStopped: uid])
             fleet[1].jobs = []
             fleet[1].kernel.logs.flush(server, through: server.core.durableIndex)
             fleet.settle()

@@ -23,7 +23,7 @@ import Testing
         var early: Set<ServerUID> = []
         let isOver = fleet.run(atMost: 40_000) {
             let known = fleet.hosts.compactMap { fleet.server("c", on: $0)?.core }.filter(\.hasBeenMember)
-            for server in damaged where server.isDeleted {
+            for server in damaged where server.isObsolete {
                 if known.allSatisfy({ $0.committedConfiguration.member(server.uid) != nil }) {
                     early.insert(server.uid)
                 }
@@ -77,7 +77,7 @@ import Testing
         fleet.delay = { _, _ in .milliseconds(delay) }
         #expect(
             run(fleet, watching: [damaged]) {
-                damaged.isDeleted && leader.core.committedConfiguration.voters.count == 4
+                damaged.isObsolete && leader.core.committedConfiguration.voters.count == 4
             })
         #expect(leader.core.term == 1)
         fleet.delay = { _, _ in .zero }
@@ -92,7 +92,7 @@ import Testing
         let peer = try #require(fleet[1].kernel.peersByID[fleet[2].id])
         fleet[1].kernel.send(.replacement(Replacement(address: address, isGranted: true)), to: peer)
         fleet.run(milliseconds: 3_000)
-        #expect(try !damaged.isDeleted && fleet.add(1, at: 1) == 8)
+        #expect(try !damaged.isObsolete && fleet.add(1, at: 1) == 8)
     }
 
     @Test func `a corrupted member that is intact after a restart is not replaced later`() throws {

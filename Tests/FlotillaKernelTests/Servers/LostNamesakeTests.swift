@@ -19,14 +19,14 @@ import Testing
         fleet.kill(fleet[1])
         try fleet.restart(fleet[1], damaged: [old])
         fleet.run(milliseconds: 100)
-        try #require(fleet[1].kernel.lost[old] != nil && fleet.server("c", on: 1) == nil, "not as planned")
+        try #require(fleet[1].kernel.servers[lost: old] != nil && fleet.server("c", on: 1) == nil, "not as planned")
     }
 
     @Test func `deleting by name deletes the lost member first, and keeps the newer cluster's member`() throws {
         try fleet.start("c", on: [1])
         #expect(try fleet.add(7, at: 1) == 7)
         try fleet[1].kernel.deleteServer(of: name)
-        #expect(fleet[1].kernel.lost.isEmpty)
+        #expect(fleet[1].kernel.servers.lost.isEmpty)
         try #require(fleet.server("c", on: 1) != nil, "all that was acknowledged is deleted")
         #expect(try fleet.add(1, at: 1) == 8)
         try fleet[1].kernel.deleteServer(of: name)
@@ -42,6 +42,6 @@ import Testing
         #expect(client.response(asked) == .done)
         try fleet[1].kernel.deleteServer(of: name)
         #expect(fleet.server("c", on: 1) == nil)
-        #expect(fleet[1].kernel.lost.count == 1, "its files may be the last copy")
+        #expect(fleet[1].kernel.servers.lost.count == 1, "its files may be the last copy")
     }
 }

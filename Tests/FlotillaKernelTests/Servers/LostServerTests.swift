@@ -39,11 +39,11 @@ import Testing
         let other = try #require(fleet.server("d", on: follower))
         #expect(fleet.server("c", on: follower) == nil)
         #expect(fleet.run { isReplaced(on: follower) })
-        #expect(other.core.leader != nil && !other.isDeleted)
+        #expect(other.core.leader != nil && !other.isObsolete)
         let configuration = try #require(fleet.server("c", on: leader)).core.configuration
         #expect(configuration.members.count == 3 && configuration.member(old) == nil)
         #expect(fleet[leader].events.contains(.memberReplaced(try ClusterName("c"), fleet[follower].name)))
-        #expect(fleet[follower].kernel.lost.isEmpty, "what is replaced is deleted")
+        #expect(fleet[follower].kernel.servers.lost.isEmpty, "what is replaced is deleted")
         #expect(fleet[follower].log.contains { if case .serverDeleted(old, _, _, _) = $0 { true } else { false } })
     }
 
@@ -54,7 +54,7 @@ import Testing
         for number in others { fleet[number].hasPromptDisk = false }
         try fleet.restart(fleet[follower], damaged: [old])
         fleet.run(milliseconds: 2_000)
-        #expect(fleet.server("c", on: follower) == nil && fleet[follower].kernel.lost[old] != nil)
+        #expect(fleet.server("c", on: follower) == nil && fleet[follower].kernel.servers[lost: old] != nil)
         // Simulate a power failure on the other nodes, which discards the uncommitted membership change.
         for number in others {
             fleet.kill(fleet[number])
@@ -89,7 +89,7 @@ import Testing
         fleet.run(milliseconds: 100)
         fleet.kill(fleet[follower])
         try fleet.restart(fleet[follower])
-        #expect(fleet[follower].kernel.lost.keys.contains(old))
+        #expect(fleet[follower].kernel.servers[lost: old] != nil)
         #expect(fleet.server("c", on: follower) == nil)
         // When the other members restart, the lost member is replaced and not revived.
         for number in 1...3 where number != follower { try fleet.restart(fleet[number]) }
@@ -110,7 +110,7 @@ import Testing
         let node = fleet[follower]
         node.log.append(.hardState(old, HardState(term: 0, vote: nil)))
         try fleet.restart(node)
-        #expect(node.kernel.lost.keys.contains(old))
+        #expect(node.kernel.servers[lost: old] != nil)
         #expect(fleet.run { isReplaced(on: follower) })
     }
 }

@@ -211,7 +211,7 @@ import Testing
         let deleter = fleet.client(of: fleet[try leader()])
         let deletion = deleter.ask(.deleteCluster(leading.uid, timeoutMilliseconds: 3_000))
         #expect(fleet.run { deleter.response(deletion) == .done })
-        #expect(fleet.run { fleet.server("c", on: number) == nil && fleet[number].kernel.stopped.isEmpty })
+        #expect(fleet.run { fleet.server("c", on: number) == nil && fleet[number].kernel.servers.stopped.isEmpty })
     }
 
     @Test func `a deleted member that is still in the configuration is replaced with an empty member`() throws {

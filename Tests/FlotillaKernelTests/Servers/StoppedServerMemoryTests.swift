@@ -25,7 +25,7 @@ import Testing
 
         let name = halted.creation.clusterName
         #expect(kernel.stopServer(of: name) == nil)
-        let stopped = try #require(kernel.stopped[name])
+        let stopped = try #require(kernel.servers[stopped: name])
         kernel.logs.flush(stopped, through: stopped.core.lastIndex)
         #expect(await files.run { stopped.log.flushed == stopped.core.lastIndex })
         #expect(kernel.bytesInMemory == 0)

@@ -24,7 +24,7 @@ import Testing
         try fleet.releaseAppliedEntries(of: "c")
         for node in fleet.nodes { node.jobs = [] }
         var snapshots = 0
-        for _ in 0..<400 where !server.isDeleted {
+        for _ in 0..<400 where !server.isObsolete {
             node.kernel.logs.repair(server, segment: 1)
             fleet.run(milliseconds: 100)
             for other in fleet.nodes {
@@ -40,7 +40,7 @@ import Testing
             }
         }
         #expect(snapshots > 0, "a snapshot helps, and is begun")
-        #expect(!server.isDeleted, "the server is given up though all that it needs is whole")
+        #expect(!server.isObsolete, "the server is given up though all that it needs is whole")
     }
 
     private func answer(_ job: StorageJob, on node: KernelFleet.Node) {

@@ -28,7 +28,7 @@ import Testing
 
     @Test func `a member is not replaced for a corrupted live value that the leader also lacks`() {
         #expect(keepReading() == 1, "a second snapshot would have the same state")
-        #expect(!server.isDeleted)
+        #expect(!server.isObsolete)
     }
 
     @Test func `a member takes another snapshot when its corrupted value may have been overwritten`() throws {
@@ -60,7 +60,7 @@ import Testing
     /// - Returns: The number of snapshots that the member has taken.
     private func keepReading(seconds: Int = 40) -> Int {
         var snapshots = 0
-        for _ in 0..<10 * seconds where !server.isDeleted {
+        for _ in 0..<10 * seconds where !server.isObsolete {
             node.kernel.logs.repair(server, segment: 1)
             fleet.run(milliseconds: 100)
             for other in fleet.nodes {

@@ -37,7 +37,7 @@ import Testing
             fleet.heal()
         }
         run(fleet, 300)
-        #expect(!server.isDeleted, "all else that it has is whole, and as good as what the others have")
+        #expect(!server.isObsolete, "all else that it has is whole, and as good as what the others have")
     }
 
     /// Runs the fleet for `count` tenths of a second, and completes all storage jobs.

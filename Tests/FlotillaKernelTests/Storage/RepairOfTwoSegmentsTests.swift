@@ -34,7 +34,7 @@ import Testing
         if isDownBefore { fleet.kill(fleet[third]) }
         var isSecondMadeGood = false
         var nobodySince: Instant?
-        for _ in 0..<900 where !isSecondMadeGood && !server.isDeleted {
+        for _ in 0..<900 where !isSecondMadeGood && !server.isObsolete {
             for number in 1...2 as ClosedRange<UInt64> { node.kernel.logs.repair(server, segment: number) }
             fleet.run(milliseconds: 100)
             for other in fleet.nodes where other.isRunning {

@@ -171,15 +171,15 @@ import Testing
         }
         try damage()
         try end(on: node, with: .success(.examined([3])))
-        for second in 0..<20 where !server.isDeleted {
+        for second in 0..<20 where !server.isObsolete {
             #expect(second < 15, "some time it is enough")
             while let lender = others.first(where: { !$0.jobs.isEmpty }) {
                 try end(on: lender, with: .success(.lookedUp([nil])))
             }
-            #expect(second > 5 || !server.isDeleted, "not at once: somebody may have it in a moment")
+            #expect(second > 5 || !server.isObsolete, "not at once: somebody may have it in a moment")
             fleet.run(milliseconds: 1_000)
         }
-        #expect(server.isDeleted && node.kernel.logs.repairingServers.isEmpty)
+        #expect(server.isObsolete && node.kernel.logs.repairingServers.isEmpty)
         #expect(!node.log.contains { if case .serverLost = $0 { true } else { false } }, "it votes until it is removed")
         #expect(node.events.contains { if case .serverDamaged(server.creation.id, _) = $0 { true } else { false } })
         let leader = try #require(fleet.leader(of: "c"))
@@ -195,7 +195,7 @@ import Testing
         try damage()
         try end(on: node, with: .success(.examined([3])))
         fleet.run(milliseconds: 1_500)
-        #expect(node.jobs.isEmpty && !server.isDeleted, "nobody can be asked, but somebody may be some time")
+        #expect(node.jobs.isEmpty && !server.isObsolete, "nobody can be asked, but somebody may be some time")
         fleet.heal()
         #expect(fleet.run { if case .repair? = node.jobs.first?.work { true } else { false } })
     }

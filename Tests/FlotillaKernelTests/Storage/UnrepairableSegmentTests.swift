@@ -24,14 +24,14 @@ import Testing
         server.suspendSnapshots()
         try fleet.releaseAppliedEntries(of: "c")
         for node in fleet.nodes { node.jobs = [] }
-        for _ in 0..<300 where !server.isDeleted {
+        for _ in 0..<300 where !server.isObsolete {
             for number in 1...segments { #expect(node.kernel.logs.repair(server, segment: number)) }
             fleet.run(milliseconds: 100)
             for other in fleet.nodes {
                 while !other.jobs.isEmpty { answer(other.jobs.removeFirst(), on: other) }
             }
         }
-        #expect(server.isDeleted)
+        #expect(server.isObsolete)
     }
 
     private func answer(_ job: StorageJob, on node: KernelFleet.Node) {

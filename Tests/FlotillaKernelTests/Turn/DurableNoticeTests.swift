@@ -48,10 +48,10 @@ import Testing
         slow.hasPromptDisk = false
         client.ask(.deleteCluster(server.uid, timeoutMilliseconds: 5_000))
         fleet.settle()
-        #expect(member.core.committedEnd != nil && !member.isDeleted)
+        #expect(member.core.committedEnd != nil && !member.isObsolete)
         fleet.sync(slow)
         fleet.settle()
-        #expect(member.isDeleted)
+        #expect(member.isObsolete)
     }
 
     @Test func `a repeated acknowledgement of committed entries does not schedule work for the leader`() {

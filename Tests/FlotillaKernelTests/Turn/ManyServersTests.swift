@@ -62,7 +62,7 @@ import Testing
         #expect(fleet[2].kernel.servers[uid] != nil)
         #expect(fleet[2].kernel.stopServer(of: try ClusterName("c7")) == nil)
         fleet.settle()
-        #expect(fleet[2].kernel.servers[uid] == nil && fleet[2].kernel.hosted(uid) != nil)
+        #expect(fleet[2].kernel.servers[uid] == nil && fleet[2].kernel.servers[runningOrStopped: uid] != nil)
     }
 
     @Test(arguments: [FrameType.commands, .appendEntries, .appendReply, .commitNotice])

@@ -118,7 +118,7 @@ extension Kernel {
     func checkArchiveReads() {
         let expired = recentSnapshots.waiters.removeExpired(at: now)
         respond(.archive(.announced(recentSnapshots.since(recentSnapshots.number))), to: expired)
-        for server in trackedServers where !server.isDeleted {
+        for server in trackedServers where !server.isObsolete {
             if !server.logWaiters.isEmpty { answerLogWaiters(of: server) }
             guard server.log.clients.areReadingSnapshots else { continue }
             logs.expireSnapshotHolds(of: server, isConnected: isConnected(client:), isWaiting: isReadingChunk)

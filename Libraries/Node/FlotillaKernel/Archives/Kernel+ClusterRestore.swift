@@ -37,7 +37,7 @@ extension Kernel {
     /// failed to respond. Members in the `lost` state are not conflicts, because they are a typical reason for the
     /// restore.
     func decideRestore(of server: HostedServer, rivals: [ServerSummary], _ ticket: RequestTicket) {
-        guard !server.isDeleted else {
+        guard !server.isObsolete else {
             return respond(
                 .error(FlotillaError(.unknownServer, "\(server.creation.id) was stopped or deleted")), to: ticket)
         }

@@ -89,7 +89,7 @@ extension Kernel {
             let slot = capacity.halted.next(within: memoryForHaltedServers, at: now),
             let server = servers[slot: slot], stopServer(of: server.creation.clusterName) == nil
         else { return }
-        stopped.restarting.insert(server.uid)
+        stops.restarting.insert(server.uid)
     }
 
     var memoryForHaltedServers: Int { (capacity.estimator.plan?.statesWithReserve ?? .max) - capacity.states.bytes }

@@ -57,7 +57,7 @@ extension Kernel {
         for server in servers.catalogues where server.clusterID != current || server.core.isRemoved {
             if !hasUncancellableJob(server) { delete(server) }
         }
-        for cluster in lost.values.filter(\.isCatalogue).compactMap(\.creation?.clusterID).sorted() {
+        for cluster in servers.lost.filter(\.isCatalogue).compactMap(\.creation?.clusterID).sorted() {
             deleteLostServers(of: cluster)
         }
     }

@@ -45,7 +45,7 @@ extension Kernel {
     /// have granted the name.
     private var hostedRegistrations: [Registration] {
         let holders = servers.filter { !$0.core.isRemoved && $0.core.committedEnd == nil }
-        let damaged = lost.values.compactMap(\.creation).sorted { $0.uid < $1.uid }
+        let damaged = servers.lost.compactMap(\.creation)
         let rows =
             holders.map {
                 Registration(

@@ -109,7 +109,7 @@ extension Kernel {
 
     /// Fails the waiting requests whose timeout has expired, and retries the queued membership changes.
     func checkWaitingRequests() {
-        for server in trackedServers where !server.isDeleted {
+        for server in trackedServers where !server.isObsolete {
             let untransferred = FlotillaError(.timeout, "the leadership transfer has not finished in time")
             respond(.error(untransferred), to: server.transferWaiters.removeExpired(at: now))
             let unsaved = FlotillaError(.timeout, "the snapshot has not become durable in time")

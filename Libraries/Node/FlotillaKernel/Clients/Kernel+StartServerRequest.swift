@@ -44,7 +44,7 @@ extension Kernel {
         if servers[own.uid] != nil {
             throw FlotillaError(.alreadyStarted, "member \(own.uid) is already running on node \(identity.name)")
         }
-        if stopped[own.uid] != nil || wasHosted(own.uid) {
+        if servers[stopped: own.uid] != nil || wasHosted(own.uid) {
             throw FlotillaError(.notNew, "member \(own.uid) was on node \(identity.name) before")
         }
         try checkOwnDisk()

@@ -66,7 +66,7 @@ extension Kernel {
                 setStartMode(mode, of: existing)
                 return resumeStart(of: existing, ticket: ticket)
             }
-            if let existing = stopped[request.cluster] {
+            if let existing = servers[stopped: request.cluster] {
                 throw FlotillaError(.clusterExists, "\(existing.creation.id) was stopped, and not started again")
             }
             let start = ClusterStart(request: try plan(request, mode), tickets: [ticket], deadline: ticket.deadline)
@@ -129,7 +129,7 @@ extension Kernel {
                 .unknownMember,
                 "node \(identity.name) is not in the member list: ask one of \(names) to start the cluster")
         }
-        if let namesake = servers[request.name] ?? stopped[request.name] { throw nameIsTaken(by: namesake) }
+        if let namesake = servers[runningOrStopped: request.name] { throw nameIsTaken(by: namesake) }
         // Do not check whether the fleet has accepted the node's data directory for a private (single-node) store,
         // because `Store.join` needs such a store even on a node whose data directory was replaced.
         if mode != .private { try checkDisks(of: request) }

@@ -7,7 +7,7 @@ import FlotillaWire
 /// because its member may have been removed long ago or the node may be offline for weeks.
 extension Kernel {
     /// Returns whether this node once hosted the member `server`, which is now deleted or in the `lost` state.
-    package func wasHosted(_ server: ServerUID) -> Bool { lost[server] != nil || deletions.contains(server) }
+    package func wasHosted(_ server: ServerUID) -> Bool { servers[lost: server] != nil || deletions.contains(server) }
 
     /// Records the deletion of a member, both in memory and in the write-ahead log.
     func addTombstone(_ tombstone: Tombstone) {
@@ -78,15 +78,12 @@ extension Kernel {
     func receiveClusterEnds(_ clusters: [PeerMessage.DeletedCluster], from peer: Peer) {
         guard peer.isUp else { return }
         // Building these collections for each message is cheap, because they are nearly always empty.
-        let lostClusters = Set(lost.values.compactMap { $0.creation?.clusterID })
-        let unreadClusters = Set(lost.values.filter(\.mayComeBack).compactMap { $0.creation?.clusterID })
-        let stoppedServers = Dictionary(
-            stopped.isEmpty ? [] : stopped.all.map { ($0.creation.clusterID, $0) },
-            uniquingKeysWith: { first, _ in first })
+        let lostClusters = Set(servers.lost.compactMap { $0.creation?.clusterID })
+        let unreadClusters = Set(servers.lost.filter(\.mayComeBack).compactMap { $0.creation?.clusterID })
         forgetNamesakes(ofDeleted: clusters.map(\.cluster))
         var confirmed: [ClusterID] = []
         for end in clusters {
-            if let server = servers[end.cluster] ?? stoppedServers[end.cluster] {
+            if let server = servers[runningOrStopped: end.cluster] {
                 guard History(of: server.core).accepts(end) else {
                     // The deletion may refer to a copy of the cluster that has diverged from this member through
                     // `server shrink`. Keep the member, but acknowledge the deletion so that the peer stops resending

@@ -24,9 +24,9 @@ extension Kernel {
             }
             deletions.markAlive(request.cluster)
         }
-        let namesake = servers[request.name] ?? stopped[request.name]
+        let namesake = servers[runningOrStopped: request.name]
         if let namesake, namesake.creation.clusterID != request.cluster { throw nameIsTaken(by: namesake) }
-        let existing = servers[request.cluster] ?? stopped[request.cluster]
+        let existing = servers[runningOrStopped: request.cluster]
         if let existing, !isOfLosingStart(existing, for: request) {
             guard existing.creation.initial.namesTheSame(as: request.initial) else {
                 throw ClusterStart.refusalForOtherAttempt(at: request.cluster)
@@ -35,7 +35,7 @@ extension Kernel {
                 throw FlotillaError(.unknownServer, "\(existing.creation.id) was stopped, and not started again")
             }
             if existing.uid == member.uid { return existing }
-            guard isObsolete(existing, for: request.joining) else {
+            guard mayBeReplaced(existing, for: request.joining) else {
                 // Use the retryable code `busy` if the existing member is corrupted and awaits replacement, because it
                 // will soon learn of its removal.
                 throw FlotillaError(
@@ -106,7 +106,7 @@ extension Kernel {
             request.joining == nil
             ? request.initial.members.filter { $0.nodeID == identity.id }.count == 1
             : request.initial.member(member.uid) == nil
-        guard member.uid != .none, hosted(member.uid) == nil, isNamedRight, isOnlyOne else {
+        guard member.uid != .none, servers[runningOrStopped: member.uid] == nil, isNamedRight, isOnlyOne else {
             throw FlotillaError(
                 .invalidArgument, "the cluster configuration has an invalid member for node \(identity.name)")
         }
@@ -115,7 +115,7 @@ extension Kernel {
     /// Returns whether `server` may be deleted to make way for a new member of the same cluster on this node. A leader
     /// adds such a member only after committing the old member's removal, so the leader's request proves the removal
     /// unless `server` has seen a later term.
-    private func isObsolete(_ server: HostedServer, for joining: PeerMessage.StartServer.Joining?) -> Bool {
+    private func mayBeReplaced(_ server: HostedServer, for joining: PeerMessage.StartServer.Joining?) -> Bool {
         guard let joining else { return false }
         if server.core.isRemoved { return true }
         // Term zero means that the sender is not a leader. Its configuration may be outdated, so the request does not

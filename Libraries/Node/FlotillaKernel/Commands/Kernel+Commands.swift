@@ -43,7 +43,7 @@ extension Kernel {
     /// Returns the member `uid`, or `nil` if it is unknown or belongs to the catalogue. The result is cached in `link`,
     /// so that repeated requests avoid a lookup.
     func server(_ uid: ServerUID, for link: Link) -> HostedServer? {
-        if let last = link.lastServer, last.uid == uid, !last.isDeleted { return last }
+        if let last = link.lastServer, last.uid == uid, !last.isObsolete { return last }
         link.lastServer = servers[uid].flatMap { $0.isCatalogue ? nil : $0 }
         return link.lastServer
     }

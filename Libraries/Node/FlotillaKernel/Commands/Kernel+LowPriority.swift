@@ -42,6 +42,6 @@ extension Kernel {
 
     /// Schedules another attempt to append the low-priority commands that are waiting for memory or disk space.
     func checkLowPriorityCommands() {
-        for server in trackedServers where !server.isDeleted && !server.lowPriority.isEmpty { markDirty(server) }
+        for server in trackedServers where !server.isObsolete && !server.lowPriority.isEmpty { markDirty(server) }
     }
 }

@@ -205,7 +205,7 @@ extension Kernel {
 
     /// Concludes the comparisons that have timed out while waiting for some members' checksums.
     func checkComparisons() {
-        for server in trackedServers where !server.isDeleted && !server.comparison.open.isEmpty {
+        for server in trackedServers where !server.isObsolete && !server.comparison.open.isEmpty {
             for position in server.comparison.open.indices.reversed() {
                 let range = server.comparison.open[position]
                 let patience = range.subject == .state ? Self.patience.state : Self.patience.replies

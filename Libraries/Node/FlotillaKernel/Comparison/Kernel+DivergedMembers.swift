@@ -68,7 +68,7 @@ extension Kernel {
 
     /// Halts diverging members that are no longer leaders, or whose deadline for transferring leadership has passed.
     func checkDivergences() {
-        for server in trackedServers where !server.isDeleted {
+        for server in trackedServers where !server.isObsolete {
             guard let limit = server.divergence?.haltsBy else { continue }
             if server.core.role != .leader || limit <= now { haltDiffering(server) }
         }

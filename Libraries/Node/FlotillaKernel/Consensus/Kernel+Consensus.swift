@@ -127,7 +127,7 @@ extension Kernel {
         }
         // Ignore messages to a member that another member's `server shrink` has excluded. The member is about to be
         // quarantined.
-        if !leftBehindHere.isEmpty, leftBehindHere[server.uid] != nil { return }
+        if !servers.awaitingQuarantine.isEmpty, servers.awaitingQuarantine[server.uid] != nil { return }
         // The sender was excluded by this member's `server shrink`, so its log belongs to a diverged history. Ignore
         // its messages except for vote requests, because older releases understand only a rejected vote.
         if !server.isPlain, let record = server.leftBehind.last(where: { $0.uid == address.sender }) {

@@ -92,7 +92,7 @@ extension Kernel {
     /// Adds the entries of the open batch to their member's memory table, and queues them for the write-ahead log.
     func sealOpenBatch() {
         guard let server = open.server.take() else { return }
-        if open.count > 0, !server.isDeleted {
+        if open.count > 0, !server.isObsolete {
             store(open.bytes, first: open.first, count: open.count, lastTerm: open.lastTerm, open.epoch, of: server)
         }
         open.count = 0

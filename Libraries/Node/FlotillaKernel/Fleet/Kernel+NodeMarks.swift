@@ -37,7 +37,7 @@ extension Kernel {
         guard row.mark != .active else {
             return FlotillaError(.refused, "node \(row.name) is not leaving: its decommission was cancelled")
         }
-        let count = servers.runningCount + stopped.servers.count + lost.values.count { !$0.isCatalogue }
+        let count = servers.runningCount + servers.stopped.count + servers.lost.count { !$0.isCatalogue }
         guard count == 0 else { return FlotillaError(.refused, "node \(row.name) still has members: \(count)") }
         if let server = catalogueServer, !server.core.isRemoved, server.core.configuration.isVoter(server.uid),
             knownLeader(of: server) != nil,

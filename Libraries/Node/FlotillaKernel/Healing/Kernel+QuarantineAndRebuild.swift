@@ -16,7 +16,7 @@ extension Kernel {
     /// - Parameter reason: a description of the corruption, or `nil` if the write-ahead log already records the member
     ///   as lost.
     func quarantine(_ server: LostServer, because reason: String?) {
-        lost[server.uid] = server
+        servers.insert(lost: server)
         guard let reason else { return }
         if !server.mayComeBack { output.records.append(.serverLost(server.uid)) }
         output.events.append(.serverLost(server.uid, server.creation?.id, reason: reason))
@@ -24,11 +24,7 @@ extension Kernel {
 
     /// Sends `peer` the list of this node's members in the `lost` state, so that their leaders replace them.
     func sendLostServers(to peer: Peer) {
-        var rest = lost.keys.sorted()[...]
-        while !rest.isEmpty {
-            send(.serversLost(Array(rest.prefix(Limits.clustersPerPage))), to: peer)
-            rest = rest.dropFirst(Limits.clustersPerPage)
-        }
+        for page in servers.lost.map(\.uid).pages(of: Limits.clustersPerPage) { send(.serversLost(page), to: peer) }
     }
 
     /// Tells `peer` that the member `uid` is deleted or in the `lost` state on this node, so that the leader replaces
@@ -36,7 +32,7 @@ extension Kernel {
     func sendLostServer(_ uid: ServerUID, to peer: Peer) {
         // First tell the peer which members a shrink has excluded, so that an excluded member does not try to replace
         // the lost member.
-        if let cluster = lost[uid]?.creation?.clusterID { sendLeftBehind(to: peer, of: cluster) }
+        if let cluster = servers[lost: uid]?.creation?.clusterID { sendLeftBehind(to: peer, of: cluster) }
         send(.serversLost([uid]), to: peer)
     }
 
@@ -45,13 +41,14 @@ extension Kernel {
     ///
     /// - Parameter end: the entry that deleted the whole cluster, or `nil` if the cluster still exists.
     func deleteLostServers(of cluster: ClusterID, _ end: PeerMessage.DeletedCluster? = nil) {
-        guard !lost.isEmpty else { return }
-        for (uid, server) in lost.sorted(by: { $0.key < $1.key }) where server.creation?.clusterID == cluster {
-            lost[uid] = nil
+        guard servers.hasLost else { return }
+        for server in servers.lost(where: { $0.clusterID == cluster }) {
+            servers.remove(lost: server)
             retainData(of: server)
             addTombstone(
                 Tombstone(
-                    uid: uid, clusterID: cluster, index: end?.index ?? .zero, term: end?.term ?? Tombstone.serverOnly))
+                    uid: server.uid, clusterID: cluster, index: end?.index ?? .zero,
+                    term: end?.term ?? Tombstone.serverOnly))
         }
         if let end { rememberHistory(of: end) }
         logs.releaseLogFiles()

@@ -81,7 +81,7 @@ extension Kernel {
     /// Retries the leadership transfer of each leader that cannot apply entries, trying another voter if the previous
     /// target did not become leader.
     func checkLeadersThatCannotServe() {
-        for server in trackedServers where !server.isDeleted && server.cannotServe {
+        for server in trackedServers where !server.isObsolete && server.cannotServe {
             handOver(server, because: .cannotServe)
         }
     }

@@ -86,7 +86,7 @@ extension Kernel {
     func shrinkIsFinal(of server: HostedServer) {
         guard server.isShrinkPending else { return }
         server.isShrinkPending = false
-        for record in server.leftBehind where hosted(record.uid) == nil {
+        for record in server.leftBehind where servers[runningOrStopped: record.uid] == nil {
             // If this node already has a tombstone for the excluded member from an earlier shrink, replace that
             // tombstone. It names the earlier shrink's surviving member, which the excluded member may not recognize.
             if !replaceLeftBehind(by: record), !wasHosted(record.uid) { addTombstone(record) }
@@ -135,11 +135,11 @@ extension Kernel {
     func receiveLeftBehind(_ told: [PeerMessage.LeftBehind], from peer: Peer) {
         guard peer.isUp else { return }
         var clusters: Set<ClusterID> = []
-        for entry in told where leftBehindHere[entry.server] == nil {
-            guard let server = hosted(entry.server), server.creation.clusterID == entry.cluster,
+        for entry in told where servers.awaitingQuarantine[entry.server] == nil {
+            guard let server = servers[runningOrStopped: entry.server], server.creation.clusterID == entry.cluster,
                 hasMember(entry.survivor, server)
             else { continue }
-            leftBehindHere[entry.server] = peer.name
+            servers.scheduleQuarantine(of: server, reportedBy: peer.name)
             clusters.insert(entry.cluster)
         }
         guard !clusters.isEmpty else { return }
@@ -165,10 +165,10 @@ extension Kernel {
     /// writing. An excluded member may have entries that no other member has, so its entries must be flushed from the
     /// write-ahead log to segments.
     func quarantineLeftBehind() {
-        for (uid, node) in leftBehindHere.sorted(by: { $0.key < $1.key }) {
-            let server = hosted(uid)
+        for (uid, node) in servers.awaitingQuarantine.sorted(by: { $0.key < $1.key }) {
+            let server = servers[runningOrStopped: uid]
             guard server?.log.work.isWritingSegments != true else { continue }
-            leftBehindHere[uid] = nil
+            servers.endWaitForQuarantine(of: uid)
             // The member may have been deleted since its exclusion was reported.
             if let server { quarantine(server, leftBehindBy: node) }
         }
@@ -179,7 +179,7 @@ extension Kernel {
             .halted, "\(server.creation.id) was excluded when the member on \(node) recovered from quorum loss")
         let isFlushing = logs.startFinalFlush(of: server, because: error)
         remove(server, because: error)
-        lost[server.uid] = LostServer(uid: server.uid, creation: server.creation, damage: nil)
+        servers.insert(lost: LostServer(uid: server.uid, creation: server.creation, damage: nil))
         // Record the member as `lost` only after its final flush has succeeded, because recovery ignores the
         // write-ahead log entries of a `lost` member. If the node restarts before then, the member runs until it is
         // notified of its exclusion again.
@@ -191,7 +191,7 @@ extension Kernel {
     /// Forwards the news of a shrink to the other excluded members. The node that sent the news may be unable to reach
     /// those members, and they may form a majority of the old configuration.
     private func passOn(_ told: [PeerMessage.LeftBehind]) {
-        for entry in told where hosted(entry.server) == nil && !wasHosted(entry.server) {
+        for entry in told where servers[runningOrStopped: entry.server] == nil && !wasHosted(entry.server) {
             addTombstone(Tombstone(leftBehind: entry.server, by: entry.survivor, of: entry.cluster))
         }
         for peer in peers where peer.isUp { sendLeftBehind(to: peer) }

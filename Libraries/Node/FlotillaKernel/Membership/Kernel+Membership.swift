@@ -200,10 +200,10 @@ extension Kernel {
 
     private func server(of cluster: ClusterName) throws(FlotillaError) -> HostedServer {
         if let server = servers[cluster] { return server }
-        if let server = stopped[cluster] {
+        if let server = servers[stopped: cluster] {
             throw FlotillaError(.unknownServer, "\(server.creation.id) is stopped: start it first")
         }
-        guard !lost.values.contains(where: { $0.creation?.clusterName == cluster }) else {
+        guard !servers.hasLost(named: cluster) else {
             throw FlotillaError(.halted, "the member of \(cluster) on node \(identity.name) is in the lost state")
         }
         throw FlotillaError(.unknownCluster, "node \(identity.name) has no member of cluster \(cluster)")

@@ -44,10 +44,9 @@ extension Kernel {
     }
 
     private func ask(_ peer: Peer, aboutNamesakesOf names: [ClusterName]) {
-        let own = ownHolders
         var items: [NameInquiry.Item] = []
         for name in names {
-            guard let server = own(name) else {
+            guard let server = ownHolder(of: name) else {
                 peer.namesakes[name] = nil
                 continue
             }
@@ -57,17 +56,16 @@ extension Kernel {
         ask([peer], items, includingSelf: false)
     }
 
-    /// A function that returns this node's running or stopped member with a given cluster name, ignoring members that
-    /// were removed from their cluster.
-    private var ownHolders: (ClusterName) -> HostedServer? {
-        let idle = Dictionary(stopped.all.map { ($0.creation.clusterName, $0) }) { first, _ in first }
-        return { name in (self.servers[name] ?? idle[name]).flatMap { $0.core.isRemoved ? nil : $0 } }
+    /// Returns this node's running or stopped member of the cluster `name`, unless the member was removed from its
+    /// cluster.
+    private func ownHolder(of name: ClusterName) -> HostedServer? {
+        servers[runningOrStopped: name].flatMap { $0.core.isRemoved ? nil : $0 }
     }
 
     /// Records the response of `peer` to the question whether it hosts a different cluster named `name`. `holder` is
     /// the peer's member of that cluster, if any.
     func noteNamesake(_ holder: ServerSummary?, of name: ClusterName, on peer: Peer) {
-        guard let holder, holder.state != .lost, peer.isUp, let own = servers[name] ?? stopped[name],
+        guard let holder, holder.state != .lost, peer.isUp, let own = servers[runningOrStopped: name],
             own.creation.clusterID != holder.cluster
         else { return peer.namesakes[name] = nil }
         guard holder.isAlive, own.isEstablished, own.core.committedEnd == nil else {
@@ -112,8 +110,7 @@ extension Kernel {
     /// The number of this node's cluster names that a different cluster also uses. A name is not counted if all
     /// clusters with the name have a single member, because each node may have its own private store.
     var duplicateNames: Int {
-        let own = ownHolders
-        return Set(peers.flatMap(\.namesakes.keys)).compactMap(own).count { server in
+        Set(peers.flatMap(\.namesakes.keys)).compactMap(ownHolder).count { server in
             let others = namesakes(of: server)
             return !others.isEmpty && (server.core.configuration.members.count > 1 || !others.allSatisfy(\.isSingle))
         }

@@ -29,7 +29,7 @@ struct GateAttempt {
 
     /// The member's name check, or `nil` if the member no longer waits for the result of this attempt.
     var check: NameCheck? {
-        !server.isDeleted && server.nameCheck?.attempt == number && server.core.lastIndex == .zero
+        !server.isObsolete && server.nameCheck?.attempt == number && server.core.lastIndex == .zero
             ? server.nameCheck : nil
     }
 }

@@ -10,7 +10,7 @@ extension Kernel {
 
     /// Returns one page of the summaries of this node's members, starting after the cluster name `last`.
     func servers(after last: ClusterName?) -> ServerPage {
-        let idle = stopped.servers.values.map(\.creation) + lost.values.compactMap(\.creation)
+        let idle = servers.stopped.map(\.creation) + servers.lost.compactMap(\.creation)
         let names = Set(servers.runningNames).union(idle.map(\.clusterName).filter { !$0.isCatalogue })
             .filter { name in last.map { name > $0 } ?? true }.sorted()
         return ServerPage(
@@ -41,8 +41,10 @@ extension Kernel {
     /// usually empty.
     private var idleServers: [ClusterName: [() -> ServerSummary]] {
         var idle: [ClusterName: [() -> ServerSummary]] = [:]
-        for server in stopped.all { idle[server.creation.clusterName, default: []].append { self.summary(of: server) } }
-        for creation in lost.values.compactMap(\.creation).sorted(by: { $0.uid < $1.uid }) {
+        for server in servers.stopped {
+            idle[server.creation.clusterName, default: []].append { self.summary(of: server) }
+        }
+        for creation in servers.lost.compactMap(\.creation) {
             idle[creation.clusterName, default: []].append { self.summary(of: creation, .lost, creation.initial) }
         }
         return idle

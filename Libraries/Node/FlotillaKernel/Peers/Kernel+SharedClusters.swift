@@ -10,7 +10,7 @@ extension Kernel {
     func refreshMembers(of server: HostedServer) {
         server.versionNewsSeen = 0
         server.hasOpenMove = server.core.configuration.move != nil
-        if server.isStopped || server.isDeleted { return }
+        if server.isStopped || server.isObsolete { return }
         let before = server.members
         stopSharing(server)
         server.members = memberLinks(of: server)

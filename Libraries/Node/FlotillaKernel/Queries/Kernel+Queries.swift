@@ -142,7 +142,7 @@ extension Kernel {
 
     /// Fails the queries that have waited too long. A client that still needs the result retries the query.
     func checkWaitingQueries() {
-        for server in trackedServers where !server.isDeleted && server.reads.count > 0 {
+        for server in trackedServers where !server.isObsolete && server.reads.count > 0 {
             unparkLateQueries(of: server)
             for ticket in server.reads.removeExpired(now) {
                 let reason =

@@ -37,7 +37,7 @@ extension Kernel {
 
     private func obstacle(toStore store: ClusterName?) -> String? {
         guard let store else { return founding.reasonToWait(with: roster, at: now) }
-        guard let server = servers[store] ?? stopped[store] else { return "this node has no member yet" }
+        guard let server = servers[runningOrStopped: store] else { return "this node has no member yet" }
         // A member that was removed from its cluster does not block readiness, because the member will never catch up.
         return server.core.isRemoved ? nil : trouble(of: server)
     }
@@ -66,7 +66,7 @@ extension Kernel {
         }
         let troubles = duties.compactMap { duty -> String? in
             guard let uid = duty.member else { return "\(duty.cluster) has yet to add a member on this node" }
-            guard let server = hosted(uid) else { return "its member of \(duty.cluster) is missing" }
+            guard let server = servers[runningOrStopped: uid] else { return "its member of \(duty.cluster) is missing" }
             return server.core.isRemoved ? nil : trouble(of: server)
         }
         readiness.conclude(troubles)

@@ -67,7 +67,7 @@ extension Kernel {
     /// buffer, the unsent log entries of the waiting leaders, and the remainder of running snapshot transfers.
     func queuedBytes(for peer: Peer) -> Int {
         guard peer.isUp, let link = peer.link else { return 0 }
-        let receiving = trackedServers.filter { !$0.isDeleted && !$0.log.outgoing.isEmpty }.map(\.flow)
+        let receiving = trackedServers.filter { !$0.isObsolete && !$0.log.outgoing.isEmpty }.map(\.flow)
         return Set(peer.window.waitingFlows + peer.fetches.waitingFlows + receiving).reduce(link.unsentBytes) {
             sum, flow in
             guard let server = servers[flow: flow] else { return sum }

@@ -24,10 +24,7 @@ package final class HostedServer {
     var isPlain = false
     /// Whether the member belongs to the fleet's catalogue instead of a user's cluster.
     package let isCatalogue: Bool
-    /// Whether this `HostedServer` instance is obsolete, because the member was deleted, or because the kernel created
-    /// a new instance when the member stopped or restarted. The kernel's lists may still contain an obsolete instance,
-    /// and code that reads those lists must skip it.
-    var isDeleted = false
+    var lifeCycle = LifeCycle()
     /// Whether the member is in the kernel's `dirtyServers` list.
     var isDirty = false
     /// Whether the member is in the kernel's `trackedServers` list.
@@ -100,9 +97,6 @@ package final class HostedServer {
     /// The member's applied index when the once-per-second sweep last visited the member.
     var appliedAtLastVisit = LogIndex.zero
 
-    /// Whether this object is the placeholder for a member that an operator has stopped. The placeholder does not
-    /// participate in its cluster. The kernel only maintains its Raft log and files.
-    package internal(set) var isStopped = false { didSet { isPlain = false } }
     /// Whether the member was started at the request of another member's node, and no client has requested its start
     /// yet.
     var isStartedByOthers = false
@@ -237,6 +231,15 @@ package final class HostedServer {
         recordedApplied = restart.applied
         log.attach(to: self)
     }
+
+    /// Whether this instance is obsolete, because the member was deleted, or because the kernel created a new instance
+    /// when the member stopped or restarted. The kernel's lists may still contain an obsolete instance, and code that
+    /// reads those lists must skip it.
+    var isObsolete: Bool { lifeCycle.isObsolete }
+
+    /// Whether this instance is the placeholder for a stopped member. The placeholder does not participate in its
+    /// cluster. The kernel only maintains its Raft log and files.
+    package var isStopped: Bool { lifeCycle.isStopped }
 
     /// Whether the member has a usable state machine. The value is `false` while the state machine is being restored
     /// from a snapshot, or while the snapshot is unreadable.

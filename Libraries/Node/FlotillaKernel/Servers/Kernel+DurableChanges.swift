@@ -21,7 +21,7 @@ extension Kernel {
     func changeDurably(
         _ name: ClusterName, only uid: ServerUID? = nil, _ action: ServerControl, _ ticket: RequestTicket
     ) {
-        let server = servers[name] ?? stopped[name]
+        let server = servers[runningOrStopped: name]
         do throws(FlotillaError) {
             // Do not report success if this node runs on the wrong data directory. The member may exist in a directory
             // that is not mounted.
@@ -31,7 +31,7 @@ extension Kernel {
             case (_, nil): try deleteServer(of: name)
             case (_, let uid?):
                 if let server, server.uid == uid { try deleteServer(server) }
-                if let creation = lost[uid]?.creation, creation.clusterName == name {
+                if let creation = servers[lost: uid]?.creation, creation.clusterName == name {
                     deleteLostServer(creation)
                 }
             }
@@ -60,11 +60,11 @@ extension Kernel {
         let changes = delayedChanges
         delayedChanges = []
         for change in changes {
-            if let server = hosted(change.server) {
+            if let server = servers[runningOrStopped: change.server] {
                 changeDurably(server.creation.clusterName, only: server.uid, change.action, change.ticket)
             } else if case .delete = change.action {
                 // The member may have been quarantined while the request waited, so delete the `lost` member instead.
-                if let creation = lost[change.server]?.creation { deleteLostServer(creation) }
+                if let creation = servers[lost: change.server]?.creation { deleteLostServer(creation) }
                 respondOnceDurable(to: change.ticket)
             } else {
                 respond(.error(FlotillaError(.unknownServer, "the member was stopped or deleted")), to: change.ticket)

@@ -125,10 +125,6 @@ extension Kernel {
                 cluster: creation.clusterName, settings: creation.machineConfiguration))
     }
 
-    /// Returns the running or stopped member with the given UID. Storage jobs use this lookup, because a stopped member
-    /// keeps its Raft log and files.
-    func hosted(_ uid: ServerUID) -> HostedServer? { servers[uid] ?? stopped[uid] }
-
     /// Creates a running member and adds the member to the kernel's tables.
     func host(
         _ creation: ServerCreation, machine: HostedMachine, state: RecoveredState, log: ServerLog, restart: RestartPoint

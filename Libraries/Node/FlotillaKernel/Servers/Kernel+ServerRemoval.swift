@@ -16,13 +16,13 @@ extension Kernel {
     /// may hold the only copy of live data. However, a member that remains from a failed restore or was removed from
     /// its cluster is deleted before the `lost` members.
     package func deleteServer(of name: ClusterName) throws(FlotillaError) {
-        let lostServers = lost.values.compactMap(\.creation).filter { $0.clusterName == name }
-        if let server = servers[name] ?? stopped[name],
+        let lostServers = servers.lost { $0.clusterName == name }.compactMap(\.creation)
+        if let server = servers[runningOrStopped: name],
             lostServers.isEmpty || isWaitingForRestore(server) || server.core.isRemoved
         {
             return try deleteServer(server)
         }
-        for creation in lostServers.sorted(by: { $0.uid < $1.uid }) { deleteLostServer(creation) }
+        for creation in lostServers { deleteLostServer(creation) }
     }
 
     /// Deletes a member in the `lost` state at an operator's request.
@@ -59,7 +59,7 @@ extension Kernel {
     ///   - isGivenUp: Whether the creation of the member's cluster was abandoned, so that the cluster never existed.
     func delete(_ server: HostedServer, _ end: PeerMessage.DeletedCluster? = nil, isGivenUp: Bool = false) {
         // Ignore a repeated deletion, because one message can list the same member several times.
-        guard !server.isDeleted else { return }
+        guard !server.isObsolete else { return }
         let name = server.creation.clusterName
         let error = FlotillaError(end == nil ? .unknownCluster : .deleted, "cluster \(name) was deleted")
         if !isGivenUp { retainData(of: server) }
@@ -79,12 +79,11 @@ extension Kernel {
     ///
     /// - Parameter error: The error to return to the requests that wait for the member.
     func remove(_ server: HostedServer, because error: FlotillaError) {
-        server.isDeleted = true
-        servers.replace(server, with: nil)
+        servers.remove(server)
         removeFromLists(server)
         applyMark.clear(server.uid)
-        stopped.remove(server.uid)
-        respond(.error(error), to: stopped.waiters.remove { $0.awaited == server.uid })
+        stops.remove(server.uid)
+        respond(.error(error), to: stops.waiters.remove { $0.awaited == server.uid })
         entryMemory.remove(server.table)
         for ticket in durableStarts.removeValue(forKey: server.uid) ?? [] where links[ticket.link]?.peer == nil {
             respond(.error(error), to: ticket)

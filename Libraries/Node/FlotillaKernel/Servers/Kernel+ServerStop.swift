@@ -19,7 +19,7 @@ extension Kernel {
             stop(server, startsAgain: false, ticket)
         case .restart: restart(name, ticket)
         case .retryApply:
-            if let server = servers[name] ?? stopped[name] { applyMark.clear(server.uid) }
+            if let server = servers[runningOrStopped: name] { applyMark.clear(server.uid) }
             restart(name, ticket)
         case .delete: changeDurably(name, action, ticket)
         case .shrink:
@@ -81,38 +81,37 @@ extension Kernel {
 
     /// Responds to a request to stop a member that is not running.
     private func answerStopped(_ name: ClusterName, _ ticket: RequestTicket) {
-        guard let server = stopped[name] else {
-            let isLost = lost.values.contains { $0.creation?.clusterName == name }
-            return respond(isLost ? .done : .error(unknown(name)), to: ticket)
+        guard let server = servers[stopped: name] else {
+            return respond(servers.hasLost(named: name) ? .done : .error(unknown(name)), to: ticket)
         }
-        stopped.restarting.remove(server.uid)
+        stops.restarting.remove(server.uid)
         // The most recent request takes precedence, so fail the earlier requests to restart the member.
-        for request in stopped.requests where request.uid == server.uid && request.startsAgain {
+        for request in stops.requests where request.uid == server.uid && request.startsAgain {
             let error = FlotillaError(.outcomeUnknown, "\(server.creation.id) was stopped while it was restarted")
             respond(.error(error), to: request.ticket)
         }
-        stopped.requests.removeAll { $0.uid == server.uid && $0.startsAgain }
-        guard stopped.pendingWrites[server.uid] != nil else { return respond(.done, to: ticket) }
-        wait(ticket, for: server.uid, in: &stopped.waiters)
+        stops.requests.removeAll { $0.uid == server.uid && $0.startsAgain }
+        guard stops.pendingWrites[server.uid] != nil else { return respond(.done, to: ticket) }
+        wait(ticket, for: server.uid, in: &stops.waiters)
     }
 
     // MARK: Stopping
 
     private func stop(_ server: HostedServer, startsAgain: Bool, _ ticket: RequestTicket) {
         let request = StopRequest(uid: server.uid, ticket: ticket, startsAgain: startsAgain)
-        stopped.requests.append(request)
+        stops.requests.append(request)
         retryStops()
     }
 
     /// Executes the waiting requests to stop or restart members that are no longer blocked.
     private func retryStops() {
-        for uid in stopped.restarting.sorted() {
-            if let server = stopped[uid], refusalOfStart(of: server) == nil { resume(server) }
+        for uid in stops.restarting.sorted() {
+            if let server = servers[stopped: uid], refusalOfStart(of: server) == nil { resume(server) }
         }
-        guard !stopped.requests.isEmpty else { return }
-        let requests = stopped.requests
-        stopped.requests = []
-        for request in requests where !carryOut(request) { stopped.requests.append(request) }
+        guard !stops.requests.isEmpty else { return }
+        let requests = stops.requests
+        stops.requests = []
+        for request in requests where !carryOut(request) { stops.requests.append(request) }
     }
 
     /// Executes a request to stop or restart a member, and responds to the client.
@@ -130,14 +129,14 @@ extension Kernel {
         }
         guard request.startsAgain else {
             // The member was not running, typically because an earlier request has already stopped it.
-            if let server = stopped[request.uid] {
+            if let server = servers[stopped: request.uid] {
                 answerStopped(server.creation.clusterName, request.ticket)
             } else {
                 respond(.done, to: request.ticket)
             }
             return true
         }
-        guard let server = stopped[request.uid] else {
+        guard let server = servers[stopped: request.uid] else {
             respond(.error(FlotillaError(.unknownServer, "the member was stopped or deleted")), to: request.ticket)
             return true
         }
@@ -145,7 +144,7 @@ extension Kernel {
             guard request.ticket.deadline <= now else { return false }
             // The restart request has timed out. Remember to start the stopped member later, because the member must
             // not stay stopped if the client does not retry.
-            stopped.restarting.insert(server.uid)
+            stops.restarting.insert(server.uid)
             let reason = "\(server.creation.id) starts again as soon as it can: \(refusal.message)"
             respond(.error(FlotillaError(.outcomeUnknown, reason)), to: request.ticket)
             return true
@@ -174,11 +173,11 @@ extension Kernel {
             hardState: server.core.isHardStateDurable ? nil : server.core.hardState)
         let sharingPeers = server.sharingPeers
         let standIn = replaceByStandIn(server)
-        stopped.insert(standIn)
+
         if pendingWrites.isEmpty {
             shrinkIsFinal(of: standIn)
         } else {
-            stopped.pendingWrites[server.uid] = pendingWrites
+            stops.pendingWrites[server.uid] = pendingWrites
         }
         for peer in sharingPeers where peer.isUp { send(.serverStopped([server.uid]), to: peer) }
         output.events.append(.serverStopped(server.creation.id))
@@ -186,7 +185,7 @@ extension Kernel {
         if pendingWrites.isEmpty {
             respond(.done, to: waiter)
         } else {
-            wait(waiter, for: server.uid, in: &stopped.waiters)
+            wait(waiter, for: server.uid, in: &stops.waiters)
         }
         return nil
     }
@@ -199,21 +198,14 @@ extension Kernel {
         refuseWaiters(of: server, error)
         if server.monitors.leads { releaseSessions(of: server) }
         removeFromLists(server)
-        server.isDeleted = true
         let standIn = HostedServer(
             slot: server.slot, creation: server.creation, core: recoveredCore(of: server),
             machine: AbsentMachine(), log: ServerLog(succeeding: server.log, isStarting: false),
             restart: restartPoint(of: server), answerBudget: answerBudget)
-        standIn.isStopped = true
-        standIn.applied = server.applied
-        standIn.appliedTerm = server.appliedTerm
+        SurvivingState(of: server).pass(to: standIn)
+        (standIn.applied, standIn.appliedTerm) = (server.applied, server.appliedTerm)
         standIn.machineVersion = server.machineVersion
-        standIn.recordedApplied = server.recordedApplied
-        standIn.logClock = server.logClock
-        standIn.counters = server.counters
-        standIn.leftBehind = server.leftBehind
-        standIn.isShrinkPending = server.isShrinkPending
-        servers.replace(server, with: standIn)
+        servers.stop(server, leaving: standIn)
         sweep.markActive(server.slot)
         updateTracking(of: standIn)
         return standIn
@@ -244,27 +236,27 @@ extension Kernel {
     /// Handles the notice that a stopped member's entries are durable through `index`, and completes the stop if no
     /// other write is pending.
     func entriesDurable(ofStopped uid: ServerUID, epoch: LogEpoch, through index: LogIndex) {
-        guard let entries = stopped.pendingWrites[uid]?.entries, entries.epoch <= epoch, entries.index <= index else {
+        guard let entries = stops.pendingWrites[uid]?.entries, entries.epoch <= epoch, entries.index <= index else {
             return
         }
-        stopped.pendingWrites[uid]?.entries = nil
+        stops.pendingWrites[uid]?.entries = nil
         finishStopIfDurable(uid)
     }
 
     /// Handles the notice that a stopped member's term and vote are durable, and completes the stop if no other write
     /// is pending.
     func hardStateDurable(ofStopped uid: ServerUID, _ state: HardState) {
-        guard stopped.pendingWrites[uid]?.hardState == state else { return }
-        stopped.pendingWrites[uid]?.hardState = nil
+        guard stops.pendingWrites[uid]?.hardState == state else { return }
+        stops.pendingWrites[uid]?.hardState = nil
         finishStopIfDurable(uid)
     }
 
     private func finishStopIfDurable(_ uid: ServerUID) {
-        guard stopped.pendingWrites[uid]?.isEmpty == true else { return }
-        stopped.pendingWrites[uid] = nil
+        guard stops.pendingWrites[uid]?.isEmpty == true else { return }
+        stops.pendingWrites[uid] = nil
         // Finalize a pending shrink. After a shrink the member is the only voter, so its durable entries are committed.
-        if let standIn = stopped[uid] { shrinkIsFinal(of: standIn) }
-        respond(.done, to: stopped.waiters.remove { $0.awaited == uid })
+        if let standIn = servers[stopped: uid] { shrinkIsFinal(of: standIn) }
+        respond(.done, to: stops.waiters.remove { $0.awaited == uid })
         retryStops()
     }
 
@@ -276,7 +268,7 @@ extension Kernel {
         retryStops()
         let error = FlotillaError(
             .outcomeUnknown, "the member's latest writes are not durable yet; the member stops anyway")
-        respond(.error(error), to: stopped.waiters.removeExpired(at: now))
+        respond(.error(error), to: stops.waiters.removeExpired(at: now))
     }
 
     // MARK: Starting again
@@ -285,8 +277,8 @@ extension Kernel {
         if let server = servers[name] {
             throw FlotillaError(.alreadyStarted, "\(server.creation.id) is already running")
         }
-        guard let server = stopped[name] else {
-            guard !lost.values.contains(where: { $0.creation?.clusterName == name }) else {
+        guard let server = servers[stopped: name] else {
+            guard !servers.hasLost(named: name) else {
                 throw FlotillaError(
                     .halted, "the member of \(name) on node \(identity.name) is in the lost state: it can't be started")
             }
@@ -300,24 +292,20 @@ extension Kernel {
     /// from its durable log and its newest snapshot, so the writes of both must have finished.
     private func refusalOfStart(of server: HostedServer) -> FlotillaError? {
         let isWriting = server.log.work.isWritingSnapshot || server.log.snapshots.newestIndex > server.log.floorIndex
-        guard stopped.pendingWrites[server.uid] != nil || isWriting else { return nil }
+        guard stops.pendingWrites[server.uid] != nil || isWriting else { return nil }
         return FlotillaError(.busy, "\(server.creation.id) has not stopped yet")
     }
 
     /// Starts a stopped member from its placeholder `standIn`, in the same way as a restart of the node would.
     private func resume(_ standIn: HostedServer) {
-        stopped.remove(standIn.uid)
-        standIn.isDeleted = true
-        servers.replace(standIn, with: nil)
+        stops.remove(standIn.uid)
+        servers.remove(standIn)
         capacity.states.remove(standIn.slot)
         let (machine, failure) = makeMachineOrFail(for: standIn.creation, next: standIn.applied.next)
         let server = host(
             standIn.creation, machine: machine, state: standIn.core.stateToRecover,
             log: ServerLog(succeeding: standIn.log, isStarting: true), restart: standIn.restart)
-        server.recordedApplied = standIn.recordedApplied
-        server.logClock = standIn.logClock
-        server.counters = standIn.counters
-        server.leftBehind = standIn.leftBehind
+        SurvivingState(of: standIn).pass(to: server)
         if let failure { halt(server, failure, isLocal: true) }
         restoreFromSnapshot(server)
         for peer in server.sharingPeers where peer.isUp { exchangeLeaderships(with: peer) }

@@ -13,7 +13,7 @@ extension Kernel {
         jobNumber += 1
         jobs[jobNumber] = (uid, pending)
         if pending.isForClient, let server = servers[uid] { answerBudget.chargeRead(jobNumber, to: server.flow) }
-        let limits = hosted(uid)?.log.policy.segmentLimits
+        let limits = servers[runningOrStopped: uid]?.log.policy.segmentLimits
         output.jobs.append(StorageJob(number: jobNumber, server: uid, work: work, limits: limits))
     }
 
@@ -49,7 +49,7 @@ extension Kernel {
         if case .directoryMark(let level) = pending { directoryMarked(level, outcome.result) }
         if case .failure(let error) = outcome.result { noteFullDisk(error, for: outcome.server) }
         if case .log(let job) = pending { return logs.jobEnded(job, of: outcome.server, outcome.result) }
-        guard let server = hosted(outcome.server) else { return }
+        guard let server = servers[runningOrStopped: outcome.server] else { return }
         do throws(StorageError) {
             try jobSucceeded(pending, try outcome.result.get(), for: server)
         } catch {

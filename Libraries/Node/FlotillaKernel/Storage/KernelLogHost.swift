@@ -22,19 +22,19 @@ struct KernelLogHost: LogHost {
 
     func nextRandom() -> UInt64 { kernel.random.next() }
 
-    func server(_ uid: ServerUID) -> HostedServer? { kernel.hosted(uid) }
+    func server(_ uid: ServerUID) -> HostedServer? { kernel.servers[runningOrStopped: uid] }
 
-    func quarantinedServer(_ uid: ServerUID) -> LostServer? { kernel.lost[uid] }
+    func quarantinedServer(_ uid: ServerUID) -> LostServer? { kernel.servers[lost: uid] }
 
     func position(of server: HostedServer) -> LogPosition {
         // For a stopped member, take the durable index from its pending writes, because its Raft core treats all
         // entries as durable.
-        let pending = server.isStopped ? kernel.stopped.pendingWrites[server.uid]?.entries : nil
+        let pending = server.isStopped ? kernel.stops.pendingWrites[server.uid]?.entries : nil
         return LogPosition(
             terms: server.core.logTerms, epoch: server.core.logEpoch,
             durable: pending?.durable ?? server.core.durableIndex, durableTerm: server.core.durableTerm,
             committed: server.core.commitIndex, applied: server.applied, clusterEnd: server.core.endIndex,
-            isLeader: server.core.role == .leader, isDeleted: server.isDeleted, slot: server.slot)
+            isLeader: server.core.role == .leader, isDeleted: server.isObsolete, slot: server.slot)
     }
 
     func machineStatus(of server: HostedServer) -> MachineStatus {

@@ -42,16 +42,16 @@ extension Kernel {
         checkCensus()
         checkCopies()
         checkReadiness()
-        for server in trackedServers where !server.isDeleted {
+        for server in trackedServers where !server.isObsolete {
             if server.core.isAtGate { checkGate(of: server) }
             if server.hasOpenMove { continueMove(of: server) }
             repeatReplacementRequest(of: server)
             requestHeldBackEntries(of: server)
         }
-        if !leftBehindHere.isEmpty { quarantineLeftBehind() }
+        if !servers.awaitingQuarantine.isEmpty { quarantineLeftBehind() }
         reportStarvedServers()
         replaceLostMembers()
-        for server in trackedServers where !server.isDeleted { logs.checkTransfers(of: server) }
+        for server in trackedServers where !server.isObsolete { logs.checkTransfers(of: server) }
         checkArchiveReads()
         retryWrites()
         retryReads()

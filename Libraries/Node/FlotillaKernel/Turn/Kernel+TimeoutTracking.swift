@@ -31,7 +31,7 @@ extension Kernel {
     /// Removes the members that are deleted or have no more timeouts from `trackedServers`.
     func untrackServers() {
         trackedServers.removeAll { server in
-            guard server.isDeleted || !server.hasTimeouts else { return false }
+            guard server.isObsolete || !server.hasTimeouts else { return false }
             server.isTracked = false
             return true
         }
@@ -42,9 +42,9 @@ extension Kernel {
     /// Records the members' applied indexes in the write-ahead log. After a restart, each member immediately applies
     /// its log through the recorded index, without executing the effects of those entries again.
     func recordApplied() {
-        for server in unrecordedServers where !server.isDeleted { recordApplied(of: server) }
+        for server in unrecordedServers where !server.isObsolete { recordApplied(of: server) }
         unrecordedServers.removeAll { server in
-            guard server.isDeleted || !server.hasUnrecordedProgress else { return false }
+            guard server.isObsolete || !server.hasUnrecordedProgress else { return false }
             server.isUnrecorded = false
             return true
         }

@@ -96,7 +96,7 @@ extension Kernel {
                 deletions.reached(.durable, uid)
                 start(.removeServer(keeping: discarded.removeOrder(for: uid)), of: uid, .removal)
             case .snapshotFloor(let uid, let index):
-                if let server = hosted(uid) { floorIsDurable(server, index) }
+                if let server = servers[runningOrStopped: uid] { floorIsDurable(server, index) }
             case .fileClosed(let contents): logs.logFilesClosed([contents])
             case .peer: break
             }
@@ -143,9 +143,9 @@ extension Kernel {
             let server = dirtyServers[position]
             position += 1
             server.isDirty = false
-            if server.isDeleted { continue }
+            if server.isObsolete { continue }
             if finishTurn(of: server) { budget.postpone(server.flow) }
-            if server.isDeleted { continue }
+            if server.isObsolete { continue }
             updateTracking(of: server)
             updatePlainness(of: server)
         }

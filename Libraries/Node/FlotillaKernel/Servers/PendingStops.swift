@@ -14,12 +14,8 @@ struct PendingWrites {
     var isEmpty: Bool { entries == nil && hardState == nil }
 }
 
-/// The members that operators have stopped, and the pending requests to stop or restart members.
-///
-/// A stopped member is invisible to clients and other nodes. The member keeps its slot, its in-memory entries and its
-/// files, and its entries are still flushed from the write-ahead log to segments.
-struct StoppedServers {
-    private(set) var servers: [ServerUID: HostedServer] = [:]
+/// The stops and restarts of members that are not complete yet.
+struct PendingStops {
     /// For each member whose stop is not complete, the writes that must become durable first.
     var pendingWrites: [ServerUID: PendingWrites] = [:]
     /// The requests that receive their response when their member's stop is complete.
@@ -30,17 +26,7 @@ struct StoppedServers {
     /// The members whose restart request has timed out, and that will still be started as soon as possible.
     var restarting: Set<ServerUID> = []
 
-    var isEmpty: Bool { servers.isEmpty }
-    var all: [HostedServer] { servers.values.sorted { $0.uid < $1.uid } }
-
-    subscript(_ uid: ServerUID) -> HostedServer? { servers[uid] }
-    subscript(_ name: ClusterName) -> HostedServer? { servers.values.first { $0.creation.clusterName == name } }
-    subscript(_ cluster: ClusterID) -> HostedServer? { servers.values.first { $0.creation.clusterID == cluster } }
-
-    mutating func insert(_ server: HostedServer) { servers[server.uid] = server }
-
     mutating func remove(_ uid: ServerUID) {
-        servers[uid] = nil
         pendingWrites[uid] = nil
         restarting.remove(uid)
     }
