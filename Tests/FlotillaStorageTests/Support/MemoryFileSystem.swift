@@ -28,6 +28,7 @@ final class MemoryFileSystem: CachingFileSystem {
         var next = 1
         var journal: [String] = []
         var bytesRead = 0
+        var longestRead = 0
         var hasOpenedUncached = false
         var evictions: [Int] = []
         var failures: [(operation: String, path: String, errno: Int32, once: Bool, spared: Int)] = []
@@ -62,6 +63,8 @@ final class MemoryFileSystem: CachingFileSystem {
 
     /// The total length of all reads so far.
     var bytesRead: Int { state.withLock { $0.bytesRead } }
+
+    var longestRead: Int { state.withLock { $0.longestRead } }
 
     /// Whether a file has been opened for writes that bypass the page cache.
     var hasOpenedUncached: Bool { state.withLock { $0.hasOpenedUncached } }
@@ -218,6 +221,7 @@ final class MemoryFileSystem: CachingFileSystem {
             let part = bytes.dropFirst(Int(offset)).prefix(count)
             memory.base.copyMemory(from: Array(part), byteCount: part.count)
             state.bytesRead += part.count
+            state.longestRead = max(state.longestRead, count)
             return .success(.count(part.count))
         case .write(let file, let offset, let count, let memory):
             state.journal.append("write \(path) \(offset) \(count)")

@@ -96,4 +96,14 @@ import Testing
         #expect(values.servers[0].last == 40)
         #expect(values.tombstones.map(\.uid) == [Sample.uid(1)])
     }
+
+    @Test func `recovery reads a log file in parts, also where a batch crosses the end of a part`() async throws {
+        let log = try await TestLog(settings: TestLog.settings(fileBytes: 256 << 10))
+        await log.write(.serverCreated(Sample.creation(1)))
+        for index in 1...15 as ClosedRange<UInt64> {
+            await log.write(Sample.entries(1, index...index, term: 1, body: 9_000))
+        }
+        let (_, values, disk) = try await recover(log.disk, settings: log.settings)
+        #expect(values.servers[0].last == 15 && disk.longestRead == 64 << 10)
+    }
 }

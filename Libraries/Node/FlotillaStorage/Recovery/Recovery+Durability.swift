@@ -8,22 +8,16 @@ extension Recovery {
     /// bytes. After a failed sync, the operating system may treat that batch as written, so another sync alone would
     /// never write it. Earlier batches need no rewrite, because they were durable before the last batch was started.
     func makeDurable(_ summary: WALFileSummary) async throws(StorageError) {
-        let doubtful = reader.readsCache ? reader.lastBatch : nil
-        let copy = doubtful.map { copyOfMemory($0) }
+        let doubtful = reader.cachedLastBatch
         try await asStorageError { () async throws(FileSystemError) in
-            try await files.with(summary.path, copy == nil ? [] : .write) { (file) async throws(FileSystemError) in
-                if let doubtful, let copy {
-                    try await files.perform(
-                        .write(file, at: UInt64(doubtful.lowerBound), count: doubtful.count, from: copy))
+            try await files.with(summary.path, doubtful == nil ? [] : .write) { (file) async throws(FileSystemError) in
+                if let (offset, bytes) = doubtful {
+                    let copy = AlignedMemory(capacity: bytes.count)
+                    UnsafeMutableRawBufferPointer(start: copy.base, count: bytes.count).copyBytes(from: bytes)
+                    try await files.perform(.write(file, at: UInt64(offset), count: bytes.count, from: copy))
                 }
                 try await files.perform(.syncAll(file))
             }
         }
-    }
-
-    private func copyOfMemory(_ range: Range<Int>) -> AlignedMemory {
-        let copy = AlignedMemory(capacity: range.count)
-        copy.base.copyMemory(from: reader.memory.base + range.lowerBound, byteCount: range.count)
-        return copy
     }
 }

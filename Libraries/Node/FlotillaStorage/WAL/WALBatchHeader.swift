@@ -40,33 +40,22 @@ struct WALBatchHeader: Equatable, Sendable {
         return checksum
     }
 
-    /// Reads the header of the batch at `offset` of the file. Returns `nil` if there is no valid header at that offset.
+    /// Reads the header at the start of `block`, which is at `offset` in its file. Returns `nil` if there is no valid
+    /// header, or if the block is incomplete.
     static func load(
-        from file: UnsafeRawBufferPointer, at offset: Int, seed: UInt32
+        from block: UnsafeRawBufferPointer, at offset: Int, seed: UInt32
     ) -> (header: WALBatchHeader, checksum: UInt32)? {
-        guard let checksum = checksum(in: file, at: offset, seed: seed) else { return nil }
-        let header = WALBatchHeader(
-            number: file.little(UInt64.self, at: offset + 8),
-            recordCount: file.little(UInt32.self, at: offset + 4),
-            length: file.little(UInt32.self, at: offset + 16),
-            previousChecksum: file.little(UInt32.self, at: offset + 20),
-            recordsChecksum: file.little(UInt32.self, at: offset + 24))
-        guard header.length >= byteCount, header.paddedLength <= file.count - offset else { return nil }
-        return (header, checksum)
-    }
-
-    /// Returns the number of the batch at `offset`, or `nil` if there is no valid header. Unlike `load`, this method
-    /// does not need the rest of the batch to be in memory.
-    static func number(in file: UnsafeRawBufferPointer, at offset: Int, seed: UInt32) -> UInt64? {
-        checksum(in: file, at: offset, seed: seed).map { _ in file.little(UInt64.self, at: offset + 8) }
-    }
-
-    private static func checksum(in file: UnsafeRawBufferPointer, at offset: Int, seed: UInt32) -> UInt32? {
-        guard file.count - offset >= byteCount, file.little(UInt32.self, at: offset) == magic,
-            file.little(UInt64.self, at: offset + 8) < UInt64.max, let base = file.baseAddress
+        guard block.count >= WALFormat.blockBytes, block.little(UInt32.self, at: 0) == magic,
+            let base = block.baseAddress
         else { return nil }
-        let checksum = boundChecksum(base + offset, count: 28, seed: seed, offset: UInt64(offset))
-        return file.little(UInt32.self, at: offset + 28) == checksum ? checksum : nil
+        let checksum = boundChecksum(base, count: 28, seed: seed, offset: UInt64(offset))
+        let header = WALBatchHeader(
+            number: block.little(UInt64.self, at: 8), recordCount: block.little(UInt32.self, at: 4),
+            length: block.little(UInt32.self, at: 16), previousChecksum: block.little(UInt32.self, at: 20),
+            recordsChecksum: block.little(UInt32.self, at: 24))
+        guard block.little(UInt32.self, at: 28) == checksum, header.number < UInt64.max, header.length >= byteCount
+        else { return nil }
+        return (header, checksum)
     }
 }
 

@@ -21,8 +21,7 @@ struct WALReadRecord {
 
 /// Reads a batch whose header is valid, and verifies every byte of the batch.
 struct WALBatchReader {
-    private let image: WALFileImage
-    private let offset: Int
+    private let image: WALBatchImage
     private let header: WALBatchHeader
     /// The records whose envelopes (headers) are intact. A record of entries is included only if it has no corruption
     /// at all.
@@ -30,9 +29,8 @@ struct WALBatchReader {
     /// The corruption that was found.
     private(set) var damages: [Damage] = []
 
-    init(_ image: WALFileImage, at offset: Int, header: WALBatchHeader) {
+    init(_ image: WALBatchImage, header: WALBatchHeader) {
         self.image = image
-        self.offset = offset
         self.header = header
         read()
     }
@@ -40,10 +38,10 @@ struct WALBatchReader {
     /// Whether the batch is intact, apart from harmless corruption.
     var isWhole: Bool { damages.allSatisfy(\.isHarmless) }
 
-    private var end: Int { offset + Int(header.length) }
+    private var end: Int { Int(header.length) }
 
     private mutating func read() {
-        var next = offset + WALBatchHeader.byteCount
+        var next = WALBatchHeader.byteCount
         var rolling: UInt32 = 0
         for _ in 0..<header.recordCount {
             guard let (envelope, checksum) = envelope(at: next) else {
@@ -57,14 +55,14 @@ struct WALBatchReader {
             checkPadding(payloadEnd..<next)
         }
         if rolling != header.recordsChecksum || next != end {
-            damages.append(image.damage(.recordEnvelope, at: offset, length: Int(header.length)))
+            damages.append(image.damage(.recordEnvelope, at: 0, length: Int(header.length)))
         }
-        checkPadding(end..<offset + header.paddedLength)
+        checkPadding(end..<header.paddedLength)
     }
 
     private func envelope(at next: Int) -> (envelope: WALRecordEnvelope, checksum: UInt32)? {
         guard next + WALRecordEnvelope.byteCount <= end,
-            let found = WALRecordEnvelope.load(from: image.bytes, at: next, seed: image.header.seed),
+            let found = WALRecordEnvelope.load(from: image, at: next),
             next + WALRecordEnvelope.span(payload: Int(found.envelope.payloadLength)) <= end
         else { return nil }
         return found

@@ -3,7 +3,7 @@ import NIOCore
 
 /// Reads the entries of one record and verifies each header and body.
 struct WALEntriesReader {
-    private let image: WALFileImage
+    private let image: WALBatchImage
     private let uid: ServerUID
     private let payload: Range<Int>
 
@@ -18,7 +18,7 @@ struct WALEntriesReader {
     /// The decoded record; `nil` if any entry is corrupted.
     private(set) var record: EntriesRecord?
 
-    init(_ image: WALFileImage, uid: ServerUID, payload: Range<Int>) {
+    init(_ image: WALBatchImage, uid: ServerUID, payload: Range<Int>) {
         self.image = image
         self.uid = uid
         self.payload = payload

@@ -74,17 +74,18 @@ struct WALFileSummary {
     mutating func findFirstBatch(_ bytes: UnsafeRawBufferPointer) -> Bool {
         guard let header, bytes.count >= 2 * WALFormat.blockBytes else { return false }
         // The batch may be longer than the bytes that were read, so only its header is verified.
-        guard let number = Self.batchNumber(bytes, at: WALFormat.blockBytes, header: header) else { return false }
-        content = .batches(first: number)
+        let block = UnsafeRawBufferPointer(rebasing: bytes[WALFormat.blockBytes...])
+        guard let batch = WALBatchHeader.load(from: block, at: WALFormat.blockBytes, seed: header.seed) else {
+            return false
+        }
+        content = .batches(first: batch.header.number)
         checkAgainstName()
         return true
     }
 
     /// Scans a whole file that does not begin with a valid batch, to determine whether the file is empty, torn or
     /// contains later batches.
-    mutating func search(_ bytes: UnsafeRawBufferPointer) {
-        let rest = bytes.count > WALFormat.blockBytes ? bytes[WALFormat.blockBytes...] : bytes[bytes.count...]
-        let isZero = UnsafeRawBufferPointer(rebasing: rest).isZero
+    mutating func search(_ window: WALFileWindow) async throws(StorageError) {
         guard let header else {
             // A file gets its final name only after its header is durable, so a missing header is corruption. Assume
             // that the file contained batches, even if it is now all zeros.
@@ -96,15 +97,10 @@ struct WALFileSummary {
         // if the sequence numbers in the header and the name differ, the header is corrupted and the data can't be
         // assumed to be old.
         let isUnused = header.isReused && header.sequence == sequence
-        content = isZero || isUnused ? .empty : .torn
-        var offset = WALFormat.blockBytes
-        while offset + WALFormat.blockBytes <= bytes.count {
-            if Self.batchNumber(bytes, at: offset, header: header) != nil {
-                content = .batches(first: nil)
-                break
-            }
-            offset += WALFormat.blockBytes
+        let (batch, usedBytes) = try await window.search(from: WALFormat.blockBytes, seed: header.seed) { _, _, _ in
+            true
         }
+        content = batch != nil ? .batches(first: nil) : usedBytes == 0 || isUnused ? .empty : .torn
         checkAgainstName()
     }
 
@@ -114,12 +110,6 @@ struct WALFileSummary {
         guard let header, content != .empty else { return }
         if header.sequence != sequence { note(.fileHeader, at: 16) }
         if header.length != size { note(.fileLength, at: min(size, header.length)) }
-    }
-
-    private static func batchNumber(
-        _ bytes: UnsafeRawBufferPointer, at offset: Int, header: WALFileHeader
-    ) -> UInt64? {
-        WALBatchHeader.number(in: bytes, at: offset, seed: header.seed)
     }
 
     private mutating func note(_ kind: Damage.Kind, at offset: UInt64) {

@@ -41,15 +41,12 @@ struct WALReader {
     private(set) var tornTails: [TornTail] = []
     /// The number of verified entries.
     private(set) var entryCount: UInt64 = 0
-    /// The bytes of the file that was loaded last.
-    var memory = AlignedMemory(capacity: 0)
+    private let window: WALFileWindow
     /// Whether the previous batch was read successfully. If so, the next batch must have the next batch number, and
     /// must contain the previous batch's checksum.
     private var chained = true
-    /// The byte range of the last batch in the most recently read file.
-    private(set) var lastBatch: Range<Int>?
-    /// Whether the file system does not support direct reads, so that the page cache had to be trusted.
-    var readsCache = false
+    /// The last batch of the most recently read file, if that batch had to be read through the page cache.
+    private(set) var cachedLastBatch: (offset: Int, bytes: [UInt8])?
 
     /// - Parameters:
     ///   - bases: the state in each member's snapshots and segments.
@@ -60,6 +57,7 @@ struct WALReader {
         self.directory = directory
         self.nodeID = nodeID
         self.files = files
+        window = WALFileWindow(files: files)
         position = WALPosition(nodeID: nodeID)
         replay = WALReplay(bases: bases, filter: filter)
     }
@@ -151,14 +149,11 @@ extension WALReader {
         guard size <= WALFormat.fileBytesMax else {
             throw StorageError(.corrupt, "\(path) has \(size) bytes, more than any file of a write-ahead log")
         }
-        let heads = 2 * WALFormat.blockBytes
-        let got = try await load(path, count: min(heads, Int(size)))
+        window.open(path, size: size)
+        let heads = try await window.bytes(at: 0, count: 2 * WALFormat.blockBytes, readsAhead: false)
         var summary = WALFileSummary(path: path, sequence: sequence, size: size)
-        try summary.readHeader(UnsafeRawBufferPointer(rebasing: memory.bytes[..<got]), nodeID: nodeID)
-        if !summary.findFirstBatch(UnsafeRawBufferPointer(rebasing: memory.bytes[..<got])) {
-            let whole = try await load(path, count: Int(size))
-            summary.search(UnsafeRawBufferPointer(rebasing: memory.bytes[..<whole]))
-        }
+        try summary.readHeader(heads, nodeID: nodeID)
+        if !summary.findFirstBatch(heads) { try await summary.search(window) }
         for damage in summary.damages { add(damage) }
         return summary
     }
@@ -179,16 +174,14 @@ extension WALReader {
             chained = false
             return
         }
-        let got: Int
-        do throws(StorageError) { got = try await load(summary.path, count: Int(summary.size)) } catch {
+        window.open(summary.path, size: summary.size)
+        cachedLastBatch = nil
+        replay.beginFile()
+        do throws(StorageError) { try await readBatches(File(path: summary.path, header: header, next: next)) } catch {
             chained = false
             throw error
         }
-        let bytes = UnsafeRawBufferPointer(rebasing: memory.bytes[..<got])
         report.files += 1
-        lastBatch = nil
-        replay.beginFile()
-        readBatches(WALFileImage(path: summary.path, header: header, bytes: bytes), next: next)
         // Record this file under the last sequence number before `next`. Any files in between are empty because a crash
         // interrupted their first batch, and they are then released together with this file.
         let last = max(summary.sequence, (next?.sequence ?? 0) - (next == nil ? 0 : 1))
@@ -219,55 +212,90 @@ extension WALReader {
 // MARK: - The batches
 
 extension WALReader {
+    /// The file that is being read.
+    private struct File {
+        let path: String
+        let header: WALFileHeader
+        /// The next file that holds batches.
+        let next: WALFileSummary?
+        /// The distance from an offset to the file's trailing zero blocks, if a search has already found it.
+        var tail: (offset: Int, usedBytes: Int)?
+
+        func damage(_ kind: Damage.Kind, at offset: Int, length: Int = 0) -> Damage {
+            Damage(file: path, offset: UInt64(offset), length: UInt64(length), kind: kind)
+        }
+    }
+
     /// Reads the batches of one file.
     ///
     /// If a later file holds batches, its first batch number tells which batch was the last of this file.
-    private mutating func readBatches(_ image: WALFileImage, next: WALFileSummary?) {
+    private mutating func readBatches(_ file: File) async throws(StorageError) {
+        var file = file
         var offset = WALFormat.blockBytes
-        let limit = next?.firstBatch
+        let (limit, seed) = (file.next?.firstBatch, file.header.seed)
         while limit.map({ position.nextBatch < $0 }) ?? true {
-            guard let found = image.batch(at: offset), !chained || found.header.number == position.nextBatch else {
-                guard let resumed = skipBadBatch(image, at: offset, next: next) else { break }
+            guard let found = try await window.batch(at: offset, seed: seed),
+                !chained || found.header.number == position.nextBatch,
+                case let bytes = try await window.bytes(at: offset, count: found.header.paddedLength),
+                bytes.count == found.header.paddedLength
+            else {
+                guard let resumed = try await skipBadBatch(&file, at: offset) else { break }
                 offset = resumed
                 continue
             }
-            let batch = WALBatchReader(image, at: offset, header: found.header)
-            guard batch.isWhole || wasDurable(found.header.number, at: offset, in: image, next: next) else { break }
-            replayBatch(batch, found, image, at: offset)
+            let image = WALBatchImage(path: file.path, seed: seed, origin: offset, bytes: bytes)
+            let batch = WALBatchReader(image, header: found.header)
+            // Copy the batch now, because the next search moves the window.
+            let cached = window.readsCache && file.next == nil ? (offset, Array(bytes)) : nil
+            if !batch.isWhole, try await !wasDurable(found.header.number, at: offset, in: &file) { break }
+            replayBatch(batch, found, image, in: file)
+            cachedLastBatch = cached
             offset += found.header.paddedLength
         }
-        endFile(image, at: offset, next: next)
+        endFile(file, at: offset, tornBytes: try await tornBytes(of: file, from: offset))
+    }
+
+    /// Returns the offset of the first valid batch header after `offset` whose batch number is at least `number`.
+    ///
+    /// Only one batch is written at a time, so such a header proves that all earlier batches were durable.
+    private func nextBatch(
+        after offset: Int, atLeast number: UInt64, in file: inout File
+    ) async throws(StorageError) -> Int? {
+        let (found, usedBytes) = try await window.search(from: offset, seed: file.header.seed) {
+            header, place, isWhole in
+            place > offset && isWhole && header.number >= number
+        }
+        if found == nil { file.tail = (offset, usedBytes) }
+        return found
     }
 
     /// Returns whether a later batch, in this file or the next file, proves that the batch with this number was once
     /// durable.
-    private func wasDurable(_ number: UInt64, at offset: Int, in image: WALFileImage, next: WALFileSummary?) -> Bool {
-        if let next { return next.firstBatch.map { number < $0 } ?? true }
-        return image.nextBatch(after: offset, atLeast: number + 1) != nil
+    private func wasDurable(_ number: UInt64, at offset: Int, in file: inout File) async throws(StorageError) -> Bool {
+        if let next = file.next { return next.firstBatch.map { number < $0 } ?? true }
+        return try await nextBatch(after: offset, atLeast: number + 1, in: &file) != nil
     }
 
     /// Handles an offset at which a batch is expected but no valid batch begins. Returns the offset of the next valid
     /// batch, or `nil` if the file has no more batches.
-    private mutating func skipBadBatch(_ image: WALFileImage, at offset: Int, next: WALFileSummary?) -> Int? {
-        guard let later = image.nextBatch(after: offset, atLeast: position.nextBatch) else {
-            if let next, next.firstBatch.map({ position.nextBatch < $0 }) ?? true {
-                add(image.damage(.batchesMissing, at: offset))
+    private mutating func skipBadBatch(_ file: inout File, at offset: Int) async throws(StorageError) -> Int? {
+        guard let later = try await nextBatch(after: offset, atLeast: position.nextBatch, in: &file) else {
+            if let next = file.next, next.firstBatch.map({ position.nextBatch < $0 }) ?? true {
+                add(file.damage(.batchesMissing, at: offset))
                 chained = false
             }
             return nil
         }
-        add(image.damage(.batchHeader, at: offset, length: later - offset))
+        add(file.damage(.batchHeader, at: offset, length: later - offset))
         chained = false
         return later
     }
 
     private mutating func replayBatch(
-        _ batch: WALBatchReader, _ found: (header: WALBatchHeader, checksum: UInt32), _ image: WALFileImage,
-        at offset: Int
+        _ batch: WALBatchReader, _ found: (header: WALBatchHeader, checksum: UInt32), _ image: WALBatchImage,
+        in file: File
     ) {
-        if chained, found.header.previousChecksum != position.previousChecksum {
-            add(image.damage(.batchChain, at: offset))
-        }
+        if chained, found.header.previousChecksum != position.previousChecksum { add(image.damage(.batchChain, at: 0)) }
         for damage in batch.damages { add(damage) }
         for record in batch.records {
             if case .entries(let run, _, _) = record.content { entryCount += UInt64(run.count) }
@@ -282,12 +310,22 @@ extension WALReader {
         report.records += UInt64(found.header.recordCount)
         report.bytes += UInt64(found.header.paddedLength)
         chained = true
-        lastBatch = offset..<offset + found.header.paddedLength
         position.nextBatch = found.header.number + 1
         position.previousChecksum = found.checksum
         position.resumption = WALPosition.Resumption(
-            header: image.header, offset: UInt64(offset + found.header.paddedLength),
+            header: file.header, offset: UInt64(image.origin + found.header.paddedLength),
             sealed: found.header.recordCount == 0)
+    }
+
+    /// Returns the length of the partially written or abandoned batch at `offset`, rounded up to whole blocks, or 0 if
+    /// there is no such batch. The caller has already found that no complete batch begins at `offset`.
+    ///
+    /// In a reused file, a torn batch without a valid header can't be distinguished from old data, so the result is 0.
+    private func tornBytes(of file: File, from offset: Int) async throws(StorageError) -> Int {
+        let seed = file.header.seed
+        if file.header.isReused { return try await window.batch(at: offset, seed: seed)?.header.paddedLength ?? 0 }
+        if let tail = file.tail, tail.offset == offset { return tail.usedBytes }
+        return try await window.search(from: offset, seed: seed) { _, _, _ in false }.usedBytes
     }
 
     /// Determines where the write-ahead log resumes writing. The log resumes after the last batch if no torn batch
@@ -297,15 +335,14 @@ extension WALReader {
     /// In a reused file, a torn batch without a valid header can't be recognized, and the log overwrites it. That is
     /// safe, because no record in the torn batch was reported as durable, and the checksums prevent its remains from
     /// being accepted as part of a new batch.
-    private mutating func endFile(_ image: WALFileImage, at offset: Int, next: WALFileSummary?) {
-        if let first = next?.firstBatch, !chained { position.nextBatch = max(position.nextBatch, first) }
-        let length = image.tornBytes(from: offset)
-        guard length > 0 else {
+    private mutating func endFile(_ file: File, at offset: Int, tornBytes: Int) {
+        if let first = file.next?.firstBatch, !chained { position.nextBatch = max(position.nextBatch, first) }
+        guard tornBytes > 0 else {
             if !replay.hasCheckpoint { position.resumption = nil }
             return
         }
         position.resumption = nil
-        tornTails.append(TornTail(file: image.path, offset: UInt64(offset), length: length))
-        report.tornBytes += length
+        tornTails.append(TornTail(file: file.path, offset: UInt64(offset), length: UInt64(tornBytes)))
+        report.tornBytes += UInt64(tornBytes)
     }
 }

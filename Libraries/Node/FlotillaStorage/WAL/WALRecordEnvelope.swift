@@ -63,21 +63,20 @@ struct WALRecordEnvelope: Equatable, Sendable {
         return Checksum.crc32c(base + byteCount, count: WALEntriesHead.byteCount, continuing: checksum)
     }
 
-    /// Reads the envelope at `offset` of the file; `nil` if its checksum is wrong or the file ends too early.
-    static func load(
-        from file: UnsafeRawBufferPointer, at offset: Int, seed: UInt32
-    ) -> (envelope: WALRecordEnvelope, checksum: UInt32)? {
-        guard file.count - offset >= byteCount, let base = file.baseAddress else { return nil }
-        let kind = file[offset]
+    /// Reads the envelope at `offset` of a batch; `nil` if its checksum is wrong or the batch ends too early.
+    static func load(from batch: WALBatchImage, at offset: Int) -> (envelope: WALRecordEnvelope, checksum: UInt32)? {
+        let bytes = batch.bytes
+        guard bytes.count - offset >= byteCount, let base = bytes.baseAddress else { return nil }
+        let kind = bytes[offset]
         let needed = byteCount + (kind == WALRecordKind.entries.rawValue ? WALEntriesHead.byteCount : 0)
-        guard file.count - offset >= needed else { return nil }
-        let checksum = checksum(base + offset, kind: kind, seed: seed, offset: UInt64(offset))
-        guard file.little(UInt32.self, at: offset + 28) == checksum else { return nil }
+        guard bytes.count - offset >= needed else { return nil }
+        let checksum = checksum(base + offset, kind: kind, seed: batch.seed, offset: UInt64(batch.origin + offset))
+        guard bytes.little(UInt32.self, at: offset + 28) == checksum else { return nil }
         let envelope = WALRecordEnvelope(
-            kind: kind, payloadLength: file.little(UInt32.self, at: offset + 4),
+            kind: kind, payloadLength: bytes.little(UInt32.self, at: offset + 4),
             uid: ServerUID(
-                high: file.little(UInt64.self, at: offset + 8), low: file.little(UInt64.self, at: offset + 16)),
-            payloadChecksum: file.little(UInt32.self, at: offset + 24))
+                high: bytes.little(UInt64.self, at: offset + 8), low: bytes.little(UInt64.self, at: offset + 16)),
+            payloadChecksum: bytes.little(UInt32.self, at: offset + 24))
         return (envelope, checksum)
     }
 }
