@@ -90,7 +90,8 @@ public final class FlotillaNode: Service {
         do { try await run(storage, security, on: group.next(), threads) } catch { failure = error }
         failure = await step(after: failure) {
             try await jobTimeout.run(
-                on: "data directory \(storage.directory.path)", { threads.stop() }, progress: { storage.files.progress }
+                on: "data directory \(storage.directory.path)", { threads.stop() },
+                progress: { storage.files.progress.map { $0 &+ storage.zeroFillPace.completedWrites } }
             )
         }
         // Stop the event loop only after the threads that report their results to it. A thread that is blocked on a

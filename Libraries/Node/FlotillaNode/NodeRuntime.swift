@@ -278,6 +278,7 @@ final class NodeRuntime {
         guard !isStopped else { return }
         logLeadership()
         updateClock()
+        kernel.noteLogFileFilling(writes: wal.zeroFillPace.completedWrites)
         kernel.advance()
         scheduleTurn()
     }

@@ -59,6 +59,7 @@ public final class WALThread: Sendable {
 
     private let inbox: Monitor<Inbox>
     private let progress: Progress
+    let zeroFillPace: ZeroFillPace
     private let thread: DedicatedThread
 
     /// Starts the thread.
@@ -77,6 +78,7 @@ public final class WALThread: Sendable {
         let progress = Progress()
         self.inbox = inbox
         self.progress = progress
+        zeroFillPace = configuration.zeroFillPace
         thread = DedicatedThread(name: "flotilla-wal") {
             let loop = WALLoop(
                 configuration, inbox: inbox, progress: progress, background: background, durable: durable,
@@ -101,7 +103,7 @@ public final class WALThread: Sendable {
     func forgetDeletions(_ servers: [ServerUID]) { inbox.withLock { $0.settledDeletions += servers } }
 
     /// How many file operations the thread has completed.
-    var completedOperations: UInt64 { progress.operations.load(ordering: .relaxed) }
+    var completedOperations: UInt64 { progress.operations.load(ordering: .relaxed) &+ zeroFillPace.completedWrites }
 
     /// Blocks until all submitted records are durable, the log is closed and the thread has exited.
     ///

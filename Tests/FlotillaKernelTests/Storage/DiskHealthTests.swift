@@ -118,4 +118,12 @@ struct DiskHealthTests {
         watch.completed(status, at: Self.at(62_100), limit: limit)
         #expect(watch.waited(until: Self.at(62_200)) == .milliseconds(100))
     }
+
+    @Test mutating func `filling a log file is progress only for records that wait for the file`() {
+        watch.recordsSubmitted(1, at: Self.at(0))
+        for second in 1...20 { watch.noteFilling(writes: UInt64(min(second, 18)), at: Self.at(second * 1_000)) }
+        #expect(
+            [true, false].map { watch.hung(until: Self.at(20_000), waitsForFile: $0) } == [.seconds(2), .seconds(20)])
+        #expect(judge(20_000) == true, "the disk is still too slow for leaders")
+    }
 }

@@ -30,6 +30,8 @@ struct DiskHealth {
     /// The time at which the write-ahead log last reported a full disk, or `nil` if the disk has space.
     private var diskFullAt: Instant?
 
+    /// The number of writes that have filled new log files, and the time at which that number last changed.
+    private var filling: (writes: UInt64, at: Instant)?
     private var window = Window()
     private var windowBefore = Window()
     private var windowStart: Instant
@@ -84,6 +86,18 @@ struct DiskHealth {
         guard let waitingSince else { return .zero }
         guard let diskFullAt else { return now - waitingSince }
         return max(.zero, now - max(diskFullAt, waitingSince) - Self.fullDiskInterval)
+    }
+
+    /// Records how many writes the preparation of log files has completed.
+    mutating func noteFilling(writes: UInt64, at now: Instant) {
+        if writes != filling?.writes ?? 0 { filling = (writes, now) }
+    }
+
+    /// Returns how long records have been pending without any progress of the disk. While the records wait for a new log
+    /// file, each write to that file is progress.
+    func hung(until now: Instant, waitsForFile: Bool) -> Duration {
+        guard waitsForFile, let filling else { return waited(until: now) }
+        return min(waited(until: now), now - filling.at)
     }
 
     /// The interval at which the write-ahead log checks whether the disk is still full.

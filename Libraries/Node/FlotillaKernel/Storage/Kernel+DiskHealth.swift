@@ -45,10 +45,13 @@ extension Kernel {
 
     // MARK: A hung disk
 
+    /// Tells the kernel how many writes the preparation of write-ahead log files has completed.
+    package func noteLogFileFilling(writes: UInt64) { disk.noteFilling(writes: writes, at: now) }
+
     /// Makes the node exit if its disk hangs, as if the disk had failed. A write-ahead log that is blocked by its size
     /// limit is not considered hung.
     private func endIfHung() {
-        let waited = disk.waited(until: now)
+        let waited = disk.hung(until: now, waitsForFile: walStatus.waitingForFile)
         guard waited > configuration.diskHangLimit, !disk.hasGivenUp, !waitsForCapacity else { return }
         disk.hasGivenUp = true
         guard output.failure == nil else { return }
@@ -61,7 +64,8 @@ extension Kernel {
     package var goesOnWithHungDisk: Bool {
         // Require that no periodic check is overdue, because a process that was suspended may not have checked its disk
         // yet.
-        disk.waited(until: now) > configuration.diskHangLimit + .seconds(1) && !waitsForCapacity
+        disk.hung(until: now, waitsForFile: walStatus.waitingForFile) > configuration.diskHangLimit + .seconds(1)
+            && !waitsForCapacity
             && nextHousekeeping > now
     }
 

@@ -252,8 +252,9 @@ extension PosixFileSystem {
             let part = Int(min(UInt64(zeroFillPace.nextWriteBytes), count - done))
             let began = flotilla_monotonic_nanoseconds()
             try write(file, at: done, count: part, from: zeros)
-            // In the buffered write modes, the final sync would otherwise write all the zeros in one burst.
-            if !zeroFillPace.isUrgent { try writeOut(file, at: done, count: part) }
+            // In the buffered write modes, the final sync would otherwise write all the zeros in one long burst.
+            try writeOut(file, at: done, count: part)
+            zeroFillPace.noteWrite()
             done += UInt64(part)
             let pause = zeroFillPace.pause(after: flotilla_monotonic_nanoseconds() &- began)
             // A signal ends the pause early, which is harmless.

@@ -12,6 +12,7 @@ package final class ZeroFillPace: Sendable {
     private static let longestPause: UInt64 = 20_000_000
 
     private let urgent = Atomic(true)
+    private let writes = Atomic<UInt64>(0)
 
     package init() {}
 
@@ -20,6 +21,12 @@ package final class ZeroFillPace: Sendable {
         get { urgent.load(ordering: .relaxed) }
         set { urgent.store(newValue, ordering: .relaxed) }
     }
+
+    /// The number of completed writes of zeros. Filling a file is one file operation, which may take minutes on a slow
+    /// disk, so only this number shows that the disk makes progress.
+    package var completedWrites: UInt64 { writes.load(ordering: .relaxed) }
+
+    func noteWrite() { writes.wrappingAdd(1, ordering: .relaxed) }
 
     /// The size of the next write, in bytes.
     var nextWriteBytes: Int { isUrgent ? Self.urgentBytes : AsyncFiles.burstBytes }
