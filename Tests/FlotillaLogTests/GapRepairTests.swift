@@ -1,5 +1,6 @@
 import FlotillaStorage
 import FlotillaWire
+import NIOCore
 import Testing
 
 @testable import FlotillaLog
@@ -100,5 +101,16 @@ import Testing
         host.otherMembers = [memberB]
         checkRepairs(after: 1)
         #expect(host.messages.drain().last == "ask B for [5]")
+    }
+
+    @Test func `a repair of gaps writes what it has fetched once that exceeds the limit`() throws {
+        try finish("find gaps", with: .examined([3, 4, 5]))
+        for index: LogIndex in [3, 4] {
+            var bytes = ByteBuffer()
+            let body = ByteBuffer(repeating: 7, count: Repair.gapBytesMax / 2 - EntryHeader.byteCount)
+            bytes.writeEntry(.command, body, at: index, 1, time: 0)
+            receiveEntries(bytes, first: index)
+        }
+        #expect(jobs == ["fill gaps with \(Repair.gapBytesMax) bytes"])
     }
 }

@@ -124,4 +124,16 @@ import Testing
         #expect(jobs == ["examine 1...10"])
         #expect(log.covered == 15)
     }
+
+    @Test func `a reply is appended in place, without a copy of the entries that were fetched before`() throws {
+        let indexes = (1...10).map { LogIndex(UInt64($0)) }
+        try findDamage(at: indexes)
+        var addresses: Set<UnsafeRawPointer?> = []
+        // The buffer grows to 1,024 bytes with the sixth entry.
+        for index in indexes.dropLast() {
+            receiveEntries(entries([index]), first: index)
+            if index >= 6 { addresses.insert(log.repair?.entries.withUnsafeReadableBytes(\.baseAddress)) }
+        }
+        #expect(addresses.count == 1 && log.repair?.fetchedBytes == 900)
+    }
 }

@@ -88,11 +88,18 @@ import Testing
         #expect(jobs.isEmpty && !log.isTransferring)
     }
 
-    @Test func `a failed chunk read reports the snapshot as gone and starts a repair`() throws {
+    @Test func `a chunk from a corrupted segment is read again when the member repeats its request`() throws {
         receiveRequest(for: 10, at: .entries(after: 0))
         try fail("read 10 after entry 0", with: .corrupt(segment: 1, of: server.uid))
+        #expect(host.messages.drain() == [])
+        receiveRequest(for: 10, at: .entries(after: 0))
+        #expect(jobs == ["examine 1...10", "read 10 after entry 0"])
+    }
+
+    @Test func `a failed chunk read that no repair can help reports the snapshot as gone`() throws {
+        receiveRequest(for: 10, at: .entries(after: 0))
+        try fail("read 10 after entry 0", with: .invalidData)
         #expect(host.messages.drain() == ["gone"])
-        #expect(jobs == ["examine 1...10"])
         #expect(confirmChunks() == [true])
         #expect(log.outgoing[memberA]?.file == nil)
     }
@@ -103,7 +110,11 @@ import Testing
         try finish("flush 11...20")
         try finish("read 10 after entry 0", with: .part(.gone))
         try finish("read 10 after entry 0", with: .part(.gone))
-        #expect(host.messages.drain() == ["gone"])
+        #expect(host.messages.drain() == [])
         #expect(jobs == ["find gaps"])
+        try finish("find gaps")
+        receiveRequest(for: 10, at: .entries(after: 0))
+        try finish("read 10 after entry 0", with: .part(.gone))
+        #expect(host.messages.drain() == ["gone"])
     }
 }

@@ -253,9 +253,14 @@ import Testing
 
     @Test func `no snapshot is taken if nothing was applied since the last one`() throws {
         let (fleet, server, client) = try started()
-        server.log.raiseFloor(to: Samples.snapshot(of: server.uid, server.applied))
-        #expect(client.response(client.ask(.takeSnapshot(server.uid, timeoutMilliseconds: 5_000))) == .done)
-        #expect(fleet[1].jobs.isEmpty)
+        _ = client.ask(.takeSnapshot(server.uid, timeoutMilliseconds: 5_000))
+        try end(fleet, with: .success(.snapshot(Samples.snapshot(of: server.uid, server.applied))))
+        fleet[1].jobs = []
+        let ticket = client.ask(.takeSnapshot(server.uid, timeoutMilliseconds: 5_000))
+        let job = try #require(fleet[1].jobs.first)
+        guard case .verify = job.work else { throw FlotillaError(.internalError, "\(job.work)") }
+        try end(fleet, with: .success(.done))
+        #expect(client.response(ticket) == .done && fleet[1].jobs.isEmpty)
     }
 
     /// Segments with entries of the old log would take precedence over the live entries that arrived with the snapshot.

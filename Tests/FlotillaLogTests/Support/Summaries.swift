@@ -71,6 +71,7 @@ extension LogEvent {
             "abandoned \(isDamaged ? "damaged" : "missing") \(index)\(needsReplacement ? ", needs replacement" : "")"
         case .snapshotWritten(let file): "\(file.kind) written"
         case .snapshotFailed: "snapshot failed"
+        case .snapshotVerified(_, let error): error == nil ? "snapshot verified" : "snapshot unreadable"
         case .incomingSnapshot(.started(let name, nil)): "receiving \(name.index)"
         case .incomingSnapshot(.started(let name, let old?)): "receiving \(name.index) instead of \(old.index)"
         case .incomingSnapshot(.chunkWritten): "chunk written"

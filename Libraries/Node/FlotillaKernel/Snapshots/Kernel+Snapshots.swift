@@ -82,9 +82,26 @@ extension Kernel {
     /// index.
     func takeSnapshot(of server: HostedServer, for ticket: RequestTicket) {
         if let failure = server.failure { return respond(.error(halted(server, failure)), to: ticket) }
-        guard server.applied > server.log.floorIndex else { return respond(.done, to: ticket) }
+        guard server.applied > .zero else { return respond(.done, to: ticket) }
         wait(ticket, for: server.applied, in: &server.snapshotWaiters)
+        // Check an existing snapshot before confirming it. The state in memory may be the only intact copy.
+        if let file = server.log.floor, file.index >= server.applied { logs.verify(file, of: server) }
         markDirty(server)
+    }
+
+    /// Responds to the clients that wait for a snapshot that already exists. If that snapshot is corrupted, the clients
+    /// wait for its replacement.
+    func snapshotVerified(_ file: SnapshotFile, _ error: StorageError?, of server: HostedServer) {
+        guard let floor = server.log.floor, server.snapshotWaiters.contains(where: { $0 <= floor.index }) else {
+            return
+        }
+        guard file == floor else { return logs.verify(floor, of: server) }
+        guard error == nil || !server.log.damagedSnapshots.needsReplacement else { return }
+        let failure = error.map {
+            FlotillaError(.busy, "the snapshot of \(server.creation.id) can't be read: \($0.message)")
+        }
+        respond(
+            failure.map(ClientResponse.error) ?? .done, to: server.snapshotWaiters.remove { $0.awaited <= floor.index })
     }
 
     // MARK: Failures

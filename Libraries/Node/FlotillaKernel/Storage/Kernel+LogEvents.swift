@@ -41,6 +41,7 @@ extension Kernel {
         case .snapshotFailed(let index, let error):
             let reason = String(error.message.prefix(1_000))
             snapshotFailed(error.code == .machine ? .machine(reason: reason) : .diskFull, at: index, for: server)
+        case .snapshotVerified(let file, let error): snapshotVerified(file, error, of: server)
         case .incomingSnapshot(let progress): handle(progress, of: server)
         }
     }

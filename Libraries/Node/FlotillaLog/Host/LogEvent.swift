@@ -27,6 +27,8 @@ package enum LogEvent {
     /// A snapshot could not be written, because the state machine could not encode its state or the disk is full.
     case snapshotFailed(at: LogIndex, StorageError)
 
+    /// The check of an existing snapshot has ended, with the error if the snapshot could not be read.
+    case snapshotVerified(SnapshotFile, StorageError?)
     case incomingSnapshot(TransferEvent)
 }
 

@@ -13,7 +13,7 @@ package struct LogJob {
         case removeSegments([UInt64], ending: FileWork.SegmentJob)
         /// Deletes obsolete files without blocking any other job.
         case removeFiles(ObsoleteFiles)
-        case verifySnapshot
+        case verifySnapshot(SnapshotFile)
         case readChunk(SnapshotRequest, for: NodeID, from: SegmentSet)
         case writeChunk(IncomingTransfer.ID)
         case commit(IncomingTransfer.ID)

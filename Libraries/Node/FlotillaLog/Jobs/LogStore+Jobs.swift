@@ -59,7 +59,8 @@ extension LogStore {
         case (.writeChunk(let transfer), .progress(let next)): chunkWritten(of: transfer, next: next, for: server)
         case (.commit, .committed(let file, let metadata, let segments)):
             snapshotCommitted(file, metadata, segments, for: server)
-        case (.removeFiles, _), (.verifySnapshot, _), (.removePartialSnapshot, _): break
+        case (.verifySnapshot(let file), _): verificationEnded(of: file, nil, for: server)
+        case (.removeFiles, _), (.removePartialSnapshot, _): break
         default: preconditionFailure("the storage worker returned the result of a different kind of job")
         }
     }
@@ -74,10 +75,8 @@ extension LogStore {
             removalFailed(ObsoleteFiles(segments: numbers), error, for: server)
             server.log.work.end(job)
         case .removeFiles(let files): removalFailed(files, error, for: server)
-        case .verifySnapshot: repair(server, after: error)
-        case .readChunk(let request, let node, _):
-            repair(server, after: error)
-            host.send(.chunk(SnapshotPart(.gone, answering: request), to: node), from: server)
+        case .verifySnapshot(let file): verificationEnded(of: file, error, for: server)
+        case .readChunk(let request, let node, _): chunkFailed(error, of: server, answering: request, to: node)
         case .writeChunk(let transfer): transferJobFailed(of: transfer, error, for: server)
         case .commit(let transfer):
             server.log.work.end(.commit)

@@ -28,8 +28,15 @@ struct Repair {
         case writing
     }
 
+    /// The fetched entries. Copies of a repair share this object, because a change of `ServerLog.repair` copies the
+    /// repair, and each reply would otherwise copy all earlier entries.
+    private final class Fetched { var entries = ByteBuffer() }
+
     /// How long to wait for a reply before asking another member.
     private static let replyTimeout = Duration.seconds(1)
+    /// The size at which a repair of gaps writes what it has fetched. A later read starts a repair for the rest. The
+    /// repair of a segment is limited by the segment's size.
+    static let gapBytesMax = 32 << 20
 
     let subject: Subject
     private(set) var phase = Phase.examining
@@ -38,7 +45,9 @@ struct Repair {
     /// The number of entries received so far. Invariant: `entries` contains the first `fetchedCount` entries of
     /// `missing`.
     private(set) var fetchedCount = 0
-    private(set) var entries = ByteBuffer()
+    private let fetched = Fetched()
+    /// Whether the repair waits for an entry that no reachable member has.
+    private(set) var isBlocked = false
     /// Missing entries that have been skipped because no reachable member had them, so that the remaining entries can
     /// be fetched.
     private var postponed: [LogIndex] = []
@@ -57,6 +66,9 @@ struct Repair {
 
     /// The entries that have not been received yet.
     var outstanding: ArraySlice<LogIndex> { missing[fetchedCount...] }
+
+    var entries: ByteBuffer { fetched.entries }
+    var fetchedBytes: Int { entries.readableBytes }
 
     var isReadyToWrite: Bool { phase == .fetching && outstanding.isEmpty }
 
@@ -98,12 +110,15 @@ struct Repair {
 
     mutating func restartTimeout(at now: Instant) { askedAt = now }
 
+    mutating func markBlocked() { isBlocked = true }
+
     /// Adds the next entries, which the caller has verified.
     mutating func add(_ bytes: ByteBuffer, count: Int) {
         precondition(count > 0 && count <= outstanding.count, "\(count) of \(outstanding.count) entries were received")
         fetchedCount += count
-        entries.writeImmutableBuffer(bytes)
-        unavailable = nil
+        fetched.entries.writeImmutableBuffer(bytes)
+        if target == nil, fetchedBytes >= Self.gapBytesMax { missing.removeLast(outstanding.count) }
+        (unavailable, isBlocked) = (nil, false)
         forgetReplies()
     }
 

@@ -40,6 +40,9 @@ struct ChunkStream {
         return true
     }
 
+    /// Records that a chunk could not be read, so that the next request for the chunk reads it again.
+    mutating func readFailed(at position: SnapshotPosition) { if preparing == position { preparing = nil } }
+
     /// Records that the chunk at `preparing` has been sent.
     ///
     /// - Parameter hasEntries: Whether the snapshot refers to log entries, which are sent after the snapshot's file.

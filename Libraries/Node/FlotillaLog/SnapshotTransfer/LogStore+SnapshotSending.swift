@@ -83,7 +83,7 @@ extension LogStore {
         var transfer = log.outgoing[member] ?? OutgoingTransfer(at: now)
         let response = transfer.request(request.position, of: file, connection.pings, at: now)
         log.outgoing[member] = transfer
-        if response == .verifyAndRead { start(.verify(file), of: server, .verifySnapshot) }
+        if response == .verifyAndRead { verify(file, of: server) }
         if response == .wait {
             readAhead(for: member, of: server, over: connection)
         } else {
@@ -108,7 +108,27 @@ extension LogStore {
         {
             return readChunk(of: file, of: server, answering: request, to: node)
         }
+        if case .gone = content, postponeChunk(request, of: server) { return }
         host.send(.chunk(SnapshotPart(content, answering: request), to: node), from: server)
+    }
+
+    func chunkFailed(_ error: StorageError, of server: Server, answering request: SnapshotRequest, to node: NodeID) {
+        repair(server, after: error)
+        guard !postponeChunk(request, of: server) else { return }
+        host.send(.chunk(SnapshotPart(.gone, answering: request), to: node), from: server)
+    }
+
+    /// Leaves a request for log entries unanswered while a repair may bring the entries back. The receiver repeats its
+    /// request, and keeps the chunks that it has written.
+    ///
+    /// - Returns: `false` if the chunk is permanently unavailable.
+    private func postponeChunk(_ request: SnapshotRequest, of server: Server) -> Bool {
+        let log = server.log
+        guard case .entries = request.position, log.repair != nil || log.repairBacklog.waiting != nil,
+            let file = log.snapshot(request.snapshot), log.outgoing[request.address.sender]?.file == file
+        else { return false }
+        log.outgoing[request.address.sender]?.readFailed(at: request.position)
+        return true
     }
 
     /// Handles a snapshot read that did not find its chunk. If log entries that the snapshot refers to are really

@@ -108,6 +108,8 @@ package struct OutgoingTransfer {
         chunks.send(part, hasEntries: file?.liveCount != 0, pings)
     }
 
+    mutating func readFailed(at position: SnapshotPosition) { chunks.readFailed(at: position) }
+
     /// Returns the position of a chunk to read before the member requests that chunk.
     mutating func readAhead() -> SnapshotPosition? { chunks.readAhead() }
 }

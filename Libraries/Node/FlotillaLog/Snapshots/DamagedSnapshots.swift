@@ -12,6 +12,8 @@ package struct DamagedSnapshots {
     package private(set) var corruptFiles: [SnapshotFile] = []
     /// Whether the newest snapshot must be written again, even at the same index.
     package private(set) var needsReplacement = false
+    /// Whether a job is checking a snapshot of the member.
+    var isVerifying = false
     private var replacedAt: Instant?
 
     func contains(_ file: SnapshotFile) -> Bool { corruptFiles.contains(file) }

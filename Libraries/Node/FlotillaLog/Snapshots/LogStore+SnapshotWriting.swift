@@ -43,6 +43,20 @@ extension LogStore {
         host.report(.snapshotFailed(at: index, error), of: server)
     }
 
+    /// Starts to read a snapshot and check its checksums, unless a check is already running for the member. A corrupted
+    /// snapshot is replaced.
+    package func verify(_ file: SnapshotFile, of server: Server) {
+        guard !server.log.damagedSnapshots.isVerifying else { return }
+        server.log.damagedSnapshots.isVerifying = true
+        start(.verify(file), of: server, .verifySnapshot(file))
+    }
+
+    func verificationEnded(of file: SnapshotFile, _ error: StorageError?, for server: Server) {
+        server.log.damagedSnapshots.isVerifying = false
+        if let error { repair(server, after: error) }
+        host.report(.snapshotVerified(file, error), of: server)
+    }
+
     /// Requests a new snapshot to replace an unreadable snapshot. Members that were receiving the unreadable snapshot
     /// are offered the replacement.
     ///

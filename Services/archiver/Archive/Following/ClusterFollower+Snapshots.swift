@@ -125,7 +125,13 @@ extension ClusterFollower {
             do {
                 return try await cluster.use(server, until: { $0.isSilent(server) }) {
                     let duration = try await takeSnapshot(at: server, patience: patience)
-                    try await pull(from: server, including: goal)
+                    do { try await pull(from: server, including: goal) } catch let error as ArchiveError
+                        where error.isFaultOfMember
+                    {
+                        // Tell the member, which checks its snapshot before confirming it, and replaces a corrupted file.
+                        _ = try await takeSnapshot(at: server, patience: patience)
+                        throw error
+                    }
                     return (server, duration)
                 }
             } catch  where error.isFaultOfMember {
