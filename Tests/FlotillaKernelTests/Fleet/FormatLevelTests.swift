@@ -139,4 +139,27 @@ import Testing
         #expect(fleet.ask(.rebuildNode(fleet[3].name), at: 1) == .done)
         #expect(fleet.run { fleet.isWhole(on: [1, 2, 3]) } && levels(fleet) == [.moves])
     }
+
+    /// - Parameter knowsPeers: whether the new data directories list the other nodes as peers. Otherwise each adopts the
+    ///   highest level before the fleet connects to it.
+    @Test(arguments: [true, false])
+    func `replacing every disk does not finish a manual upgrade`(knowsPeers: Bool) throws {
+        let fleet = try olderFleet(.manual)
+        try upgrade(1...3, of: fleet)
+        _ = fleet.ask(.fleet(.approveFormatLevel(.moves)), at: 1)
+        for number in 1...3 {
+            let disk = NodeID(high: 8, low: UInt64(number))
+            if !knowsPeers { fleet.peersOfNodes[disk] = [] }
+            fleet.kill(fleet[number])
+            try fleet.wipe(fleet[number], as: disk)
+            fleet.run(milliseconds: 1_500)
+            #expect(fleet.ask(.rebuildNode(fleet[number].name), at: number % 3 + 1) == .done)
+            try #require(fleet.run { fleet.voters() == [1, 2, 3] })
+        }
+        for number in 1...3 { try fleet.restart(number) }
+        fleet.run(milliseconds: 3_000)
+        #expect(fleet.members()?.formatLevel == .moves && (!knowsPeers || levels(fleet) == [.moves]))
+        _ = fleet.ask(.fleet(.approveFormatLevel(.highest)), at: 1)
+        #expect(fleet.run { levels(fleet) == [.highest] })
+    }
 }

@@ -29,6 +29,7 @@ extension Kernel {
             return respond(
                 .error(FlotillaError(.clusterNotFormed, obstacle)), to: foundingWaiters.removeExpired(at: now))
         }
+        markDirectoryIfDue()
         for (ticket, serve) in foundingWaiters.drain() where links[ticket.link] != nil { serve(self) }
     }
 }

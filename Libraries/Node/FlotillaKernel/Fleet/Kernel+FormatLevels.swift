@@ -12,9 +12,23 @@ import FlotillaWire
 ///    entry.
 extension Kernel {
     /// The format level to which all nodes of the fleet should upgrade.
-    var fleetLevel: FormatLevel { FormatRules.fleetLevel(of: roster, hasUnmetPeers: !unmetPeers.isEmpty) }
+    var fleetLevel: FormatLevel {
+        // An empty node may be about to meet its fleet, whose manual upgrade may be unfinished.
+        let awaitsFleet = configuration.machineUpgrade != .all && obstacleToFounding != nil
+        return FormatRules.fleetLevel(of: roster, hasUnmetPeers: !unmetPeers.isEmpty || awaitsFleet)
+    }
 
     // MARK: This node
+
+    /// Withdraws the offer of a new data directory if upgrades are manual and the fleet offers less. Called when this node
+    /// learns about other nodes.
+    func lowerOfferedLevel() {
+        guard configuration.machineUpgrade != .all, !ownRow.isUsed else { return }
+        // A node without a roster runs a release that has no format levels.
+        let hasOldPeer = peers.contains { $0.isUp && !$0.features.keepsRoster }
+        let level = hasOldPeer ? .original : FormatRules.levelToKeepOffering(by: ownRow, in: roster)
+        updateOwnRow { $0.offeredLevel = level }
+    }
 
     func markDirectoryIfDue() {
         let format = FormatRules(ownRow.level)

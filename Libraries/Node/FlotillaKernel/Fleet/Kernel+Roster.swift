@@ -122,6 +122,7 @@ extension Kernel {
         guard !isForgotten else { return }
         for row in other.nodes where row.id != identity.id { updateRoster(with: row) }
         rosterBook.approve(other.approvedLevel)
+        lowerOfferedLevel()
     }
 
     /// Adopts `fleet` as this node's fleet ID, unless the node already has a fleet ID. The ID is saved in the same

@@ -77,6 +77,10 @@ public struct Roster: Equatable, Sendable {
             // Fill in missing state machine versions from a copy with the same incarnation, because nodes of release
             // 0.3 forward rows without the versions.
             if other.incarnation == incarnation, versions.isEmpty { versions = other.versions }
+            // A running node can withdraw its offer, but never raises it.
+            if other.incarnation == incarnation, other.zone != nil {
+                offeredLevel = min(offeredLevel, other.offeredLevel)
+            }
             facts.merge(other.facts)
             isUsed = isUsed || other.isUsed
             level = max(level, other.level)
