@@ -52,6 +52,9 @@ extension RaftServer {
         if let deadline = readRoundDeadline, deadline <= now { repeatReadRound(now: now, actions: &actions) }
     }
 
+    /// Whether this member's timers wait for an election, or for a majority to confirm this member as leader.
+    package var awaitsMajority: Bool { role != .leader || quorumDeadline != nil && transfer == nil }
+
     /// Whether this member follows a leader that is not a voter in the latest configuration.
     ///
     /// Such a leader will soon step down. This member may not be notified, because it no longer receives reports about

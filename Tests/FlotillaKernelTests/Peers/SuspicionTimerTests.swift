@@ -33,4 +33,19 @@ import Testing
         timer.forgive(at: later)
         #expect(!timer.suspects(at: later + .milliseconds(100)))
     }
+
+    @Test func `false suspicions double the timeout up to the ceiling, and regular responses restore it`() {
+        var now = Instant(nanoseconds: 0)
+        var timer = timer(now)
+        let limits = (0..<4).map { _ in
+            timer.noteFalseSuspicion(at: now)
+            return timer.limit / 1_000_000
+        }
+        #expect(limits == [1_000, 2_000, 3_000, 3_000])
+        for _ in 0..<300 {
+            now = now + .milliseconds(100)
+            timer.heard(at: now, isRegular: true)
+        }
+        #expect(timer.limit == 500_000_000)
+    }
 }

@@ -20,8 +20,10 @@ extension Kernel {
     /// The time for which two clusters with the same name must both be alive before the duplicate is reported.
     private static let confirmationTime = Duration.milliseconds(500)
 
-    /// Asks a peer that has just come up whether it uses any of this node's cluster names for a different cluster.
-    func findNamesakes(on peer: Peer) {
+    /// Asks a peer that has come up whether it uses any of this node's cluster names for a different cluster.
+    func findNamesakesIfDue(on peer: Peer) {
+        guard peer.isUp, let time = peer.nameSurveyAt, time <= now else { return }
+        peer.nameSurveyAt = nil
         let names = hostedServers.filter { !$0.core.isRemoved }.map(\.creation.clusterName)
         if peer.features.answersNameInquiries { ask(peer, aboutNamesakesOf: names) }
     }
@@ -37,7 +39,7 @@ extension Kernel {
     /// Asks the peers again about the known and suspected duplicate names, because a duplicate cluster may have been
     /// deleted. Called once per second. On average, each peer is asked about at most one page of names per second.
     func checkNamesakes() {
-        for peer in peers where !peer.namesakes.isEmpty && peer.nextNamesakeCheck <= now {
+        for peer in peers where peer.isUp && !peer.namesakes.isEmpty && peer.nextNamesakeCheck <= now {
             peer.nextNamesakeCheck = now + .seconds(peer.namesakes.count / Limits.clustersPerPage)
             ask(peer, aboutNamesakesOf: peer.namesakes.keys.sorted())
         }

@@ -17,6 +17,8 @@ extension Kernel {
     /// The maximum number of clusters for which a list of terms and leaders fits into one packet, and therefore cannot
     /// saturate a connection.
     private static let shortListMax = 20
+    /// The additional pause after a long list, in round trips, so that lists take little of a congested connection.
+    private static let roundTripsPerList = 16
 
     /// Compares the digest in a ping with this node's digest for the peer, and exchanges leadership lists if the
     /// mismatch persists.
@@ -48,8 +50,11 @@ extension Kernel {
     /// Starts a scheduled exchange of leadership lists, if the pause after the previous list has ended and no long list
     /// is still in transit.
     func exchangeLeadershipsIfDue(with peer: Peer) {
-        guard peer.needsLeaderships, peer.nextLeaderships <= now else { return }
-        if let last = peer.lastLeaderships, !peer.pings.hasPassed(last) { return }
+        guard peer.needsLeaderships, peer.isUp, peer.nextLeaderships <= now else { return }
+        if let last = peer.lastLeaderships {
+            let pause = roundTrip(to: peer) * Self.roundTripsPerList
+            guard peer.pings.hasPassed(last), peer.nextLeaderships + pause <= now else { return }
+        }
         peer.needsLeaderships = false
         peer.digestMismatches = 0
         sendLeaderships(to: peer, wantsAnswer: true)
@@ -77,8 +82,8 @@ extension Kernel {
         peer.listed.formUnion(page.clusters.lazy.map(\.server))
         let listed = page.isLast ? peer.listed : []
         if page.isLast { peer.listed.removeAll() }
-        // Do not process the list further while the peer is considered down. Both nodes send their lists again when the
-        // peer comes up.
+        // Do not process the list further while the peer is considered down. The nodes exchange their lists again when
+        // the peer comes up.
         guard peer.isUp else { return }
         for belief in page.clusters {
             guard let server = servers[belief.cluster] else { continue }
@@ -120,13 +125,13 @@ extension Kernel {
     @inline(never)
     func markMemberUp(_ uid: ServerUID, of server: HostedServer, on peer: Peer) {
         let wasUp = server.core.isUp(uid)
-        guard peer.isUp, !wasUp || server.lostMembers.contains(uid),
+        guard peer.isUp, !wasUp || server.unusable.lost.contains(uid),
             server.members.contains(where: { $0.uid == uid && $0.peer === peer })
         else { return }
         // The member is no longer `lost`: its files may have been unreadable at its node's previous start, but not at
         // this start. Clear the flag even if the member was considered up, because all members of a node are considered
         // up as soon as the node connects.
-        server.lostMembers.removeAll { $0 == uid }
+        server.unusable.noteReturn(of: uid)
         if !wasUp { step(server, .peerUp(uid)) }
     }
 

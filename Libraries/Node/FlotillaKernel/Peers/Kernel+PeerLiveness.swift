@@ -25,7 +25,8 @@ extension Kernel {
         // Send the roster again, because it may have changed since the handshake, especially if this connection was on
         // standby.
         send(roster, to: peer)
-        becameUp(peer)
+        becameUp(peer, isNewConnection: true)
+        lowerOfferedLevel()
         sendMachineVersions(to: peer)
         sendApprovals(to: peer)
         shareAddresses(of: peer)
@@ -112,7 +113,9 @@ extension Kernel {
 
     // MARK: Up and down
 
-    private func becameUp(_ peer: Peer) {
+    /// - Parameter isNewConnection: `false` if the peer was suspected in error. The connection is then probably
+    ///   congested, so the long messages are paced. Otherwise they would cause the next suspicion.
+    private func becameUp(_ peer: Peer, isNewConnection: Bool) {
         guard !peer.isUp else { return }
         peer.isUp = true
         if let id = peer.id { deadNodeDetector.cameUp(id, at: now) }
@@ -132,18 +135,19 @@ extension Kernel {
         sendLeftBehind(to: peer)
         sendLostServers(to: peer)
         sendEmptyNodes(to: peer)
-        sendLeaderships(to: peer, wantsAnswer: false)
+        if isNewConnection { sendLeaderships(to: peer, wantsAnswer: false) } else { exchangeLeaderships(with: peer) }
         for server in peer.allSharedServers { report(peer, isUp: true, to: server) }
         // Send the deletions now, so that the peer does not serve clusters that were deleted while it was offline.
         sendDeletions(to: peer)
-        findNamesakes(on: peer)
+        peer.nameSurveyAt = isNewConnection ? now : now + configuration.suspicionCeiling * 2
+        findNamesakesIfDue(on: peer)
     }
 
     private func wentDown(_ peer: Peer, reason: String) {
         guard peer.isUp else { return }
         peer.isUp = false
         if let id = peer.id { deadNodeDetector.wentDown(id, at: now) }
-        peer.namesakes.removeAll()
+        peer.namesakes = peer.namesakes.mapValues { _ in Namesake() }
         output.events.append(.peerDown(peer.name, reason: reason))
         notifyMonitors(ofNode: peer.name)
         for server in peer.allSharedServers { report(peer, isUp: false, to: server) }
@@ -179,7 +183,9 @@ extension Kernel {
             peer.pings.receivedBulk()
         default: break
         }
-        if !peer.isUp, peer.link != nil, !peer.isLeaving, answers(peer) { becameUp(peer) }
+        guard !peer.isUp, peer.link != nil, !peer.isLeaving, answers(peer) else { return }
+        peer.suspicionTimer.noteFalseSuspicion(at: now)
+        becameUp(peer, isNewConnection: false)
     }
 
     /// Returns whether `peer` has responded recently, which shows that it receives this node's messages.
@@ -213,6 +219,7 @@ extension Kernel {
             }
             if peer.nextPing <= now { sendPing(to: peer, on: link) }
             exchangeLeadershipsIfDue(with: peer)
+            findNamesakesIfDue(on: peer)
         }
     }
 

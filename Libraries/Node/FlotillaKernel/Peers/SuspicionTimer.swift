@@ -4,13 +4,19 @@ import FlotillaConsensus
 /// node dead.
 ///
 /// The timeout is the mean silence before a response to a ping plus eight mean deviations, within a floor and a
-/// ceiling. A slow or busy connection therefore gets more time, as with TCP's retransmission timer (RFC 6298).
+/// ceiling. A slow or busy connection therefore gets more time, as with TCP's retransmission timer (RFC 6298). A false
+/// suspicion also doubles the timeout for a while, because a congested connection delivers its frames in bursts that
+/// the mean does not predict.
 struct SuspicionTimer {
+    /// The time without long silences after which a timeout that a false suspicion has raised is halved again.
+    private static let halfLife = Duration.seconds(10)
     private let floor: UInt64
     private let ceiling: UInt64
     private var lastSign: Instant
     private var mean: UInt64
     private var deviation: UInt64
+    /// The lowest timeout after the latest false suspicion, and the time at which that timeout is next halved.
+    private var raised: (limit: UInt64, until: Instant)?
 
     init(floor: Duration, ceiling: Duration, interval: Duration, now: Instant) {
         self.floor = floor.wholeNanoseconds
@@ -21,7 +27,12 @@ struct SuspicionTimer {
     }
 
     /// The time without a frame after which the node is suspected to be down, in nanoseconds.
-    var limit: UInt64 { min(max(mean &+ 8 &* deviation, floor), ceiling) }
+    var limit: UInt64 { min(max(mean &+ 8 &* deviation, floor, raised?.limit ?? 0), ceiling) }
+
+    /// Records that the node has responded on the same connection after it was suspected.
+    mutating func noteFalseSuspicion(at now: Instant) {
+        raised = (min(2 &* max(floor, raised?.limit ?? 0), ceiling), now + Self.halfLife)
+    }
 
     /// Records that a frame has arrived from the node.
     ///
@@ -30,6 +41,13 @@ struct SuspicionTimer {
     mutating func heard(at now: Instant, isRegular: Bool) {
         let interval = now > lastSign ? now.nanoseconds - lastSign.nanoseconds : 0
         lastSign = max(lastSign, now)
+        if let (limit, until) = raised {
+            if interval > limit / 4 {
+                raised = (limit, now + Self.halfLife)
+            } else if until <= now {
+                raised = limit / 2 > floor ? (limit / 2, now + Self.halfLife) : nil
+            }
+        }
         guard isRegular else { return }
         let difference = interval > mean ? interval - mean : mean - interval
         deviation = (3 * deviation + difference) / 4

@@ -32,14 +32,22 @@ extension Kernel {
             guard let server = servers[slot: due.slot], server.armedDeadline == due.instant else { continue }
             server.armedDeadline = nil
             fireTimers(of: server)
-            if let deadline = server.core.deadline, deadline <= now { step(server, .tick) } else { arm(server) }
+            if let deadline = server.core.deadline, deadline <= now {
+                expire(deadline, of: server)
+            } else {
+                arm(server)
+            }
         }
         if nextHousekeeping <= now { doHousekeeping() }
     }
 
     /// Adds the member's deadline to the heap, unless the heap already has a deadline for the member that is no later.
     func arm(_ server: HostedServer) {
-        guard let deadline = server.deadline else { return }
+        if let deadline = server.deadline { arm(server, at: deadline) }
+    }
+
+    @inline(__always)
+    func arm(_ server: HostedServer, at deadline: Instant) {
         if let armed = server.armedDeadline, armed <= deadline { return }
         server.armedDeadline = deadline
         deadlines.insert(deadline, slot: server.slot)

@@ -23,6 +23,9 @@ package struct PingExchange {
     /// Until then, a retransmission would only queue behind the original.
     package func hasPassed(_ mark: Mark) -> Bool { lastAnswered > mark.sequence }
 
+    /// The number of unanswered pings before the latest ping, which is the round-trip time in ping intervals.
+    package var overdueCount: Int { max(0, Int(lastSent - lastAnswered) - 1) }
+
     package mutating func received(ping sequence: UInt64) { (lastReceived, hasPing) = (sequence, true) }
 
     package mutating func received(pong sequence: UInt64) { lastAnswered = min(sequence, lastSent) }
