@@ -84,6 +84,11 @@ import Testing
             try moves {
                 $0.freeCapacity.memory = FreeCapacity.Space(freeBytes: 250, bytesWithReserve: 900, smallBytes: 1)
             } == 2)
+        #expect(
+            try moves {
+                $0.freeCapacity.memory = FreeCapacity.Space(freeBytes: 250, bytesWithReserve: 900, smallBytes: 1)
+                $0.freeCapacity.memory?.usedBytes = 250
+            } == 1, "a second member would fill the node to 90%")
     }
 
     @Test(arguments: ["drained", "leads_as_last_resort"])

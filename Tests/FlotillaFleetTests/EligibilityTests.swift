@@ -28,7 +28,7 @@ import Testing
         var node = plain
         (node.freeCapacity.memory, node.reserved) = (space, reservations.outstanding)
         #expect(
-            Eligibility(for: .addition, size: size, mayUseReserve: false).verdict(on: node) == .refused(.lacks(.memory))
+            Eligibility(for: .addition, size: size, share: .ordinary).verdict(on: node) == .refused(.lacks(.memory))
         )
         let outstanding = [(100, true), (159, false), (160, false)].map { second, hasLeader in
             reservations.update(at: at(second)) { _ in (MemberSize(memoryBytes: 20, diskBytes: 5), hasLeader) }
@@ -52,5 +52,28 @@ import Testing
         #expect(obstacles { $0.machines = ["kv": 0...0] }[0] == .oldMachine("kv", needed: 1, highest: 0))
         #expect(obstacles { $0.mark = .leaving }[0] == .marked(.leaving))
         #expect(obstacles { $0.level = .moves }[0] == .lacksLevel(.healing))
+    }
+
+    private func shortfall(_ bytes: Int, _ share: Eligibility.Share, counted: Int = 0, used: Int = 0) -> Int? {
+        var node = plain
+        node.freeCapacity.memory = space
+        node.freeCapacity.memory?.usedBytes = used
+        return Eligibility(
+            for: .request, size: MemberSize(memoryBytes: bytes, diskBytes: 0),
+            counted: MemberSize(memoryBytes: counted, diskBytes: 0), share: share
+        ).shortfall(on: node)?.bytes
+    }
+
+    @Test func `an optional move fills a node to at most 80 percent`() {
+        #expect([60, 61].map { shortfall($0, .optional, used: 100) } == [nil, 1])
+    }
+
+    @Test func `a restore leaves the reserve alone, and the space of a replaced member counts as free`() {
+        #expect([92, 102].map { shortfall($0, .restore(exempt: .zero)) } == [nil, 10])
+        #expect([142, 143].map { shortfall($0, .restore(exempt: .zero), counted: 50) } == [nil, 1])
+        #expect(
+            [500, 501].map { shortfall($0, .restore(exempt: MemberSize(memoryBytes: 500, diskBytes: 0))) } == [
+                nil, 409,
+            ])
     }
 }

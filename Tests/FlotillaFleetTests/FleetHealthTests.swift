@@ -137,4 +137,9 @@ import Testing
         sighting.setState("stopped", of: 2)
         #expect(sighting.failures == [.noLeader])
     }
+
+    @Test mutating func `a node without a zone is a warning once another node has a zone`() {
+        for number in 1...3 { sighting.nodes[number]?.zone = "a" }
+        #expect(sighting.failures.isEmpty && FleetHealth(sighting.fleet).warnings.map(\.node) == ["n4"])
+    }
 }

@@ -34,7 +34,10 @@ struct HealingValuesTests {
 
     @Test func `a node allows four concurrent member copies, and twenty leadership transfers per second`() {
         var healingThrottle = HealingThrottle()
-        let copies = (1...9).count { healingThrottle.beginCopy(of: ClusterID(high: 1, low: $0)) }
+        for cluster in (1...9).map({ ClusterID(high: 1, low: $0) }) where healingThrottle.hasSlot(for: cluster) {
+            healingThrottle.begin(.init(of: cluster, to: servers[0], through: LogIndex(1), at: at(0)))
+        }
+        let copies = healingThrottle.copies.count
         let handovers = (0..<100).count { healingThrottle.beginHandover(at: at(1 + $0 / 50)) }
         #expect(copies == 4 && handovers == 40)
     }

@@ -68,6 +68,10 @@ struct Scene {
                     id: ServerID(cluster: cluster.name, node: name), uid: ServerUID(high: 1, low: id.low), nodeID: id,
                     address: NodeAddress(host: "h", port: 1)))
         case .remove(let member): cluster.configuration = cluster.configuration.removing(member.uid)
+        case .replace(let member, let disk):
+            let place = cluster.configuration.members.firstIndex(of: member) ?? 0
+            cluster.configuration.members[place] = Member(
+                id: member.id, uid: ServerUID(high: 2, low: member.uid.low), nodeID: disk, address: member.address)
         case .move(let member, let name):
             for part in [MemberReplacementPlanner.Step.add(name), .remove(member)] { apply(part) }
         }

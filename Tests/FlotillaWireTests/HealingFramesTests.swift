@@ -119,4 +119,27 @@ struct HealingFramesTests {
     @Test func `a user cannot create a cluster name that belongs to a catalogue`() {
         #expect(throws: NameError.self) { try ClusterName(ClusterName(catalogue: id).description) }
     }
+
+    @Test func `the fields of the admission check round-trip`() throws {
+        let size = MemberSize(memoryBytes: 1, diskBytes: 2)
+        var restore = ArchiveRequest.RestoreServer(
+            cluster: id, name: try ClusterName("c"), uid: uid, machine: "kv", machineConfiguration: ByteBuffer(),
+            timeoutMilliseconds: 1)
+        restore.exemptSize = size
+        try check(restore)
+        let member = Member(id: try ServerID("c@n1"), uid: uid, nodeID: node, address: NodeAddress(host: "h", port: 1))
+        var joining = PeerMessage.StartServer.Joining(member: member, term: Term(1))
+        (joining.size, joining.mayUseReserve, joining.isOptional) = (size, false, true)
+        try check(
+            PeerMessage.StartServer(
+                cluster: id, name: restore.name, machine: "kv", machineConfiguration: ByteBuffer(),
+                initial: ClusterConfiguration(members: [member]), joining: joining, createdAt: 1))
+        var overview = NodeOverview(
+            node: Hello.Node(id: node, name: member.id.node, incarnation: Incarnation(1), address: member.address),
+            values: [], peers: [], servers: [])
+        overview.release = .current
+        overview.freeCapacity.memory = FreeCapacity.Space(freeBytes: 3, bytesWithReserve: 4, smallBytes: 1)
+        overview.freeCapacity.memory?.usedBytes = 5
+        try check(overview)
+    }
 }

@@ -12,6 +12,7 @@ extension Eligibility {
         case awaitsMachine(String)
         case namesake
         case lacks(Resource)
+        case crowded(Resource)
         case full
 
         /// Whether the obstacle normally disappears quickly on a node that has just been given a replacement data
@@ -53,6 +54,8 @@ extension Eligibility {
             case .namesake: "node \(node) already has another cluster of this name"
             case .lacks(.memory): "node \(node) has too little memory for the member (memory-max-bytes)"
             case .lacks(.disk): "node \(node) has too little disk space for the member"
+            case .crowded(let resource):
+                "node \(node) would use more than 80% of its \(resource == .memory ? "memory" : "disk space") for data"
             case .full: "node \(node) has no memory or write-ahead log space for more log entries"
             }
         }

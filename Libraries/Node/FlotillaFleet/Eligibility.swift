@@ -2,8 +2,8 @@ import FlotillaWire
 
 /// Decides whether a node may host a new member of a given cluster.
 ///
-/// The healing planner, the leader that adds the member, the hosting node and the command line all use this type. Each
-/// caller supplies the facts that it knows. An unknown fact never makes a node ineligible.
+/// The healing planner, the leader that adds the member, the hosting node, the command line and the archiver all use this
+/// type. Each caller supplies the facts that it knows. An unknown fact never makes a node ineligible.
 package struct Eligibility: Sendable {
     /// The known facts about a node that is running on one particular data directory.
     package struct Node: Sendable {
@@ -61,27 +61,39 @@ package struct Eligibility: Sendable {
     private let purpose: Purpose
     private let level: FormatLevel
     private let machine: (name: String, version: MachineVersion)?
-    private let size: MemberSize?
-    private let mayUseReserve: Bool
+    let size: MemberSize?
+    let counted: MemberSize
+    private(set) var share: Share
 
     /// Creates an eligibility check for a member with the given requirements.
     ///
-    /// - Parameter size: The member's size, or `nil` if the member needs no additional memory or disk space.
+    /// - Parameters:
+    ///   - size: The member's size, or `nil` if the member needs no additional memory or disk space.
+    ///   - counted: The capacity that the member inherits, because the node's usage already includes a part of the member
+    ///     or a member that will be deleted.
     package init(
         for purpose: Purpose, level: FormatLevel = .original, machine: (name: String, version: MachineVersion)? = nil,
-        size: MemberSize? = nil, mayUseReserve: Bool = true
+        size: MemberSize? = nil, counted: MemberSize = .zero, share: Share = .reserve
     ) {
         self.purpose = purpose
         self.level = level
         self.machine = machine
         self.size = size
-        self.mayUseReserve = mayUseReserve
+        self.counted = counted
+        self.share = share
+    }
+
+    /// Returns the same requirements for a member that may use a different share of the node's capacity.
+    package func limited(to share: Share) -> Eligibility {
+        var limited = self
+        limited.share = share
+        return limited
     }
 
     package func verdict(on node: Node) -> Verdict {
         if let obstacle = obstacle(inRoster: node) ?? obstacle(inCode: node) { return .refused(obstacle) }
         if node.hasNamesake, purpose >= .request { return .refused(.namesake) }
-        let verdict = size.map { self.verdict(for: $0, on: node).allowingReserve(mayUseReserve) } ?? .fits
+        let verdict = verdict(onCapacityOf: node)
         return verdict.obstacle == nil && node.isFull && purpose == .healing ? .refused(.full) : verdict
     }
 
@@ -106,34 +118,13 @@ package struct Eligibility: Sendable {
         return machines[name]?.contains(version) == true || purpose == .addition ? nil : .lacksMachine(name, version)
     }
 
-    private func verdict(for size: MemberSize, on node: Node) -> Verdict {
-        let (memory, disk, total) = (node.freeCapacity.memory, node.freeCapacity.disk, size + node.reserved)
-        // Even an empty member needs some memory.
-        if let memory, max(1, total.memoryBytes) > memory.limit(for: size.memoryBytes) {
-            return .refused(.lacks(.memory))
+    private func verdict(onCapacityOf node: Node) -> Verdict {
+        if let resource = shortfall(on: node)?.resource {
+            return .refused(share == .optional ? .crowded(resource) : .lacks(resource))
         }
-        if let disk, size.diskBytes > 0, total.diskBytes > disk.limit(for: size.diskBytes) {
-            return .refused(.lacks(.disk))
+        guard share == .reserve, let resource = limited(to: .ordinary).shortfall(on: node)?.resource else {
+            return .fits
         }
-        if memory?.canSpare(total.memoryBytes) == false { return .usesReserve(.memory) }
-        // Also count the size of the member's next snapshot, because the node may have to set aside disk space for
-        // writing that snapshot.
-        let snapshotBytes = min(size.memoryBytes, size.diskBytes)
-        return disk?.canSpare(total.diskBytes + snapshotBytes) == false ? .usesReserve(.disk) : .fits
+        return .usesReserve(resource)
     }
-}
-
-extension FreeCapacity.Space {
-    /// Returns how many bytes of this resource (memory or disk space) the node may allocate when it adds a member of
-    /// size `memberBytes`.
-    ///
-    /// A member of at most `smallBytes` may use all of the capacity that the node holds in reserve. A larger member may
-    /// use half of that reserve, so that a fleet at its capacity limit can still replace a node.
-    fileprivate func limit(for memberBytes: Int) -> Int {
-        memberBytes <= smallBytes ? bytesWithReserve : freeBytes / 2 + bytesWithReserve / 2
-    }
-
-    /// Whether the node can allocate `bytes` without reporting a capacity shortage. A node reports a shortage when less
-    /// than eight times `smallBytes` remains free.
-    fileprivate func canSpare(_ bytes: Int) -> Bool { bytes <= freeBytes && (freeBytes - bytes) / 8 >= smallBytes }
 }

@@ -32,7 +32,7 @@ package struct LeaderHealingState {
         /// Whether any of the cluster's data was copied to the new member. A failed attempt that copied nothing is
         /// cheap to repeat, so it is retried sooner.
         var hasBegun = true
-        var mayUseReserve = true
+        var share = Eligibility.Share.reserve
     }
 
     /// How long no new member is placed on a node after a copy to that node has stalled, as a multiple of `patience`.
@@ -110,12 +110,13 @@ package struct LeaderHealingState {
     // MARK: New members
 
     /// Records that this leader has added a member.
-    package mutating func beginCopy(to member: ServerUID, mayUseReserve: Bool, at now: Instant) {
-        copies[member] = Copy(deadline: now + patience, mayUseReserve: mayUseReserve)
+    package mutating func beginCopy(to member: ServerUID, share: Eligibility.Share, at now: Instant) {
+        copies[member] = Copy(deadline: now + patience, share: share)
         (cancellation, blockage) = (nil, nil)
     }
 
-    package func mayUseReserve(_ member: ServerUID) -> Bool { copies[member]?.mayUseReserve ?? true }
+    /// Returns how much of its node's capacity a new member may use.
+    package func share(of member: ServerUID) -> Eligibility.Share { copies[member]?.share ?? .reserve }
 
     /// Updates the progress of the copies to new members. `newcomers` must list all new members of the cluster, because
     /// copies to unlisted members are no longer tracked.

@@ -18,6 +18,9 @@ extension MemberReplacementPlanner {
         package var isRetired = false
         /// Whether this data directory has been replaced by another data directory with the same node name.
         package var isReplaced = false
+        /// Whether this node has connected to the node at its advertised address. An incoming connection does not prove
+        /// that other members can connect to the node.
+        package var isReached = false
 
         package init(name: NodeName, zone: String, health: DeadNodeDetector.Health) {
             self.name = name
@@ -31,8 +34,16 @@ extension MemberReplacementPlanner {
         package var name: ClusterName
         package var configuration: ClusterConfiguration
         package var leader: ServerUID
+        /// Whether the leader's node has `auto-heal` on.
+        package var healsAutomatically = true
         /// The members that the leader cannot reach.
         package var absent: Set<ServerUID> = []
+        /// The members whose running nodes report that the member's data is lost.
+        package var lost: Set<ServerUID> = []
+        /// The running members that have asked to be replaced, because they are corrupted or can't catch up.
+        package var damaged: Set<ServerUID> = []
+        /// Whether a new member is catching up in order to become a voter.
+        package var isCatchingUp = false
         /// The members that have recently reported that they cannot become leader.
         package var declining: Set<ServerUID> = []
         /// What the members can do, and what a new member could do on other nodes. A member without an entry is
@@ -43,6 +54,9 @@ extension MemberReplacementPlanner {
         /// Whether each node is eligible to host a new member of the cluster. A node without an entry is considered
         /// eligible.
         package var verdicts: [NodeID: Eligibility.Verdict] = [:]
+        /// The nodes that may receive a member that has to move, but are too full for a move that is only an
+        /// improvement.
+        package var crowded: [NodeID: Eligibility.Obstacle] = [:]
         /// The nodes to which a copy of the cluster has recently failed, with the reasons.
         package var avoided: [NodeID: String] = [:]
 
@@ -91,6 +105,12 @@ extension MemberReplacementPlanner {
         case add(NodeName)
         case move(Member, to: NodeName)
         case remove(Member)
+        /// Replaces a member whose data is unusable with an empty member on the node of the same name, which runs on the
+        /// given data directory.
+        case replace(Member, on: NodeID)
+
+        package var isRepair: Bool { if case .replace = self { true } else { false } }
+        package var copiesData: Bool { if case .remove = self { false } else { true } }
     }
 
     package enum Decision: Equatable, Sendable {
@@ -102,7 +122,7 @@ extension MemberReplacementPlanner {
         /// The cluster's membership needs no change.
         case rest
 
-        var step: Step? { if case .take(let step, _) = self { step } else { nil } }
+        package var step: Step? { if case .take(let step, _) = self { step } else { nil } }
         var isBlocked: Bool { if case .blocked = self { true } else { false } }
     }
 }

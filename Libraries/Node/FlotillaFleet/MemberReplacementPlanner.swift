@@ -7,7 +7,7 @@ import FlotillaWire
 /// dead members, the difference from the target size, the number of members that share a zone, and the placement rank
 /// of the leader. Free capacity only influences the choice of a target node, and never causes a member to be moved.
 package struct MemberReplacementPlanner: Equatable, Sendable {
-    private let nodes: [NodeID: Node]
+    let nodes: [NodeID: Node]
     private let deaths: DeadNodeDetector.Deaths
     /// For each node name, the ID of the data directory on which that node is currently up.
     private let disksUp: [NodeName: NodeID]
@@ -34,13 +34,14 @@ package struct MemberReplacementPlanner: Equatable, Sendable {
             || nodes[member.nodeID]?.isReplaced == true && otherDisk(of: member) != nil
     }
 
-    private func otherDisk(of member: Member) -> NodeID? {
+    func otherDisk(of member: Member) -> NodeID? {
         disksUp[member.id.node].flatMap { $0 == member.nodeID ? nil : $0 }
     }
 
     // MARK: Members
 
     package func decide(for cluster: Cluster) -> Decision {
+        if let repair = repair(cluster) { return repair }
         let configuration = cluster.configuration
         if let move = configuration.move, let old = configuration.member(move.old),
             let new = configuration.member(move.new)
@@ -86,8 +87,7 @@ package struct MemberReplacementPlanner: Equatable, Sendable {
             guard nodes[member.nodeID]?.isReplaced == true else {
                 return (.blocked(reason: Eligibility.Obstacle.candidate.reason(on: node)), false)
             }
-            let verdict = cluster.verdicts[disk]?.allowingReserve(mayUseReserve(toRebuild: member, of: cluster))
-            guard let obstacle = verdict?.obstacle else {
+            guard let obstacle = obstacle(toRepair: member, on: disk, of: cluster) else {
                 return (.blocked(reason: "\(member.id) is about to be rebuilt"), false)
             }
             reason = obstacle.reason(on: node)
@@ -109,11 +109,11 @@ package struct MemberReplacementPlanner: Equatable, Sendable {
         return (.wait(reason: "\(reason), and no stable node can take its member\(limit)"), false)
     }
 
-    /// Whether a member that is rebuilt on its node's new data directory may use the capacity that the node holds in
-    /// reserve. The result is `false` if the member could instead move to a node that has enough unreserved capacity
-    /// and spreads the cluster over zones equally well.
-    package func mayUseReserve(toRebuild member: Member, of cluster: Cluster) -> Bool {
-        !cluster.configuration.isManaged
+    /// Whether the new member of a repair may use the capacity that its node holds in reserve. The result is `false` if
+    /// the node has a new data directory, and healing could instead move the member to a node that has enough unreserved
+    /// capacity and spreads the cluster over zones equally well.
+    package func mayUseReserve(toRepair member: Member, on disk: NodeID, of cluster: Cluster) -> Bool {
+        disk == member.nodeID || !cluster.configuration.isManaged || !cluster.healsAutomatically
             || targets(for: member, of: cluster).gaining(0, over: member).best(.up, mayUseReserve: false) == nil
     }
 
@@ -166,11 +166,14 @@ package struct MemberReplacementPlanner: Equatable, Sendable {
     }
 
     /// Proposes a move that spreads a managed cluster's members more evenly over zones. Proposes nothing while a member
-    /// is unreachable, because a move would make the cluster's majority depend on one more node.
+    /// is unreachable, because a move would make the cluster's majority depend on one more node. Also proposes nothing
+    /// while a running node has no zone, because the first node to get a zone would attract a member of every cluster.
     private func spread(_ cluster: Cluster) -> Decision {
         guard cluster.configuration.isManaged, cluster.absent.isEmpty,
-            nodes.values.contains(where: { !$0.zone.isEmpty })
+            spreadsZones
         else { return .rest }
+        var cluster = cluster
+        cluster.verdicts.merge(cluster.crowded.mapValues(Eligibility.Verdict.refused)) { $1 }
         let members = cluster.configuration.members
         var decision = Decision.rest
         for member in members.filter({ $0.uid != cluster.leader }) + members.filter({ $0.uid == cluster.leader }) {
@@ -181,6 +184,14 @@ package struct MemberReplacementPlanner: Equatable, Sendable {
             if let refusals = targets.refusals { decision = .blocked(reason: "members share a zone, and \(refusals)") }
         }
         return decision
+    }
+
+    /// Whether members are moved only to spread them over zones.
+    package var spreadsZones: Bool { !nodes.values.contains { $0.zone.isEmpty && $0.health > .down && !$0.isRetired } }
+
+    /// Returns whether a move of `member` is only an improvement, because the member could also stay on its node.
+    package func isOptional(toMove member: Member, of cluster: Cluster) -> Bool {
+        !isLost(member, of: cluster.configuration) && !isRetired(member, of: cluster)
     }
 
     private func targets(for member: Member, of cluster: Cluster) -> PlacementTargets {

@@ -157,6 +157,9 @@ extension Kernel {
     /// there are none.
     private func note(on server: HostedServer) -> String {
         if let trouble = server.failure?.description ?? knownDifference(of: server)?.description { return trouble }
+        if isWaitingForRestore(server), case let fields = server.machine.lostFields, !fields.isEmpty {
+            return "unknown fields: \(fields.joined(separator: ", "))"
+        }
         let members =
             shortage(of: server).map { "short: \($0)" } ?? obstacleToHealing(of: server).map { "blocked: \($0)" }
         let snapshots = server.snapshotRetry.fault.map { "snapshots are failing: \($0)" }

@@ -256,16 +256,11 @@ public final class Kernel {
     /// member was deleted, a new member of the same cluster may be created here.
     var deletions: Tombstones
     var discarded: DiscardedData
-    /// The local members whose clusters have `lost` or corrupted members on other nodes.
-    var serversWithLostMembers: [HostedServer] = []
     /// The nodes that restarted with an empty data directory, as this node last reported them to its peers.
     var emptyNodes: [NodeName] = []
     /// The nodes that restarted with an empty data directory according to the reports of all nodes, as last written to
     /// the log output.
     var loggedEmptyNodes: [NodeName] = []
-    /// The nodes that restarted with an empty data directory, and whose members the leaders on this node are now
-    /// replacing.
-    var nodesToRebuild: [EmptyNode] = []
 
     // MARK: State machines
 

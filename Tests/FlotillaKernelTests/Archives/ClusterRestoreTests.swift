@@ -277,4 +277,24 @@ import Testing
         #expect(code(client.response(sent)) == .busy)
         #expect(server.core.lastIndex == .zero && !server.core.configuration.isVoter(Self.uid))
     }
+
+    @Test(arguments: [true, false])
+    func `a restore that must spare other clusters is deleted before it uses the reserve`(isLimited: Bool) throws {
+        let fleet = try KernelFleet(1)
+        let client = fleet.client(of: fleet[1])
+        var request = ArchiveRequest.RestoreServer(
+            cluster: ClusterID(high: 60, low: 60), name: try ClusterName("r"), uid: Self.uid, machine: "counter",
+            machineConfiguration: ByteBuffer(), timeoutMilliseconds: 1_000)
+        request.exemptSize = isLimited ? .zero : nil
+        #expect(client.response(client.ask(.archive(.restoreServer(request)))) == .done)
+        // The node sets a quarter of this disk aside, so 100 MiB remain.
+        fleet[1].kernel.measured(SystemReading(disk: (400 << 20, 200 << 20)))
+        let chunk = SnapshotPart.Content.file(bytes: ByteBuffer(repeating: 0, count: 100), length: 150 << 20)
+        let sent = client.ask(
+            .archive(.restorePart(Self.uid, SnapshotName(index: 5, term: 1), .file(offset: 0), chunk)))
+        #expect(
+            client.response(sent)?.failure?.message == (isLimited ? "node n1 lacks at least 57 MiB of disk space" : nil)
+        )
+        #expect(fleet[1].kernel.hasAnything(of: request.cluster) == !isLimited)
+    }
 }

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaWire
 import Testing
 
@@ -19,7 +20,7 @@ import Testing
         fleet.run(milliseconds: 2_000)
         try fleet.restart(fleet[2], refusing: uid)
         fleet.run(milliseconds: 2_000)
-        try #require(first.lostMembers == [uid], "not as planned")
+        try #require(first.unusable.lost == [uid], "not as planned")
         fleet.kill(fleet[2])
         fleet.run(milliseconds: 100)
 

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
@@ -100,7 +101,7 @@ import Testing
         try fleet.restart(fleet[follower], damaged: [old])
         // Run only until the leader has learned about the lost member, which is too early for the replacement to
         // finish.
-        _ = fleet.run(atMost: 1_000) { fleet.server("c", on: leader)?.lostMembers == [old] }
+        _ = fleet.run(atMost: 1_000) { fleet.server("c", on: leader)?.unusable.lost == [old] }
         fleet.kill(fleet[leader])
         try fleet.restart(fleet[leader])
         #expect(fleet.run { isReplaced(on: follower) })

@@ -21,6 +21,10 @@ package struct FleetHealth: Sendable {
         }
         var found = Self.problemsOfObservation(fleet)
         for node in fleet.nodes { found += NodeHealth(node, in: fleet).problems }
+        for node in fleet.nodes.lackingZone {
+            let text = "node \(node) has no zone, so members are not spread over the zones of the other nodes"
+            found.append(HealthProblem(.zoneMissing, node: "\(node)", text))
+        }
         for cluster in clusters { found += ClusterHealth(cluster, in: fleet).problems }
         let groups = Dictionary(grouping: found, by: \.code)
         problems = HealthProblem.Code.allCases.flatMap { groups[$0] ?? [] }
@@ -50,4 +54,11 @@ package struct FleetHealth: Sendable {
 
 extension Sequence where Element: CustomStringConvertible {
     var listed: String { map(\.description).joined(separator: ", ") }
+}
+
+extension [NodeOverview] {
+    /// The nodes that have no zone, if another node has a zone.
+    package var lackingZone: [NodeName] {
+        allSatisfy(\.zone.isEmpty) ? [] : filter(\.zone.isEmpty).map(\.node.name)
+    }
 }

@@ -37,6 +37,7 @@ package struct HealthProblem: Equatable, Sendable {
         case underReplicated = "under_replicated"
         case snapshotFailing = "snapshot_failing"
         case clusterFull = "cluster_full"
+        case zoneMissing = "zone_missing"
 
         package var severity: Severity {
             switch self {
@@ -69,6 +70,7 @@ package struct HealthProblem: Equatable, Sendable {
             case .memberLagging: "flotillareplicationlag"
             case .snapshotFailing: "flotillasnapshotfailing"
             case .clusterFull: "flotillatreefilling"
+            case .zoneMissing: "a-node-has-no-zone"
             }
         }
     }

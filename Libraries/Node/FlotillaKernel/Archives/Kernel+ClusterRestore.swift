@@ -26,6 +26,7 @@ extension Kernel {
             // Create the member before asking other nodes about the name. If two clusters start concurrently with the
             // same name, at least one of them then discovers the other.
             let server = try createServer(start)
+            if let size = request.exemptSize { capacity.restoreLimits.add(server.uid, exempt: size) }
             askAllNodes(
                 PeerMessage.NameQuestion(name: request.name, cluster: request.cluster), for: .restore(server, ticket))
         } catch {
@@ -108,9 +109,16 @@ extension Kernel {
         guard awaited == position else {
             return respond(.archive(.restored(next: awaited)), to: ticket)
         }
-        if case .gone = content {
-            return respond(.error(FlotillaError(.invalidArgument, "the snapshot chunk is empty")), to: ticket)
-        }
+        do throws(FlotillaError) {
+            switch (content, position) {
+            case (.gone, _): throw FlotillaError(.invalidArgument, "the snapshot chunk is empty")
+            case (.file(let bytes, let length), .file(let offset)):
+                let rest = Int(min(length - min(length, offset), Limits.position)) - bytes.readableBytes
+                try admitRestored(bytes.readableBytes, announced: max(0, rest), for: server)
+            case (.file(let bytes, _), _), (.entries(let bytes, _), _):
+                try admitRestored(bytes.readableBytes, for: server)
+            }
+        } catch { return respond(.error(error), to: ticket) }
         server.uploader = ticket
         logs.writeChunk(content, for: server)
     }
@@ -143,7 +151,9 @@ extension Kernel {
                         """)), to: ticket)
         }
         do throws(FlotillaError) {
+            try admitRestored(entries.readableBytes, for: server)
             let last = try append(entries, to: server)
+            if !isWaitingForRestore(server) { capacity.restoreLimits.remove(server.uid) }
             awaitApplied(AppliedEntry(index: last, term: .zero), by: server, ticket)
         } catch {
             respond(.error(error), to: ticket)

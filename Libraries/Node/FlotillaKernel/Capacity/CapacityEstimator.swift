@@ -70,9 +70,12 @@ struct CapacityEstimator {
     ///
     /// - Parameters:
     ///   - restoring: the memory of the state machines that are being restored from snapshots.
+    ///   - provisional: the memory of the members that are deleted if they don't fit. No history is dropped for them.
     ///   - awaited: the memory that a halted member needs in order to restart.
-    mutating func update(_ states: StateLedger, restoring: Int, awaited: Int, applied: Int, at now: Instant) {
-        free.memory = memory(states, restoring: restoring, awaited: awaited, at: now)
+    mutating func update(
+        _ states: StateLedger, restoring: Int, provisional: Int = 0, awaited: Int, applied: Int, at now: Instant
+    ) {
+        free.memory = memory(states, restoring: restoring, provisional: provisional, awaited: awaited, at: now)
         free.disk = disk(states, written: applied &- appliedAtMeasurement, at: now)
     }
 
@@ -93,7 +96,7 @@ struct CapacityEstimator {
     }
 
     private mutating func memory(
-        _ states: StateLedger, restoring: Int, awaited: Int, at now: Instant
+        _ states: StateLedger, restoring: Int, provisional: Int, awaited: Int, at now: Instant
     ) -> FreeCapacity.Space? {
         guard let plan else { return nil }
         let resident = measurement.residentBytes ?? 0
@@ -104,10 +107,13 @@ struct CapacityEstimator {
             freeBytes: min(free, plan.restartLevel - states.peakBytes, residentFree),
             bytesWithReserve: min(plan.statesWithReserve - states.peakBytes, plan.residentWithReserve - resident),
             smallBytes: plan.smallState)
+        space.usedBytes = used
         let lacking = states.bytes + awaited - plan.statesWithReserve
         let historyBlocksServer = awaited > 0 && lacking > 0 && lacking <= states.historyBytes
         let isUsedUp = historyBlocksServer || min(free, residentFree) < plan.states / 32
-        if isUsedUp || used > plan.historyLevel { space.limitHistory(of: states, to: plan.history, isUsedUp: isUsedUp) }
+        if isUsedUp || used - provisional > plan.historyLevel {
+            space.limitHistory(of: states, to: plan.history, isUsedUp: isUsedUp)
+        }
         memoryShortSince = space.freeBytes < plan.states / 32 ? memoryShortSince ?? now : nil
         space.isFreeing =
             (space.historyBytes > 0 || free > space.freeBytes) && now - (memoryShortSince ?? now) < Self.memoryPatience
@@ -119,6 +125,7 @@ struct CapacityEstimator {
         let free = disk.freeBytes - written
         var space = FreeCapacity.Space(
             freeBytes: free - diskReserve, bytesWithReserve: free - diskReserve / 2, smallBytes: diskReserve / 128)
+        space.usedBytes = states.storedBytes
         isDiskTight = space.freeBytes < (isDiskTight ? diskReserve : diskReserve / 2)
         diskShortSince = space.freeBytes < diskReserve / 16 ? diskShortSince ?? now : nil
         lacksDisk = diskShortSince.map { lacksDisk || now - $0 >= Self.diskPatience } ?? false

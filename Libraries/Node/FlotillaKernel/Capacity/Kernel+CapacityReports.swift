@@ -33,7 +33,8 @@ extension Kernel {
         if wasTight, isRewritingLargeState { capacity.estimator.expectDiskSpace() }
         if capacity.estimator.isShortOfMemory, isWritingLargeSnapshot { capacity.estimator.expectMemory() }
         capacity.estimator.update(
-            capacity.states, restoring: restoringBytes, awaited: capacity.halted.leastBytes, applied: appliedBytes,
+            capacity.states, restoring: restoringBytes, provisional: provisionalBytes,
+            awaited: capacity.halted.leastBytes, applied: appliedBytes,
             at: now)
         guard capacity.estimator.isDiskTight, !wasTight else { return }
         discarded.tidy(by: now)

@@ -22,7 +22,9 @@ extension Kernel {
     /// larger than the state in memory, because values that are stored in the log are not copied into it.
     func measureStateAndSnapshot(of server: HostedServer) {
         measureState(of: server)
-        capacity.states.note(nextSnapshot: min(capacity.states[server.slot], server.liveBytes), of: server.slot)
+        capacity.states.note(
+            nextSnapshot: min(capacity.states[server.slot], server.liveBytes), stored: server.liveBytes, of: server.slot
+        )
     }
 
     /// Resets the recorded peak memory of the member's state machine. Called when a snapshot is durable, because a

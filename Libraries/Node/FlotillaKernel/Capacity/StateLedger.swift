@@ -13,6 +13,7 @@ struct StateLedger {
         var peak = 0
         var peakSinceFreeze = 0
         var snapshot = 0
+        var stored = 0
     }
 
     private var rows: [Row?] = []
@@ -22,6 +23,8 @@ struct StateLedger {
     /// that have history.
     private(set) var historyBytes = 0
     private var historyHolders = 0
+    /// The disk space that the members' live data used when the members were last measured.
+    private(set) var storedBytes = 0
 
     subscript(slot: Int) -> Int { row(slot).bytes }
 
@@ -57,7 +60,9 @@ struct StateLedger {
         }
     }
 
-    mutating func note(nextSnapshot bytes: Int, of slot: Int) { change(slot) { $0.snapshot = bytes } }
+    mutating func note(nextSnapshot bytes: Int, stored: Int, of slot: Int) {
+        change(slot) { ($0.snapshot, $0.stored) = (bytes, stored) }
+    }
 
     mutating func snapshotBegan(of slot: Int) { change(slot) { $0.peakSinceFreeze = $0.bytes } }
 
@@ -80,6 +85,7 @@ struct StateLedger {
         bytes += sign * (row.bytes + Self.serverBytes)
         peakBytes += sign * (row.peak + Self.serverBytes)
         historyBytes += sign * row.history
+        storedBytes += sign * row.stored
         if row.history > 0 { historyHolders += sign }
     }
 }

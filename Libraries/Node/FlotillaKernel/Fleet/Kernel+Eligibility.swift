@@ -62,10 +62,12 @@ extension Kernel {
         let wanted = request.joining?.size ?? .zero
         let old = servers[request.cluster]
         let isRepair = old.map(awaitsReplacement) ?? hasAnything(of: request.cluster)
+        let share: Eligibility.Share =
+            request.joining.map { $0.isOptional ? .optional : $0.mayUseReserve ? .reserve : .ordinary } ?? .reserve
         try Eligibility(
             for: .addition, level: request.initial.formatLevel,
             size: isRepair ? .zero : wanted - (old.map(size) ?? .zero),
-            mayUseReserve: request.joining?.mayUseReserve ?? true
+            share: share
         ).check(own)
         return wanted
     }

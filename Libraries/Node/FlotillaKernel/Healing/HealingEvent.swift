@@ -20,6 +20,7 @@ package enum HealingEvent: Equatable, Sendable, CustomStringConvertible {
         case .stepTaken(let name, .add(let node), let reason): "adding \(name)@\(node), because \(reason)"
         case .stepTaken(_, .move(let old, let node), let reason): "moving \(old.id) to \(node), because \(reason)"
         case .stepTaken(_, .remove(let old), let reason): "removing \(old.id), because \(reason)"
+        case .stepTaken(_, .replace(let old, _), let reason): "replacing \(old.id), because \(reason)"
         case .leaderBalanced(let name, let node): "handing \(name) over to \(node), to spread the leaders"
         case .leaderUnwilling(let name, let node): "handing \(name) over to \(node), which is more willing to lead"
         case .memberStarved(let member):

@@ -4,40 +4,53 @@ import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
 
-/// Each leader heals its cluster: the leader replaces members on dead nodes, and adds, moves or removes members.
-/// `MemberReplacementPlanner` chooses the next step, and `HealingThrottle` decides whether the step may start now.
-///
-/// `Kernel+QuarantineAndRebuild` replaces members whose node is up but whose files are unusable.
+/// Each leader heals its cluster: the leader repairs unusable members, replaces members on dead nodes, and adds, moves or
+/// removes members. `MemberReplacementPlanner` chooses the next step, and `HealingThrottle` decides whether the step may
+/// start now.
 extension Kernel {
-    /// Performs the next healing step for the cluster, such as adding, moving or removing a member, if `server` is the
-    /// leader. Called once a second.
+    /// Performs the next healing step for the cluster, if `server` is the leader. Called once a second, and sooner for a
+    /// cluster that is next in the queue for a copy.
     func reconcile(_ server: HostedServer) {
-        guard server.core.role == .leader else { return }
+        forgetReplacedMembers(of: server)
+        let postponed = takeNextStep(of: server)
+        healingThrottle.setWaiting(postponed?.copiesData == true, server.clusterID)
+    }
+
+    /// - Returns: the step that is needed but could not be taken yet, if any.
+    private func takeNextStep(of server: HostedServer) -> MemberReplacementPlanner.Step? {
+        guard server.core.role == .leader else { return nil }
         let basis = LeaderHealingState.Basis(
             fleet: healingThrottle.version, configuration: server.core.configurationIndex)
-        guard server.healingState?.isSettled(on: basis, at: now) == false, server.core.membershipRefusal == nil,
-            !server.cannotServe || server.hasOpenMove,
-            !server.isCatalogue || server === catalogueServer
-        else { return }
-        observeNewcomers(of: server)
+        guard server.healingState?.isSettled(on: basis, at: now) == false || !server.unusable.isEmpty,
+            server.core.membershipRefusal == nil, !server.isCatalogue || server === catalogueServer
+        else { return nil }
+        let servesClients = !server.cannotServe || server.hasOpenMove
+        if servesClients { observeNewcomers(of: server) }
         let cluster = planned(server)
+        for (disk, reason) in healingThrottle.planner.refusedRepairs(of: cluster) {
+            if let peer = peersByID[disk] { logRefusal(of: server, on: peer, reason: reason) }
+        }
         let decision = decide(for: cluster)
+        guard servesClients || decision.step?.isRepair == true else { return nil }
         server.healingState?.note(decision)
         if let intent = cluster.configuration.intent, intent != server.core.configuration.intent {
             // The change is not expected to fail, because the guard above has checked that the leader may change the
             // configuration.
             _ = try? change(nil, by: server) { $0.intent = intent }
         } else if case .take(let step, let reason) = decision {
-            perform(step, for: cluster, by: server, because: reason)
+            return perform(step, for: cluster, by: server, because: reason) ? nil : step
         } else if !server.hasOpenMove, balance(server, cluster), isAtRest(cluster) {
             server.healingState?.settle(on: basis, at: now)
         }
+        return nil
     }
 
     /// Returns whether healing can stop checking the cluster until the fleet or the configuration changes. That is not
-    /// the case while a member is down on a running node, because the member may return without any such change.
+    /// the case while a member is down on a running node or needs a repair, because the member may return, or the repair
+    /// may become possible, without any such change.
     private func isAtRest(_ cluster: MemberReplacementPlanner.Cluster) -> Bool {
         !cluster.configuration.members.contains { cluster.absent.contains($0.uid) && deadNodeDetector.isUp($0.nodeID) }
+            && !healingThrottle.planner.needsRepair(cluster)
     }
 
     /// Returns the description of the leader's cluster that `MemberReplacementPlanner` takes as input.
@@ -53,14 +66,37 @@ extension Kernel {
         cluster.fitness = Dictionary(members.members.map { ($0.id.node, fitness(of: $0, in: server)) }) { $1 }
         cluster.stalled = server.healingState?.stalled(at: now) ?? [:]
         cluster.avoided = server.healingState?.avoidedNodes(at: now) ?? [:]
+        cluster.healsAutomatically = configuration.healsAutomatically || server.isCatalogue
+        addUnusableMembers(of: server, to: &cluster)
         guard members.isManaged || !cluster.absent.isEmpty else { return cluster }
         let eligibility = eligibility(for: .healing, in: server)
+        let optional = healingThrottle.planner.spreadsZones ? eligibility.limited(to: .optional) : nil
         for (id, peer) in peersByID where peer.isUp && !members.members.contains(where: { $0.nodeID == id }) {
-            cluster.verdicts[id] = eligibility.verdict(on: facts(about: id, named: peer.name, for: cluster.name))
+            let node = facts(about: id, named: peer.name, for: cluster.name)
+            cluster.verdicts[id] = eligibility.verdict(on: node)
+            if cluster.verdicts[id] == .fits { cluster.crowded[id] = optional?.verdict(on: node).obstacle }
             // A node that has returned with a new data directory still has the name of its absent member.
             if cluster.fitness[peer.name] == nil { cluster.fitness[peer.name] = fitness(ofCopyOf: server, on: peer) }
         }
         return cluster
+    }
+
+    private func addUnusableMembers(of server: HostedServer, to cluster: inout MemberReplacementPlanner.Cluster) {
+        // A damaged member still has its data, so replace it only if the leader can initialize a new member.
+        let isHealthy = !server.cannotServe && !server.isApplyStalled && server.nextReplacementRequest == nil
+        for member in cluster.configuration.members {
+            guard let peer = peersByID[member.nodeID], peer.isUp else { continue }
+            let isLost = server.unusable.lost.contains(member.uid)
+            guard isLost || server.unusable.damaged.contains(member.uid) else {
+                // A member that its node refuses to host will never catch up.
+                if member.isPromotable, server.loggedRefusals[peer.name] == nil { cluster.isCatchingUp = true }
+                continue
+            }
+            if isLost { cluster.lost.insert(member.uid) } else if isHealthy { cluster.damaged.insert(member.uid) }
+            // The new member inherits the capacity of the old member.
+            cluster.verdicts[member.nodeID] = Eligibility(for: .addition).verdict(
+                on: facts(about: member.nodeID, named: peer.name))
+        }
     }
 
     /// Returns what a member can do, as far as its leader `server` knows.
@@ -85,11 +121,10 @@ extension Kernel {
     }
 
     /// Returns the planner's next healing step, or `wait` if automatic healing is disabled. That setting does not apply
-    /// to the catalogue or to a move in progress, so a stalled move is always cancelled.
+    /// to the catalogue, to repairs or to a move in progress, so a stalled move is always cancelled.
     func decide(for cluster: MemberReplacementPlanner.Cluster) -> MemberReplacementPlanner.Decision {
         let decision = healingThrottle.planner.decide(for: cluster)
-        guard case .take = decision, !configuration.healsAutomatically, !cluster.name.isCatalogue,
-            cluster.configuration.move == nil
+        guard decision.step?.isRepair == false, !cluster.healsAutomatically, cluster.configuration.move == nil
         else { return decision }
         return .wait(reason: "node \(identity.name) has auto-heal off")
     }
@@ -110,6 +145,7 @@ extension Kernel {
         let reason =
             switch decide(for: planned(server)) {
             case .wait(let reason), .blocked(let reason): reason
+            case .take(.replace(let member, _), _): "\(member.id) is about to be rebuilt"
             case .take where server.cannotServe: "its leader \(server.creation.id) applies no entries"
             case .take(.remove(let member), let reason): "\(member.id) is to be removed, because \(reason)"
             case .take(.add(let node), _), .take(.move(_, let node), _):
@@ -134,59 +170,7 @@ extension Kernel {
         return nil
     }
 
-    // MARK: Members
-
-    private func perform(
-        _ step: MemberReplacementPlanner.Step, for cluster: MemberReplacementPlanner.Cluster, by server: HostedServer,
-        because reason: String
-    ) {
-        // A voter is removed only after the others have stored a probe entry. Their reports arrive before that, so the
-        // planner then knows which voters are halted.
-        if case .remove(let member) = step, member.isVoter {
-            for voter in cluster.configuration.voters { askForProgress(of: voter.uid, server) }
-        }
-        let isTaken =
-            switch step {
-            case .add(let node): beginCopy(to: node, replacing: nil, for: cluster, by: server)
-            case .move(let member, let node): beginCopy(to: node, replacing: member, for: cluster, by: server)
-            // If the leader may not change the membership now, the next call of `reconcile` retries the removal.
-            case .remove(let member):
-                mayRemove(member, from: server) && (try? change(.remove(member.uid), by: server)) != nil
-            }
-        guard isTaken else { return }
-        output.healing.append(.stepTaken(cluster.name, step, reason: reason))
-        guard case .remove(let member) = step, cluster.stalled[member.uid] != nil else { return }
-        server.healingState?.cancelCopy(to: member, isNodeUp: deadNodeDetector.isUp(member.nodeID), at: now)
-    }
-
-    /// Adds a new member on `node`, optionally as the replacement for `old`, so that the leader starts to copy its data
-    /// to that member.
-    ///
-    /// - Returns: whether the new member was added.
-    private func beginCopy(
-        to node: NodeName, replacing old: Member?, for cluster: MemberReplacementPlanner.Cluster,
-        by server: HostedServer
-    ) -> Bool {
-        // Check the node again, because the planner's view is up to a second old and the node may be down by now.
-        guard let disk = try? findNode(node).0, let verdict = cluster.verdicts[disk],
-            server.isCatalogue || healingThrottle.beginCopy(of: server.clusterID)
-        else { return false }
-        do throws(FlotillaError) {
-            if let old {
-                _ = try moveMember(old.uid, to: node, by: server, mayUseReserve: verdict != .fits)
-            } else {
-                _ = try addMember(
-                    on: node, role: .promotable(target: .zero), by: server, mayUseReserve: verdict != .fits
-                ) { _ in }
-            }
-            return true
-        } catch {
-            healingThrottle.endCopy(of: server.clusterID)
-            server.healingState?.avoid(disk, reason: error.message, at: now)
-            if let peer = peersByID[disk] { logRefusal(of: server, on: peer, reason: error.message) }
-            return false
-        }
-    }
+    // MARK: Size
 
     /// Handles a client's request to set a cluster's intended number of voters, and whether the cluster is managed or
     /// pinned.

@@ -7,21 +7,36 @@ import FlotillaWire
 /// Monitors the progress of new members that are copying data from their leader. `LeaderHealingState` decides when a
 /// copy has stalled.
 extension Kernel {
+    /// How long a new member keeps its slot regardless of its state, because its node may still be starting the member.
+    private static let startTime = Duration.seconds(5)
+
     /// Releases the `HealingThrottle` slots of finished copies to new members, and immediately runs the next healing
-    /// step for those clusters and for the catalogue.
+    /// step for the catalogue, for those clusters and for the clusters that are next in the queue.
     func checkCopies() {
         if let catalogueServer { reconcile(catalogueServer) }
-        for cluster in healingThrottle.copying where servers[cluster].map(isCopying) != true {
-            healingThrottle.endCopy(of: cluster)
-            if let server = servers[cluster] { reconcile(server) }
+        for copy in healingThrottle.copies {
+            let server = servers[copy.cluster]
+            if let server { forgetReplacedMembers(of: server) }
+            guard server.map({ isUnderWay(copy, in: $0) }) != true else { continue }
+            healingThrottle.endCopy(of: copy.cluster)
+            if let server { reconcile(server) }
+        }
+        for cluster in healingThrottle.next {
+            if let server = servers[cluster] { reconcile(server) } else { healingThrottle.setWaiting(false, cluster) }
         }
     }
 
-    private func isCopying(_ server: HostedServer) -> Bool {
-        server.core.role == .leader
-            && server.core.peerOverview.contains {
-                server.core.configuration.isNewcomer($0.uid) && $0.isUp && $0.match < server.core.configurationIndex
-            }
+    /// Returns whether a copy still needs its slot. A stalled copy does not, because a pinned cluster never cancels it.
+    private func isUnderWay(_ copy: HealingThrottle.Copy, in server: HostedServer) -> Bool {
+        guard server.core.role == .leader, let member = server.core.configuration.member(copy.member),
+            let follower = server.core.peerOverview.first(where: { $0.uid == copy.member }), follower.match < copy.index
+        else { return false }
+        if now < copy.began + Self.startTime { return true }
+        if server.core.configuration.isNewcomer(member.uid) {
+            return follower.isUp && server.healingState?.stalled(at: now)[member.uid] == nil
+        }
+        if case .hindered = progress(of: member, follower, in: server) { return false }
+        return true
     }
 
     func observeNewcomers(of server: HostedServer) {

@@ -34,6 +34,7 @@ extension Kernel {
             node.willingness = row.id == identity.id ? willingness : peersByID[row.id]?.willingness ?? .willing
             node.takesMembers = eligibility.verdict(on: facts(about: row.id, named: row.name)) == .fits
             node.isReplaced = row.mark == .replaced
+            node.isReached = peersByID[row.id]?.wasReached == true
             node.isRetired =
                 row.mark != .active && (row.mark != .replaced || roster.currentDisk(of: row.name)?.mark != .active)
             nodes[row.id] = node

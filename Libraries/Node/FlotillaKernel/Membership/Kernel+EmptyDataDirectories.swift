@@ -20,11 +20,11 @@ struct EmptyNode {
 /// The old data directory is either destroyed or merely not mounted. A missing mount often affects several nodes at the
 /// same time, and the unmounted directories may then hold the only copies of the data. The old node ID is therefore
 /// marked as replaced only after `rebuildAfter`, or when an operator runs `node rebuild`. While several nodes are
-/// empty, only an operator can start the rebuild. After the old ID is marked as replaced, each leader that is connected
-/// to the new node replaces its members there, one at a time.
+/// empty, only an operator can start the rebuild. After the old ID is marked as replaced, `MemberReplacementPlanner`
+/// recreates the members on the new node.
 extension Kernel {
-    /// Marks the old IDs of empty nodes as replaced when `rebuildAfter` has elapsed, and determines the nodes whose
-    /// members must be rebuilt.
+    /// Marks the old IDs of empty nodes as replaced when `rebuildAfter` has elapsed, and dials the nodes whose members
+    /// must be rebuilt.
     func checkEmptyNodes() {
         noteEmptySuccessors()
         let found = findEmptyNodes()
@@ -40,12 +40,12 @@ extension Kernel {
             if let row = node.old.id.flatMap({ roster[$0] }), let new = diskUp(of: row.name) { replace([row], by: new) }
         }
         for peer in peers { peer.isToBeReached = false }
-        let replaced = found.filter { $0.old.hasServers && mark(of: $0.old.id) == .replaced }
         // Rebuild a node only after this node has reached it at its advertised address. An incoming connection does not
         // prove that other members can connect to the node.
-        for node in replaced { node.new.isToBeReached = !node.new.wasReached }
-        nodesToRebuild = replaced.filter(\.new.wasReached)
+        for node in found where isBeingRebuilt(node) { node.new.isToBeReached = !node.new.wasReached }
     }
+
+    private func isBeingRebuilt(_ node: EmptyNode) -> Bool { node.old.hasServers && mark(of: node.old.id) == .replaced }
 
     /// Returns the peers that are down and may host members, each paired with a running peer that has the same name.
     func findEmptyNodes() -> [EmptyNode] {
@@ -105,27 +105,9 @@ extension Kernel {
         // clusters are missing members. However, once a rebuild of the node has begun, an old directory that never
         // hosted a member must not block the rebuild.
         guard node.old.hasServers else {
-            return names.isEmpty || isUnused && nodesToRebuild.contains { $0.new === node.new }
+            return names.isEmpty || isUnused && findEmptyNodes().contains { $0.new === node.new && isBeingRebuilt($0) }
         }
         return names.count == 1 && node.old.allSharedServers.allSatisfy { isMissedByOthers(node, of: $0) }
-    }
-
-    /// If `server` is leader, replaces its cluster's member on each node in `nodesToRebuild`. Called once per second
-    /// for each member, a few members at a time, because thousands of membership changes in one turn would delay all
-    /// other work.
-    func rebuildMembers(of server: HostedServer) {
-        guard server.core.role == .leader else { return }
-        for node in nodesToRebuild where !node.old.isUp && node.new.isUp && mark(of: node.old.id) == .replaced {
-            rebuildMember(of: server, on: node)
-        }
-    }
-
-    private func rebuildMember(of server: HostedServer, on node: EmptyNode) {
-        guard !hasMemberCatchingUp(in: server), server.core.membershipRefusal == nil,
-            let old = server.core.configuration.members.first(where: { $0.nodeID == node.old.id })
-        else { return }
-        guard let new = replaceMember(old, of: server, on: node.new) else { return }
-        invite(new, of: server, on: node.new)
     }
 
     /// Returns whether the nodes of the cluster's other voters also report `node` as empty. If they do not, the old

@@ -134,11 +134,21 @@ extension Kernel {
         return asked
     }
 
+    /// Returns whether the leader can safely remove `old` now: a majority of the other voters must be up and able to
+    /// write to disk. The check is asynchronous, so the first call for a voter returns `false` and the caller must
+    /// retry.
+    ///
+    /// - Parameter successor: a member that must be among the members that are able to write.
+    func mayRemove(_ old: Member, from server: HostedServer, for successor: ServerUID? = nil) -> Bool {
+        server.core.membershipRefusal == nil && missingMajority(of: server, without: old) == nil
+            && (!old.isVoter || canDoWithout(old, in: server, with: successor))
+    }
+
     /// Returns whether the cluster has a working majority without `voter`. The first call appends a probe entry and
     /// returns `false`. The caller must call again until the remaining voters have made the probe durable.
     ///
     /// - Parameter successor: A voter that must be among the voters that have stored the probe.
-    func canDoWithout(_ voter: Member, in server: HostedServer, with successor: ServerUID?) -> Bool {
+    private func canDoWithout(_ voter: Member, in server: HostedServer, with successor: ServerUID?) -> Bool {
         guard let probe = server.replacementProbe, probe.term == server.core.term,
             now < probe.askedAt + Self.patience
         else {

@@ -35,7 +35,7 @@ extension Kernel {
     /// Begins moving the member `uid` by adding its replacement on `node`. If `node` is the member's current node, the
     /// member's unfinished move is cancelled instead.
     package func moveMember(
-        _ uid: ServerUID, to node: NodeName, by leader: HostedServer, mayUseReserve: Bool = true
+        _ uid: ServerUID, to node: NodeName, by leader: HostedServer, share: Eligibility.Share = .reserve
     ) throws(FlotillaError) -> (server: ServerUID, index: LogIndex) {
         try checkPermission(leader)
         let (name, members) = (leader.creation.clusterName, leader.core.configuration)
@@ -66,7 +66,7 @@ extension Kernel {
         let new = Member(
             id: id, uid: .random(using: &random), nodeID: nodeID, address: address, role: old.roleOfSuccessor)
         let index = try change(.move(uid, to: new), by: leader)
-        leader.healingState?.beginCopy(to: new.uid, mayUseReserve: mayUseReserve, at: now)
+        leader.healingState?.beginCopy(to: new.uid, share: share, at: now)
         invite(new.uid, of: leader, on: peer)
         return (new.uid, index)
     }
@@ -77,7 +77,8 @@ extension Kernel {
             let old = server.core.configuration.member(move.old), let new = server.core.configuration.member(move.new)
         else { return }
         guard mark(of: new.nodeID) == .active else {
-            return endMove(of: server, removing: new, because: "node \(new.id.node) is \(mark(of: new.nodeID))")
+            endMove(of: server, removing: new, because: "node \(new.id.node) is \(mark(of: new.nodeID))")
+            return
         }
         guard isWorking(new, of: move, in: server) else { return }
         // Promote the new member, unless it replaces a non-voter in a cluster that promotes members only in pairs. In
@@ -121,10 +122,16 @@ extension Kernel {
 
     /// Ends a move early by removing `member`, which is the move's old or new member. Does nothing until the cluster
     /// has a working majority without that member.
-    func endMove(of server: HostedServer, removing member: Member, because reason: String) {
+    ///
+    /// - Returns: whether the move has ended.
+    @discardableResult
+    func endMove(of server: HostedServer, removing member: Member, because reason: String) -> Bool {
         // If the leader may not change the membership now, ignore the error and leave the move unfinished.
-        guard mayRemove(member, from: server), (try? change(.remove(member.uid), by: server)) != nil else { return }
+        guard mayRemove(member, from: server), (try? change(.remove(member.uid), by: server)) != nil else {
+            return false
+        }
         output.events.append(.moveEndedEarly(removed: member.id, reason: reason))
+        return true
     }
 
     /// Returns whether the new member of a move has caught up and is still applying entries. Also requests a new

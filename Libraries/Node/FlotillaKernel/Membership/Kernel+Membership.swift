@@ -56,7 +56,7 @@ extension Kernel {
     /// - Parameter amend: Modifies the placement settings in the new configuration. The default pins the cluster,
     ///   because the caller has chosen a node explicitly.
     func addMember(
-        on node: NodeName, role: MemberRole, by leader: HostedServer, mayUseReserve: Bool = true,
+        on node: NodeName, role: MemberRole, by leader: HostedServer, share: Eligibility.Share = .reserve,
         amend: (inout ClusterConfiguration) -> Void = { $0.pin() }
     ) throws(FlotillaError) -> (server: ServerUID, index: LogIndex) {
         try checkPermission(leader)
@@ -91,7 +91,7 @@ extension Kernel {
         let member = Member(
             id: id, uid: known?.uid ?? .random(using: &random), nodeID: nodeID, address: address, role: first)
         let index = try change(.add(member), by: leader, amend: amend)
-        if known == nil { leader.healingState?.beginCopy(to: member.uid, mayUseReserve: mayUseReserve, at: now) }
+        if known == nil { leader.healingState?.beginCopy(to: member.uid, share: share, at: now) }
         // Send the start request now, so that it reaches the new member's node before the first entries do.
         if known == nil, let peer = peersByID[nodeID], peer.isUp { invite(member.uid, of: leader, on: peer) }
         return (member.uid, index)
@@ -297,7 +297,7 @@ extension Kernel {
     /// Asks `peer` to start the member `uid`, which is missing on that node. The peer decides whether it may start the
     /// member.
     func invite(_ uid: ServerUID, of server: HostedServer, on peer: Peer) {
-        guard !server.lostMembers.contains(uid), let request = invitation(for: uid, by: server),
+        guard !server.unusable.lost.contains(uid), let request = invitation(for: uid, by: server),
             !isBeingReplaced(uid, in: server)
         else { return }
         // Do not recreate a member that has acknowledged entries. The member may have lost those entries, and must not
@@ -342,7 +342,8 @@ extension Kernel {
         joining.history = History(of: server.core).id
         if !member.isVoter {
             joining.size = size(of: server)
-            joining.mayUseReserve = server.healingState?.mayUseReserve(uid) ?? true
+            let share = server.healingState?.share(of: uid) ?? .reserve
+            (joining.mayUseReserve, joining.isOptional) = (share == .reserve, share == .optional)
         }
         return startRequest(for: server.creation, joining: joining)
     }

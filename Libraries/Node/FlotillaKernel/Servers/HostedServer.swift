@@ -185,11 +185,7 @@ package final class HostedServer {
     var changeWaiters = WaitList<AwaitedChange>() { didSet { isPlain = false } }
     /// The last reason that was logged for each node that has rejected a request to host a member of this cluster.
     var loggedRefusals: [NodeName: String] = [:]
-    /// The other members whose nodes have reported that the member's data is lost.
-    var lostMembers: [ServerUID] = [] { didSet { isPlain = false } }
-    /// The corrupted members that have asked this leader for a replacement, each with the time at which the request
-    /// expires.
-    var damagedMembers: [(uid: ServerUID, until: Instant)] = []
+    var unusable = UnusableMembers() { didSet { isPlain = false } }
     /// Whether the configuration contains an unfinished move of a member to another node.
     var hasOpenMove = false { didSet { isPlain = false } }
     /// The progress of the unfinished member move, as observed by this member while it is leader.

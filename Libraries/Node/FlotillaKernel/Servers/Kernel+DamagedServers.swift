@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaStorage
 import FlotillaWire
 
@@ -11,9 +12,6 @@ import FlotillaWire
 extension Kernel {
     /// The interval at which a corrupted member repeats its request for a replacement.
     private static let requestInterval = Duration.milliseconds(500)
-    /// The time after which the leader discards a replacement request, because the member may have been repaired in the
-    /// meantime.
-    private static let requestLifetime = Duration.seconds(5)
 
     // MARK: On this node
 
@@ -51,18 +49,8 @@ extension Kernel {
 
     /// Makes the leader `server` replace the running member `member` as soon as the replacement is safe.
     func scheduleReplacement(of member: ServerUID, in server: HostedServer) {
-        server.damagedMembers.removeAll { $0.uid == member }
-        server.damagedMembers.append((member, now + Self.requestLifetime))
-        addToRepairs(server)
-    }
-
-    /// Returns the corrupted members that the leader `server` may replace now. The result is empty if the leader is not
-    /// healthy enough to initialize a new member, or if another member is still catching up.
-    func damagedMembersToReplace(of server: HostedServer) -> [ServerUID] {
-        guard !server.damagedMembers.isEmpty, !server.cannotServe, !server.isApplyStalled,
-            server.nextReplacementRequest == nil, !hasMemberCatchingUp(in: server)
-        else { return [] }
-        return server.damagedMembers.map(\.uid).sorted()
+        server.unusable.noteRequest(by: member, at: now)
+        scheduleRepair(in: server)
     }
 
     /// Returns the local member to which a message is addressed, and the member that sent the message. Returns `nil`

@@ -62,7 +62,8 @@ extension Kernel {
         guard !server.isObsolete else { return }
         let name = server.creation.clusterName
         let error = FlotillaError(end == nil ? .unknownCluster : .deleted, "cluster \(name) was deleted")
-        if !isGivenUp { retainData(of: server) }
+        // The data of an unfinished restore is still in the backup.
+        if !isGivenUp, !isWaitingForRestore(server) { retainData(of: server) }
         remove(server, because: error)
         addTombstone(
             Tombstone(
@@ -97,7 +98,7 @@ extension Kernel {
         stopSharing(server)
         capacity.states.remove(server.slot)
         capacity.halted.remove(server.slot)
-        serversWithLostMembers.removeAll { $0 === server }
+        capacity.restoreLimits.remove(server.uid)
         endingServers.removeAll { $0 === server }
         links.forget(server)
     }

@@ -28,9 +28,7 @@ extension Kernel {
         }
         server.restore.begin(from: file)
         checkFitnessToLead(of: server)
-        let claim =
-            server.isCatalogue
-            ? nil : capacity.restores.map { RestoreBudget.Claim(for: Int(clamping: file.bytes), in: $0) }
+        let claim = claim(for: file, of: server)
         start(
             .restore(file) { piece in try restorer.receive(piece, within: claim) }, of: server.uid,
             .restore(restorer, file, metadata, claim))

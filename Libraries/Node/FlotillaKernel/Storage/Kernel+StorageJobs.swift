@@ -100,12 +100,16 @@ extension Kernel {
             guard server.restore.file == file else { break }
             server.restore.fail()
             checkFitnessToLead(of: server)
-            if let bytes = claim?.lackingBytes { haltForMemory(server, needing: bytes) }
+            if let bytes = claim?.lackingBytes {
+                if endRestore(of: server, needing: bytes) { break }
+                haltForMemory(server, needing: bytes)
+            }
             couldNotRestore(file, metadata, error, for: server)
         case .archiveChunk(_, _, let ticket), .archiveLog(_, let ticket):
-            logs.repair(server, after: error)
+            // The client keeps what it has read, and repeats the request while a segment is being repaired.
+            let isTemporary = logs.repair(server, after: error) && server.log.isRepairing || error.code == .gone
             let reason = "it can't be read on \(identity.name): \(error.message)"
-            respond(.error(FlotillaError(error.code == .gone ? .busy : .internalError, reason)), to: ticket)
+            respond(.error(FlotillaError(isTemporary ? .busy : .internalError, reason)), to: ticket)
         // Ignore a failed state checksum. If the state machine cannot be encoded, the next snapshot reports the error.
         case .sumUp: server.comparison.isSumming = false
         case .log, .removal, .approvals, .roster, .directoryMark: break

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
@@ -44,7 +45,7 @@ extension HostedServer {
     /// Whether the member is stopped, is waiting for the check that must precede its first election (see `checkGate`),
     /// or expects a change of its cluster's membership or state machine version.
     fileprivate var isInTransition: Bool {
-        isStopped || isVersionUndecided || hasOpenMove || isShrinkPending || !lostMembers.isEmpty || !leftBehind.isEmpty
+        isStopped || isVersionUndecided || hasOpenMove || isShrinkPending || !unusable.isEmpty || !leftBehind.isEmpty
             || core.isGated
     }
 }

@@ -50,7 +50,6 @@ extension Kernel {
         }
         if !servers.awaitingQuarantine.isEmpty { quarantineLeftBehind() }
         reportStarvedServers()
-        replaceLostMembers()
         for server in trackedServers where !server.isObsolete { logs.checkTransfers(of: server) }
         checkArchiveReads()
         retryWrites()
@@ -97,7 +96,6 @@ extension Kernel {
             compareByTime(server)
             forgetLateReplies(of: server)
             repeatPostponedReads(of: server)
-            if !nodesToRebuild.isEmpty { rebuildMembers(of: server) }
             raiseFormatLevel(of: server)
             lookForWillingLeader(of: server)
             register(server)

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaLog
 import FlotillaMachine
 import FlotillaStorage
@@ -74,7 +75,7 @@ extension HostedServer {
     /// Whether the once-per-second sweep must visit the member even when the member is idle.
     var needsVisits: Bool {
         core.role == .leader || !hasMachine || machine.hasAux || !sessions.links.isEmpty || !sessions.waiters.isEmpty
-            || !postponedReads.isEmpty || log.reclaiming.isInRound || snapshotRetry.fault != nil
+            || !postponedReads.isEmpty || log.reclaiming.isInRound || snapshotRetry.fault != nil || !unusable.isEmpty
     }
 
     /// Whether the member's applied index is ahead of the applied index recorded in the write-ahead log.

@@ -17,6 +17,7 @@ struct HealingRules {
     private var permitted: Set<ServerUID> = []
     /// Additional checks of healing decisions, used in simulations with random faults.
     var oracle: FleetOracle?
+    private var copies = ConcurrentCopies()
 
     mutating func permitMove(to member: ServerUID) { permitted.insert(member) }
 
@@ -44,6 +45,10 @@ struct HealingRules {
             term == server.core.term, permitted.isDisjoint(with: [before, after].compactMap(\.move?.new))
         else { return try oracle?.check(leader: server, began: nil) ?? () }
         try oracle?.check(leader: server, began: before.move == nil ? after.move : nil)
+        // Only the simulations with an oracle add no members by hand.
+        for member in after.members where oracle != nil && !server.isCatalogue && before.member(member.uid) == nil {
+            try copies.check(copyTo: member.uid, by: server, in: world)
+        }
         guard before.isManaged || Set(before.members.map(\.id)) == Set(after.members.map(\.id)) else {
             throw Violation(.pinned, "\(id) is pinned, and goes to \(after.members.map(\.id.node)) by itself")
         }

@@ -50,6 +50,8 @@ package struct Violation: Error, Equatable, Sendable, CustomStringConvertible {
         case noFalseAlarm = "health succeeds when clients succeed"
         case safeStop = "an approved stop keeps clusters writable"
         case safeRemoval = "a removal keeps a cluster writable"
+        case sparedClusters = "a restore or an optional move leaves capacity for other clusters"
+        case copyLimit = "a node makes at most four copies at a time"
     }
 
     package var rule: Rule

@@ -15,6 +15,8 @@ final class FleetOracle {
     /// The new members that were placed on a node that had to use its reserved memory or disk space. Each member maps
     /// to the number of another host that had enough free capacity for the member.
     private var misplaced: [ServerUID: Int] = [:]
+    /// The destinations of optional moves that were too full for such a move when the move began.
+    private var tooFull: Set<ServerUID> = []
     /// When each node last had a member of each cluster. A leader may avoid a node for a while after it has cancelled a
     /// copy to that node.
     private var lastHosted: [ServerID: UInt64] = [:]
@@ -42,6 +44,12 @@ final class FleetOracle {
             guard let better = misplaced[voter.uid] else { continue }
             throw Violation(.justifiedMove, "\(voter.id) uses the reserve of its node, but n\(better + 1) had capacity")
         }
+        for voter in members.voters where tooFull.remove(voter.uid) != nil {
+            guard let host = truth.host(of: voter), truth.exceedsShareOfOptionalMoves(host, with: cluster) else {
+                continue
+            }
+            throw Violation(.sparedClusters, "an optional move to \(voter.id) fills its node to more than 80%")
+        }
         guard let move, let old = members.member(move.old), let new = members.member(move.new) else { return }
         let crowding = world.crowding(of: members.removing(old.uid))
         let wasSilent = members.voters.contains {
@@ -51,7 +59,13 @@ final class FleetOracle {
             wasSilent || truth.replacedDisks.contains(old.nodeID)
                 || crowding < world.crowding(of: members.removing(new.uid))
         else { throw Violation(.justifiedMove, "\(old.id) is evacuated, but all voters have reached its node lately") }
-        guard let target = truth.host(of: new), truth.needsReserve(target, for: cluster) else { return }
+        guard let target = truth.host(of: new) else { return }
+        if !wasSilent, !truth.replacedDisks.contains(old.nodeID),
+            truth.exceedsShareOfOptionalMoves(target, with: cluster)
+        {
+            tooFull.insert(new.uid)
+        }
+        guard truth.needsReserve(target, for: cluster) else { return }
         misplaced[new.uid] = freeHosts(for: server).first { host in
             let id = ServerID(cluster: server.creation.clusterName, node: world.computers[host].name)
             let others = members.removing(old.uid).removing(new.uid)

@@ -58,6 +58,9 @@ final class FleetScenario {
         awaitEndOfFaults()
         world.note("the fleet must heal")
         guard checkOutcome() else { return false }
+        random = .of("restores and repairs of a fleet", seed: world.plan.seed)
+        if world.isRunning { tryRestore() }
+        if world.isRunning, random.chance(perMille: 200) { tryManyRepairs() }
         if let probe { for _ in 0..<2 where world.isRunning { tryFullDisks(probe) } }
         return true
     }

@@ -132,4 +132,12 @@ final class FleetTruth {
         return world.computers[host].memoryBytes.map { total > $0 / 2 } ?? false
             || world.computers[host].diskBytes.map { total > $0 / 4 * 3 } ?? false
     }
+
+    /// Returns whether a member of a cluster fills a host to more than 80% of its memory for states.
+    func exceedsShareOfOptionalMoves(_ host: Int, with cluster: ClusterID) -> Bool {
+        guard let bytes = stateBytes[cluster], bytes > 0, let limit = world.computers[host].memoryBytes else {
+            return false
+        }
+        return bytes + usedBytes(on: host) { $0.creation.clusterID != cluster && $0.core.leader != nil } > limit / 5 * 2
+    }
 }

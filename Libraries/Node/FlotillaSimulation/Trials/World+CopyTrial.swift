@@ -66,7 +66,8 @@ extension World {
         return nil
     }
 
-    private func read(
+    /// Downloads a snapshot. Returns `nil` if the node has deleted the snapshot in the meantime.
+    func read(
         _ name: SnapshotName, of server: ServerUID, on host: Int, _ trialClient: TrialClient
     ) -> ClusterCopy? {
         var copy = ClusterCopy()

@@ -3,13 +3,22 @@ import Synchronization
 /// Limits the total memory of the state machines that background jobs are restoring from snapshots. The size of a state
 /// is not known in advance, so a job reports the size after each chunk, and fails if the state exceeds the budget.
 package final class RestoreBudget: Sendable {
+    /// A lower limit for one job: once its state exceeds `exemptBytes`, the job must leave `spareBytes` of the budget
+    /// unused.
+    package struct Limit: Sendable {
+        fileprivate let spareBytes: Int
+        fileprivate let exemptBytes: Int
+    }
+
     /// The share of the memory budget that one restore job holds.
     package final class Claim: Sendable {
         private let budget: RestoreBudget
         private let fileBytes: Int
+        private let limit: Limit?
         private let state = Mutex((bytes: 0, read: 0, lacking: Int?.none))
 
-        package init(for fileBytes: Int, in budget: RestoreBudget) {
+        package init(for fileBytes: Int, in budget: RestoreBudget, limit: Limit? = nil) {
+            self.limit = limit
             self.budget = budget
             self.fileBytes = fileBytes
         }
@@ -31,7 +40,8 @@ package final class RestoreBudget: Sendable {
                 let claimed = budget.claimed.add(bytes - state.bytes, ordering: .relaxed).newValue
                 state.bytes = bytes
                 state.read += count
-                if bytes <= budget.smallBytes || claimed <= budget.free.load(ordering: .relaxed) { return true }
+                let spare = limit.map { bytes > $0.exemptBytes ? $0.spareBytes : 0 } ?? 0
+                if bytes <= budget.smallBytes || claimed + spare <= budget.free.load(ordering: .relaxed) { return true }
                 // Estimate the total size by assuming that the unread part of the file needs at least its own size in
                 // memory.
                 state.lacking = bytes + max(0, fileBytes - state.read)
@@ -51,4 +61,9 @@ package final class RestoreBudget: Sendable {
 
     /// Sets the number of bytes that all restore jobs together may use.
     package func setFree(_ bytes: Int) { free.store(bytes, ordering: .relaxed) }
+
+    /// Returns the limit for a job that may add only `bytes` to the memory that is in use now.
+    package func limit(toAdding bytes: Int, above exemptBytes: Int) -> Limit {
+        Limit(spareBytes: max(0, free.load(ordering: .relaxed) - claimedBytes - bytes), exemptBytes: exemptBytes)
+    }
 }

@@ -44,6 +44,9 @@ public enum ArchiveRequest: Equatable, Sendable {
         public var machineConfiguration: ByteBuffer
         /// The time allowed for the member's creation to become durable.
         public var timeoutMilliseconds: UInt32
+        /// If set, the node deletes the member as soon as it exceeds this size and would keep other clusters from
+        /// growing. Otherwise the member may use the node's reserve, as a repair does.
+        package var exemptSize: MemberSize?
 
         /// Creates a request to restore a cluster's first member.
         public init(
@@ -131,6 +134,9 @@ extension ArchiveRequest.RestoreServer: WireCodable {
         buffer.writeText(machine)
         buffer.writeBlock(machineConfiguration)
         buffer.writeLittle(timeoutMilliseconds)
+        guard let exemptSize else { return }
+        buffer.write(.restoreLimit)
+        exemptSize.encode(into: &buffer)
     }
 
     public init(from reader: inout WireReader) throws(WireError) {
@@ -139,5 +145,6 @@ extension ArchiveRequest.RestoreServer: WireCodable {
             machine: try reader.string(),
             machineConfiguration: try reader.block(limit: Limits.machineConfigurationBytes),
             timeoutMilliseconds: try reader.integer())
+        if reader.consumeTag(.restoreLimit) { exemptSize = try MemberSize(from: &reader) }
     }
 }

@@ -174,6 +174,7 @@ public struct NodeOverview: Equatable, Sendable, WireCodable {
         if freeCapacity != FreeCapacity() {
             buffer.write(.room)
             freeCapacity.encode(into: &buffer)
+            freeCapacity.encodeAdditions(into: &buffer)
         }
         guard let detail else { return }
         buffer.write(.compactMembers)
@@ -212,6 +213,7 @@ public struct NodeOverview: Equatable, Sendable, WireCodable {
         zone = try reader.string()
         release = try Release(from: &reader)
         if reader.consumeTag(.room) { freeCapacity = try FreeCapacity(from: &reader) }
+        try freeCapacity.readAdditions(from: &reader)
         if reader.consumeTag(.compactMembers) { (servers, detail) = try CompactMemberReader.read(from: &reader) }
     }
 }

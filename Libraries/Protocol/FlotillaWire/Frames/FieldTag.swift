@@ -9,6 +9,9 @@ enum FieldTag: UInt8 {
     case obstacles = 0x13
     case candidate = 0x14
     case compactMembers = 0x15
+    case usage = 0x16
+    case optionalMove = 0x17
+    case restoreLimit = 0x18
 }
 
 extension ByteBuffer {

@@ -17,6 +17,8 @@ package struct FreeCapacity: Equatable, Sendable {
         /// The size in bytes of retained old revisions above which a cluster should compact those revisions to free
         /// capacity on the node, or 0 if no cluster needs to compact.
         package var historyBytes = 0
+        /// The bytes that the node's members use, or 0 if the node runs release 0.5.
+        package var usedBytes = 0
         /// Whether the node expects to free capacity soon, so that clients should retry.
         package var isFreeing = false
 
@@ -46,6 +48,21 @@ extension FreeCapacity: WireCodable {
         }
     }
 
+    /// Appends the fields that were added after release 0.5. They must follow all fields that release 0.5 reads.
+    func encodeAdditions(into buffer: inout ByteBuffer) {
+        let used = MemberSize(memoryBytes: memory?.usedBytes ?? 0, diskBytes: disk?.usedBytes ?? 0)
+        guard used != .zero else { return }
+        buffer.write(.usage)
+        used.encode(into: &buffer)
+    }
+
+    mutating func readAdditions(from reader: inout WireReader) throws(WireError) {
+        guard reader.consumeTag(.usage) else { return }
+        let used = try MemberSize(from: &reader)
+        memory?.usedBytes = used.memoryBytes
+        disk?.usedBytes = used.diskBytes
+    }
+
     package init(from reader: inout WireReader) throws(WireError) {
         memory = try reader.bool() ? try Space(from: &reader) : nil
         disk = try reader.bool() ? try Space(from: &reader) : nil
@@ -59,7 +76,8 @@ extension FreeCapacity.Space: WireCodable {
     }
 
     package init(from reader: inout WireReader) throws(WireError) {
-        func bytes() throws(WireError) -> Int { Int(clamping: try reader.integer(as: UInt64.self)) }
+        // Clamp the values, so that sums of them cannot overflow.
+        func bytes() throws(WireError) -> Int { Int(min(try reader.integer(as: UInt64.self), 1 << 56)) }
         self.init(freeBytes: try bytes(), bytesWithReserve: try bytes(), smallBytes: try bytes())
         historyBytes = try bytes()
         isFreeing = try reader.bool()

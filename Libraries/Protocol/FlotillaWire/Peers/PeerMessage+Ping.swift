@@ -55,6 +55,7 @@ extension PeerMessage.Ping {
         program = reader.remaining > 0 ? try reader.integer() : nil
         guard reader.remaining > 0 else { return }
         freeCapacity = try FreeCapacity(from: &reader)
+        try freeCapacity.readAdditions(from: &reader)
         if program == 0 { program = nil }
     }
 }

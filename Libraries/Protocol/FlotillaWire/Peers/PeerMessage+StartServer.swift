@@ -20,6 +20,8 @@ extension PeerMessage {
             package var size = MemberSize.zero
             /// Whether the member may use the receiver's reserve of memory and disk space.
             package var mayUseReserve = true
+            /// Whether the member is the destination of a move that is only an improvement.
+            package var isOptional = false
 
             public init(member: Member, term: Term) {
                 self.member = member
@@ -90,6 +92,7 @@ extension PeerMessage.StartServer: WireCodable {
         buffer.writeLittle(joining.history?.rawValue ?? 0)
         joining.size.encode(into: &buffer)
         buffer.writeBool(joining.mayUseReserve)
+        if joining.isOptional { buffer.write(.optionalMove) }
     }
 
     public init(from reader: inout WireReader) throws(WireError) {
@@ -104,5 +107,6 @@ extension PeerMessage.StartServer: WireCodable {
         joining?.history = HistoryID(rawValue: try reader.integer())
         joining?.size = try MemberSize(from: &reader)
         joining?.mayUseReserve = try reader.bool()
+        joining?.isOptional = reader.consumeTag(.optionalMove)
     }
 }

@@ -115,6 +115,7 @@ public enum PeerMessage: Equatable, Sendable {
             let hasCapacity = ping.freeCapacity != FreeCapacity()
             if hasCapacity || ping.program != nil { buffer.writeLittle(ping.program ?? 0) }
             if hasCapacity { ping.freeCapacity.encode(into: &buffer) }
+            ping.freeCapacity.encodeAdditions(into: &buffer)
         case .leaderships(let page): page.encode(into: &buffer)
         case .serverStopped(let servers), .serversLost(let servers):
             buffer.writeList(servers) { $0.writeIdentifier($1) }

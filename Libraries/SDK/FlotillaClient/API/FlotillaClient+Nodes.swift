@@ -32,6 +32,11 @@ extension FlotillaClient {
         try await overview(at: address, deadline(timeout))
     }
 
+    /// Returns a node's overview without the status of its members, except for the first member.
+    package func firstPageOfOverview(at address: NodeAddress, timeout: Duration) async throws -> NodeOverview {
+        try await overview(at: address, of: nil, after: nil, limit: 1, .all, deadline(timeout))
+    }
+
     /// Returns the status of one member, usually without fetching the status of the node's other members.
     package func status(of member: ServerPlace, timeout: Duration) async throws -> NodeOverview.Server? {
         let deadline = deadline(timeout)

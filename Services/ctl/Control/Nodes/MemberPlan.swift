@@ -6,6 +6,8 @@ struct MemberPlan: Sendable {
     private(set) var moves: [MemberMove] = []
     /// The clusters that are excluded from the plan, each with the reason.
     private(set) var skipped: [(cluster: ClusterName, reason: String)] = []
+    /// The nodes that have no zone although other nodes have one. Members are not spread over zones meanwhile.
+    private(set) var nodesWithoutZone: [NodeName] = []
     /// The clusters whose members may be moved.
     private var names: [ClusterName] = []
     /// For each cluster in `names`, the nodes of its voters and the nodes of its non-voters, after the moves planned so
@@ -29,7 +31,8 @@ struct MemberPlan: Sendable {
                 groups.append(cluster.groups)
             }
         }
-        for cluster in names.indices { separate(cluster, names[cluster]) }
+        nodesWithoutZone = state.nodes.lackingZone.filter(targets.names.contains)
+        for cluster in names.indices where nodesWithoutZone.isEmpty { separate(cluster, names[cluster]) }
         while level() {}
     }
 
@@ -60,11 +63,11 @@ struct MemberPlan: Sendable {
     }
 
     /// Returns how much a move improves the cluster's spread over zones (see `MemberTargets.gain`). Returns `nil`
-    /// unless the cluster has a member on `from` and none on `to`, and the member fits on `to` without using that
-    /// node's reserved capacity.
+    /// unless the cluster has a member on `from` and none on `to`, and the member fills `to` to at most
+    /// 80%.
     private func gain(_ cluster: Int, from: NodeName, to: NodeName) -> Int? {
         guard let group = groups[cluster].first(where: { $0.contains(from) }), !groups[cluster].joined().contains(to),
-            targets.verdict(for: names[cluster], on: to) == .fits
+            targets.verdict(for: names[cluster], on: to, share: .optional) == .fits
         else { return nil }
         return targets.gain(from: from, to: to, among: group.filter { $0 != from })
     }

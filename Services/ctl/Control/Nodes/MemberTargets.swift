@@ -26,8 +26,10 @@ struct MemberTargets: Sendable {
         sizes = Dictionary(state.clusters.map { ($0.name, $0.memberSize) }) { first, _ in first }
     }
 
-    func verdict(for cluster: ClusterName, on node: NodeName) -> Eligibility.Verdict? {
-        nodes[node].map(Eligibility(for: .request, size: sizes[cluster]).verdict)
+    func verdict(
+        for cluster: ClusterName, on node: NodeName, share: Eligibility.Share = .reserve
+    ) -> Eligibility.Verdict? {
+        nodes[node].map(Eligibility(for: .request, size: sizes[cluster], share: share).verdict)
     }
 
     /// Returns how much moving a member improves the spread over zones: the number of `others` in the zone of `from`,

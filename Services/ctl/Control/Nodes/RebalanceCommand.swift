@@ -13,7 +13,7 @@ struct RebalanceCommand: ControlCommand {
             the cluster stays available. If the command is interrupted, run it again.
 
             Nodes that are down keep their members. A node receives no members if it is being decommissioned, is \
-            running without its data directory, or has too little memory or disk space. Leadership is not transferred \
+            running without its data directory, or would use more than 80% of its space for data. Leadership is not transferred \
             to drained nodes, and goes to nodes with 'lead: last-resort' only if there is no alternative.
             """)
 
@@ -46,6 +46,9 @@ struct RebalanceCommand: ControlCommand {
             }
             for (cluster, reason) in plan?.skipped ?? [] {
                 context.errors.line("flotilla: \(cluster) keeps its members: \(reason)")
+            }
+            for node in plan?.nodesWithoutZone ?? [] {
+                context.errors.line("flotilla: members are not spread over zones, because node \(node) has no zone")
             }
             if dryRun {
                 try members.report(planned: planned, leaders: LeaderPlan(evenlyIn: state).moves, context, global.output)
