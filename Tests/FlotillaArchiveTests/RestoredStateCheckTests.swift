@@ -1,22 +1,31 @@
+import FlotillaWire
 import Testing
 
 @testable import FlotillaArchive
 
 @Suite struct RestoredStateCheckTests {
-    @Test func `an application's state may have gained a field since the backup`() throws {
-        let warning = try RestoredStateCheck(machine: "Till", unknownFields: 0).warning(about: "they differ")
-        #expect(warning.hasPrefix("warning: they differ"))
+    private func check(_ machine: String, unknownFields: UInt64?, note: String = "") throws -> RestoredStateCheck {
+        let member = NodeOverview.Server(
+            id: try ServerID("c@n1"), uid: .none, cluster: try ClusterName("c"), machine: machine, state: "nonVoter",
+            leader: nil, note: note, values: unknownFields.map { [NamedValue("unknown_fields_total", $0)] } ?? [])
+        return RestoredStateCheck(machine: machine, of: member)
     }
 
-    @Test func `a discarded field fails the restore, even if the states are never compared`() {
-        let error = #expect(throws: ArchiveError.self) { try RestoredStateCheck(machine: "Till", unknownFields: 1) }
-        #expect(error?.code == .different)
+    @Test func `an application's state may have gained a field since the backup`() throws {
+        let check = try check("Till", unknownFields: 0)
+        #expect(
+            try check.warning == nil && check.warning(about: "they differ")?.hasPrefix("warning: they differ") == true)
+    }
+
+    @Test func `a discarded field causes one warning that names the field`() throws {
+        let check = try check("Till", unknownFields: 1, note: "unknown fields: tips")
+        #expect(try check.warning?.contains("tips") == true && check.warning(about: "they differ") == nil)
     }
 
     @Test(arguments: [("kv", 0), ("Till", nil)] as [(String, UInt64?)])
     func `a state mismatch that may mean data loss fails the restore`(machine: String, unknownFields: UInt64?) {
         let error = #expect(throws: ArchiveError.self) {
-            try RestoredStateCheck(machine: machine, unknownFields: unknownFields).warning(about: "they differ")
+            try check(machine, unknownFields: unknownFields).warning(about: "they differ")
         }
         #expect(error?.code == .different)
     }

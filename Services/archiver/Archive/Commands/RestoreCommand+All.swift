@@ -36,6 +36,7 @@ extension RestoreCommand {
         let outcomes = try await withClient(context) { client in
             try await FleetRestoration(
                 client: client, backups: backups, moment: moment, raisesRevision: raise, replaces: replace,
+                isDryRun: dryRun,
                 report: { context.errors.line($0) }
             ).run(names, on: try members == nil ? nil : nodes()) { outcome, total in
                 // Print while holding the lock, so that the lines appear in the order of their numbers.
@@ -45,15 +46,17 @@ extension RestoreCommand {
                 }
             }
         }
-        let summary = FleetRestoration.Outcome.Result.allCases.map { result in
+        let summary = FleetRestoration.Outcome.Result.allCases.filter { $0 != (dryRun ? .restored : .checked) }.map {
+            result in
             "\(outcomes.count { $0.result == result }) \(result.rawValue)"
         }
         if isText { context.output.line(summary.joined(separator: ", ")) } else { try context.json(outcomes) }
+        if dryRun { context.note(Self.dryRunNote) }
         let failed = outcomes.filter { $0.result == .failed }
         guard !failed.isEmpty else { return }
         var failure = ControlFailure(
             ControlFailure.refused,
-            "\(failed.count) of \(outcomes.count) clusters are not restored. Remove the causes, and run the same command again"
+            "\(failed.count) of \(outcomes.count) clusters \(dryRun ? "can't be" : "are not") restored. Remove the causes, and run the same command again"
         )
         failure.advice = failed.map(\.line).joined(separator: "\n")
         throw failure

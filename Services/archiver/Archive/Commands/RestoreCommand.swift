@@ -58,10 +58,11 @@ struct RestoreCommand: ControlCommand {
     var raise = false
     @Flag(
         help: """
-            Delete a cluster that already has the name, after checking the backup and the nodes. With --all, also \
+            Delete a cluster that already has the name, after trying the restore under another name. With --all, also \
             restore clusters whose earlier restore was deleted.
             """)
     var replace = false
+    @Flag(help: "Verify the backup, check the nodes with estimated sizes, and change nothing.") var dryRun = false
     @OptionGroup var archive: ArchiveOptions
 
     private struct View: Encodable {
@@ -71,6 +72,14 @@ struct RestoreCommand: ControlCommand {
         var index: UInt64
         /// The timestamp that the leader wrote into the last restored entry.
         var time: String
+    }
+
+    private struct Estimate: Encodable {
+        var cluster: String
+        var members: [String]
+        var memoryBytes: Int
+        var diskBytes: Int
+        var logBytes: Int
     }
 
     func validate() throws {
@@ -137,8 +146,7 @@ struct RestoreCommand: ControlCommand {
             if let lack = server.lack, source.target == .latest {
                 context.note("entries after \(server.lastIndex) are missing from the restore: \(lack)")
             }
-            let restored = try await restore(source, context)
-            return try show(restored, of: source, snapshot: nil, context)
+            return try await restore(source, snapshot: nil, context)
         }
         guard let copies else {
             return try await archive.withDatabase(context) { try await restore(from: $0, context) }
@@ -158,18 +166,33 @@ struct RestoreCommand: ControlCommand {
         let plan = try RestorePlan(backups, snapshot: snapshot, of: from, identity: id, to: try target())
         for note in try plan.notes(backups) { context.note(note) }
         let source = ArchivedSource(database: backups, plan: plan)
-        let restored = try await restore(source, context)
-        try show(restored, of: source, snapshot: copies == nil ? plan.snapshot.number : nil, context)
+        try await restore(source, snapshot: copies == nil ? plan.snapshot.number : nil, context)
     }
 
-    private func restore(_ source: any RestoreSource, _ context: ControlContext) async throws -> Restoration.Outcome {
+    private func restore(_ source: any RestoreSource, snapshot: Int64?, _ context: ControlContext) async throws {
         try await withClient(context) { client in
-            try await Restoration(
+            let restoration = Restoration(
                 client: client, source: source, name: try newName(), nodes: try nodes(), raisesRevision: raise,
-                replaces: replace,
-                report: { context.errors.line($0) }
-            ).run()
+                replaces: replace, report: { context.errors.line($0) })
+            guard dryRun else { return try show(try await restoration.run(), of: source, snapshot: snapshot, context) }
+            try show(try await restoration.dryRun().needs, context)
         }
+    }
+
+    static let dryRunNote =
+        "nothing was changed. The sizes are estimates, and a state often needs more memory than its snapshot"
+
+    private func show(_ needs: RestoreNeeds, _ context: ControlContext) throws {
+        let (cluster, members) = (try newName().description, try nodes().map(\.description))
+        switch archive.output {
+        case .json:
+            try context.json(
+                Estimate(
+                    cluster: cluster, members: members, memoryBytes: needs.size.memoryBytes,
+                    diskBytes: needs.size.diskBytes, logBytes: needs.logBytes))
+        case .text: context.output.line("\(cluster): checked on \(members.joined(separator: ", ")): \(needs.estimate)")
+        }
+        context.note(Self.dryRunNote)
     }
 
     func withClient<Value>(

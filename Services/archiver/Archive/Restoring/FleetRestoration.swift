@@ -20,6 +20,8 @@ struct FleetRestoration: Sendable {
             case restoredEarlier = "restored earlier"
             case leftOut = "left out"
             case failed
+            /// A dry run has found no obstacle.
+            case checked
         }
 
         var cluster: String
@@ -40,8 +42,9 @@ struct FleetRestoration: Sendable {
     private struct Fleet {
         let list: FlotillaClient.ClusterList
         let site: RestoreSite
-        /// The state machines and free capacity of each node. Queried only with `--replace`, and otherwise empty.
-        let capabilities: NodeCapabilities
+        let admission: RestoreAdmission
+        /// The state machines of each node. Queried only with `--replace` or `--dry-run`.
+        let capabilities: NodeCapabilities?
     }
 
     let client: FlotillaClient
@@ -51,6 +54,8 @@ struct FleetRestoration: Sendable {
     let raisesRevision: Bool
     /// Whether an existing cluster that has the name of a cluster to restore may be deleted (`--replace`).
     let replaces: Bool
+    /// Whether to run only the preliminary checks, and change nothing.
+    var isDryRun = false
     /// Prints a progress message, for example during a long wait.
     let report: @Sendable (String) -> Void
 
@@ -73,8 +78,15 @@ struct FleetRestoration: Sendable {
         let list = try await client.clusterList(timeout: Self.patience)
         let nodes = if let nodes { nodes } else { try await activeNodes(in: list) }
         let site = try await RestoreSite(client, nodes: nodes, leaders: nodes, raisesRevision: raisesRevision)
-        let capabilities = replaces ? try await NodeCapabilities(client, nodes: nodes) : NodeCapabilities(nodes: [:])
-        let fleet = Fleet(list: list, site: site, capabilities: capabilities)
+        let capabilities = replaces || isDryRun ? try await NodeCapabilities(client, nodes: nodes) : nil
+        let hasOthers = site.hasOtherClusters(in: list) { cluster in
+            let ids = snapshots[cluster.name.description, default: []].compactMap { ClusterID($0.clusterID) }
+            return replaces && !ids.isEmpty && names?.contains(cluster.name) ?? true
+                || ids.contains(where: cluster.id.isRestored)
+        }
+        let fleet = Fleet(
+            list: list, site: site, admission: RestoreAdmission(client, at: site, sparesOthers: hasOthers),
+            capabilities: capabilities)
         let holders = Dictionary(
             grouping: list.clusters.filter { [.running, .stopped].contains(list.presence(of: $0.id)) }, by: \.name)
         return try await inParallel(all, atOnce: Self.atOnce) { name in
@@ -142,15 +154,10 @@ struct FleetRestoration: Sendable {
             _ = try await verify(name, id)
             outcome.note = advice
         case .restore(let id, let remains):
-            try await restore(name, from: id, among: archived, site, &outcome) { _, _ in
-                guard let member = remains.flatMap({ list.servers[$0]?.first }) else { return }
-                try await Replacement.delete(unfinished: member, client: client, report: report)
-            }
-        case .replace(let id):
-            try await restore(name, from: id, among: archived, site, &outcome) { needs, nodes in
-                try await Replacement(client: client, name: name, list: list, report: report)
-                    .freeName(for: needs, on: nodes, fleet.capabilities)
-            }
+            try await restore(name, from: id, among: archived, fleet, isTaken: remains != nil, &outcome)
+        case .replace(let id): try await restore(name, from: id, among: archived, fleet, isTaken: true, &outcome)
+        case .finish(let id, _) where isDryRun:
+            (outcome.archivedID, outcome.result) = (id.description, .restoredEarlier)
         case .finish(let id, let holder):
             outcome.archivedID = id.description
             try checkLeader(of: name, list.servers[holder] ?? [], site)
@@ -181,20 +188,31 @@ struct FleetRestoration: Sendable {
 
     /// Verifies the backup of one cluster, restores the cluster, and adds its members.
     ///
-    /// - Parameter freeName: deletes any existing cluster with the name. Called after the backup has been verified.
+    /// - Parameter isTaken: whether an existing cluster may have the name, and must then be deleted.
     private func restore(
-        _ name: ClusterName, from id: ClusterID, among archived: [RestoreChoice.Archived], _ site: RestoreSite,
-        _ outcome: inout Outcome, freeName: (RestoreNeeds, [NodeName]) async throws -> Void
+        _ name: ClusterName, from id: ClusterID, among archived: [RestoreChoice.Archived], _ fleet: Fleet,
+        isTaken: Bool, _ outcome: inout Outcome
     ) async throws {
         outcome.archivedID = id.description
         let (source, verified, old) = try await verify(name, id)
-        let nodes = site.voters(of: name, as: old)
-        try await freeName(verified.needs, nodes)
+        let (site, nodes) = (fleet.site, fleet.site.voters(of: name, as: old))
+        let replacement = Replacement(client: client, name: name, list: fleet.list, report: report)
+        let setting = Restoration.Setting(
+            site: site, admission: fleet.admission, verified: verified,
+            replacement: isTaken && !replacement.holders.isEmpty ? replacement : nil, capabilities: fleet.capabilities)
         let latest = RestorePoint.latest(through: archived.first { $0.id == id }?.lastIndex ?? 0)
-        let end = try await Restoration(
+        let restoration = Restoration(
             client: client, source: source, name: name, nodes: nodes, raisesRevision: raisesRevision,
-            point: moment.map { RestorePoint(Int64(clamping: $0)) } ?? latest, reportsSteps: false, report: report
-        ).startFirstMember(of: verified, at: site)
+            point: moment.map { RestorePoint(Int64(clamping: $0)) } ?? latest, reportsSteps: false, report: report)
+        guard !isDryRun else {
+            try await restoration.dryRun(in: setting)
+            (outcome.result, outcome.members, outcome.note) = (
+                .checked, nodes.map(\.description).sorted(), verified.needs.estimate
+            )
+            return
+        }
+        defer { fleet.admission.release(name) }
+        let end = try await restoration.startFirstMember(in: setting)
         (outcome.index, outcome.time) = (end.index.rawValue, TimestampFormat.text(Int64(clamping: end.time)))
         try await complete(name, on: nodes, voters: 1, as: old, site, &outcome)
         if let original = archived.first(where: { id.isRestored(from: $0.id) && $0.deletedAt == nil }),
@@ -263,7 +281,7 @@ struct FleetRestoration: Sendable {
         // `--raise` sets the revision to the time of the restore in microseconds, so a revision below the snapshot's
         // timestamp has not been advanced yet.
         guard try await tree.query(.revision, timeout: Self.patience).revision < last.time / 1_000 else { return }
-        let raised = try await tree.process(.raiseRevision(Int64(clamping: Restoration.floor)), timeout: Self.patience)
+        let raised = try await tree.process(.raiseRevision(Int64(clamping: FirstMember.floor)), timeout: Self.patience)
         if case .refused(let refusal) = raised.reply.outcome { throw FlotillaError(refusal) }
         outcome.add(note: "its revision is raised now")
     }

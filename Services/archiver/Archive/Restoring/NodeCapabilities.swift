@@ -8,31 +8,37 @@ struct RestoreNeeds {
     var machine: String
     /// The version of the state machine at the restore point.
     var version: MachineVersion
-    /// The size of the snapshot's in-memory part. The log after the snapshot can add to the state.
-    var memoryBytes: UInt64
-    /// The size of the whole snapshot and the log.
-    var diskBytes: UInt64
+    /// The size of the snapshot, which is a lower bound for the size of the member.
+    var size: MemberSize
+    /// The size of the log after the snapshot, which may add to the member's size.
+    var logBytes: Int
+
+    /// Describes the sizes for a dry run.
+    var estimate: String {
+        func mebibytes(_ bytes: Int) -> String { "\((bytes + (1 << 20) - 1) >> 20) MiB" }
+        return
+            "each member needs at least \(mebibytes(size.memoryBytes)) of memory and \(mebibytes(size.diskBytes)) of disk space"
+            + (logBytes == 0 ? "" : ", and \(mebibytes(logBytes)) of log entries may add to both")
+    }
 }
 
-/// Predicts whether nodes will accept a restored cluster. The nodes make their own checks only after the cluster's name
-/// is free, and by then `--replace` has already deleted the existing cluster.
+/// Predicts whether nodes can run a restored cluster. The nodes make their own checks only after the cluster's name is
+/// free, and by then `--replace` has already deleted the existing cluster.
 struct NodeCapabilities: Sendable {
     struct Node: Sendable {
-        var overview: NodeOverview
         var mark = NodeMark.active
         var machines: [NodeVersions.Machine]
     }
 
     let nodes: [NodeName: Node]
 
-    /// Checks that each of the named nodes can host a member with the given needs.
+    /// Checks that each of the named nodes accepts members, and has the state machine.
     ///
-    /// - Parameter replaced: the cluster that will be deleted, whose memory and disk space are considered available.
     /// - Throws: `FlotillaError` with `refused`.
-    func check(_ needs: RestoreNeeds, on names: [NodeName], replacing replaced: ClusterName) throws {
+    func check(_ needs: RestoreNeeds, on names: [NodeName]) throws {
         for name in names {
             guard let node = nodes[name] else { throw FlotillaError(.unreachable, "node \(name) was not checked") }
-            if let obstacle = node.obstacle(to: needs, replacing: replaced) {
+            if let obstacle = node.obstacle(to: needs, on: name) {
                 throw FlotillaError(.refused, "nothing was deleted: \(obstacle.reason(on: name))")
             }
         }
@@ -52,7 +58,6 @@ extension NodeCapabilities {
             }
             try await Self.checkPermission(of: client, at: report.address)
             nodes[name] = Node(
-                overview: try await client.overview(at: report.address, timeout: timeout),
                 mark: roster?.currentDisk(of: name)?.mark ?? .active, machines: versions.machines)
         }
         self.init(nodes: nodes)
@@ -75,28 +80,13 @@ extension NodeCapabilities {
 }
 
 extension NodeCapabilities.Node {
-    fileprivate func obstacle(to needs: RestoreNeeds, replacing replaced: ClusterName) -> Eligibility.Obstacle? {
+    fileprivate func obstacle(to needs: RestoreNeeds, on name: NodeName) -> Eligibility.Obstacle? {
         // `Eligibility` treats an empty list of state machines as unknown and accepts the node. Reject the node here,
         // because a cluster must not be deleted on a guess.
         guard !machines.isEmpty else { return .lacksMachine(needs.machine, needs.version) }
-        var facts = Eligibility.Node(name: overview.node.name)
+        var facts = Eligibility.Node(name: name)
         facts.mark = mark
         facts.machines = machines.reduce(into: [:]) { $0[$1.name] = min($1.lowest, $1.highest)...$1.highest }
-        let verdict = Eligibility(for: .request, machine: (needs.machine, needs.version)).verdict(on: facts)
-        if let obstacle = verdict.obstacle { return obstacle }
-        let member = overview.servers.first { $0.cluster == replaced }
-        func value(_ name: String) -> UInt64? { overview.values.first { $0.name == name }?.value }
-        func growth(to bytes: UInt64, from name: String) -> UInt64 {
-            bytes - min(bytes, member?.values.first { $0.name == name }?.value ?? 0)
-        }
-        if let limit = value("state_max_bytes"), limit > 0,
-            growth(to: needs.memoryBytes, from: "state_bytes") > limit - min(limit, value("state_bytes") ?? 0)
-        {
-            return .lacks(.memory)
-        }
-        if let free = value("disk_free_bytes"), growth(to: needs.diskBytes, from: "live_bytes") > free {
-            return .lacks(.disk)
-        }
-        return nil
+        return Eligibility(for: .request, machine: (needs.machine, needs.version)).verdict(on: facts).obstacle
     }
 }

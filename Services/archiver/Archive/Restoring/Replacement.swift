@@ -2,8 +2,7 @@ import FlotillaClient
 import FlotillaMachines
 import FlotillaWire
 
-/// Implements `--replace`: deletes the existing cluster that has the restored cluster's name, after checking that the
-/// nodes can accept the backup.
+/// Implements `--replace`: deletes the existing cluster that has the restored cluster's name.
 struct Replacement {
     private static let patience = Duration.seconds(60)
 
@@ -17,27 +16,20 @@ struct Replacement {
         list.clusters.filter { $0.name == name && list.presence(of: $0.id) != .lost }.map(\.id)
     }
 
-    /// Deletes the cluster that uses the name, if there is one, and waits until its members are deleted.
-    ///
-    /// - Parameter nodes: the nodes that will host the restored members.
-    func freeName(for needs: RestoreNeeds, on nodes: [NodeName], _ capabilities: NodeCapabilities) async throws {
-        guard let holder = holders.first else { return }
+    /// The members of the cluster that uses the name.
+    var members: [ServerSummary] { holders.first.flatMap { list.servers[$0] } ?? [] }
+
+    /// The only member of the cluster that uses the name, if that cluster remains from an interrupted restore.
+    var unfinished: ServerSummary? { members.count == 1 && members[0].awaitsRestore ? members[0] : nil }
+
+    /// Checks that the cluster that uses the name can be deleted.
+    func check() async throws {
         guard holders.count == 1 else {
             throw FlotillaError(
                 .ambiguousName,
                 "nothing was deleted: \(holders.count) clusters are named \(name); see `flotilla cluster list`")
         }
-        try capabilities.check(needs, on: nodes, replacing: name)
-        let members = list.servers[holder] ?? []
-        if members.count == 1, members[0].awaitsRestore {
-            return try await Self.delete(unfinished: members[0], client: client, report: report)
-        }
-        try await delete(holder)
-        report("deleted \(name) (\(holder)) in order to replace it")
-        for member in members { try await waitForDeletion(of: member) }
-    }
-
-    private func delete(_ holder: ClusterID) async throws {
+        guard unfinished == nil else { return }
         let found: ClusterID
         do {
             let cluster = client.cluster(name, of: Counter.self)
@@ -50,10 +42,18 @@ struct Replacement {
                 delete its members with `flotilla server delete`
                 """)
         }
-        guard found == holder else {
+        guard found == holders[0] else {
             throw FlotillaError(.clusterExists, "nothing was deleted: another cluster (\(found)) is now named \(name)")
         }
+    }
+
+    /// Deletes the cluster that uses the name, and waits until its members are deleted.
+    func freeName() async throws {
+        if let unfinished { return try await Self.delete(unfinished: unfinished, client: client, report: report) }
+        try await check()
         try await client.deleteCluster(name, timeout: Self.patience)
+        report("deleted \(name) (\(holders[0])) in order to replace it")
+        for member in members { try await waitForDeletion(of: member) }
     }
 
     /// Waits until the member has been deleted, because a member keeps the name in use until it learns that its cluster

@@ -1,21 +1,11 @@
 import FlotillaClient
-import FlotillaMachines
-import FlotillaStorage
 import FlotillaWire
-import Foundation
-import NIOCore
 
 /// Creates a new cluster from an archive or from the files of a deleted member.
 ///
-/// All data is verified before any is sent. Then a non-voting member on the first node receives the snapshot and the
-/// log after the snapshot. A final entry makes that member a voter. The members on the other nodes are then added with
-/// ordinary membership changes.
+/// All data is verified, and the nodes are checked, before any data is sent. Then `FirstMember` creates the member on the
+/// first node. The members on the other nodes are added with ordinary membership changes.
 struct Restoration {
-    /// The number of bytes of the snapshot file or of the log to send in one request.
-    private static let partBytes = 1 << 20
-    /// The timeout of a single request to a node.
-    private static let patience = Duration.seconds(60)
-
     let client: FlotillaClient
     let source: any RestoreSource
     let name: ClusterName
@@ -29,274 +19,139 @@ struct Restoration {
     /// Whether to report every step. If `false`, only long waits and warnings are reported.
     var reportsSteps = true
     let report: (String) -> Void
-    private var retrying: Retrying { Retrying(report: report) }
+
     private var members: RestoredMembers { RestoredMembers(client: client, name: name, step: step, report: report) }
 
-    private func step(_ text: String) { if reportsSteps { report(text) } }
+    func step(_ text: String) { if reportsSteps { report(text) } }
 
     /// The index and timestamp of the last entry that was restored from the original cluster.
     typealias End = (index: LogIndex, time: UInt64)
-
     /// The last restored entry, and the nodes that host the new cluster's voters.
     typealias Outcome = (end: End, voters: [NodeName])
+
+    /// What is known before anything is changed.
+    struct Setting {
+        let site: RestoreSite
+        let admission: RestoreAdmission
+        let verified: VerifiedSource
+        /// The cluster that has the name and must be deleted, if there is one.
+        let replacement: Replacement?
+        /// The nodes' state machines. Needed only for a replacement or a dry run.
+        let capabilities: NodeCapabilities?
+    }
 
     /// Restores the cluster.
     ///
     /// - Throws: `ArchiveError` or `FlotillaError` before anything is created. After that, `RestoreFailure`, which says
     ///   what remains on the nodes.
     func run() async throws -> Outcome {
+        let end = try await startFirstMember(in: try await examine(isDryRun: false))
+        return (end, try await members.add(on: nodes))
+    }
+
+    /// Runs the checks that need no upload, and changes nothing.
+    func dryRun() async throws -> VerifiedSource {
+        let setting = try await examine(isDryRun: true)
+        try await dryRun(in: setting)
+        return setting.verified
+    }
+
+    private func examine(isDryRun: Bool) async throws -> Setting {
         let site = try await RestoreSite(client, nodes: nodes, leaders: [nodes[0]], raisesRevision: raisesRevision)
         step("verifying \(source.label)")
         let verified = try await VerifiedSource(source)
         // Check here whether the name is in use, because nodes that run an earlier release do not check it.
         let list = try await client.clusterList(timeout: .seconds(10))
         let replacement = Replacement(client: client, name: name, list: list, report: report)
-        if !replacement.holders.isEmpty {
-            guard replaces else {
-                throw FlotillaError(
-                    .clusterExists, "there is a cluster named \(name). Choose another name, or delete it with --replace"
-                )
-            }
-            try await replacement.freeName(for: verified.needs, on: nodes, NodeCapabilities(client, nodes: nodes))
+        let isTaken = !replacement.holders.isEmpty
+        guard replaces || !isTaken else {
+            throw FlotillaError(
+                .clusterExists, "there is a cluster named \(name). Choose another name, or delete it with --replace")
         }
-        let end: End
+        let admission = RestoreAdmission(
+            client, at: site, sparesOthers: site.hasOtherClusters(in: list) { $0.name == name })
+        return Setting(
+            site: site, admission: admission, verified: verified, replacement: isTaken ? replacement : nil,
+            capabilities: isTaken || isDryRun ? try await NodeCapabilities(client, nodes: nodes) : nil)
+    }
+
+    // MARK: Preliminary checks
+
+    /// Checks the estimated size as if the earlier dry runs with the same `admission` had been real.
+    func dryRun(in setting: Setting) async throws {
+        let (needs, freed) = (setting.verified.needs, setting.site.memberSizes[name] ?? [:])
+        try setting.capabilities?.check(needs, on: nodes)
+        try await setting.replacement?.check()
+        let most = needs.size + MemberSize(memoryBytes: needs.logBytes, diskBytes: needs.logBytes)
+        let doubt = try await setting.admission.refusal(of: most, on: nodes, freed: freed)
+        try await setting.admission.reserve(needs.size, for: name, on: nodes, freed: freed, waits: false)
+        if let doubt { report("warning: \(name) may not fit. If its whole log adds to its state, \(doubt.message)") }
+    }
+
+    private func checkEstimates(in setting: Setting) async throws {
+        let (needs, freed) = (setting.verified.needs, setting.site.memberSizes[name] ?? [:])
+        if let replacement = setting.replacement {
+            try setting.capabilities?.check(needs, on: nodes)
+            try await replacement.check()
+        }
+        guard let refusal = try await setting.admission.refusal(of: needs.size, on: nodes, freed: freed) else { return }
+        guard setting.admission.sparesOthers || setting.replacement != nil else {
+            // No other cluster can be affected, and the nodes may still free the space of deleted clusters.
+            return report("warning: \(name) may not fit: \(refusal.message)")
+        }
+        let outcome = setting.replacement == nil ? "nothing was restored" : "nothing was deleted"
+        throw FlotillaError(.refused, "\(outcome): \(refusal.message)")
+    }
+
+    // MARK: The first member
+
+    /// Checks the nodes, frees the name, creates the cluster's first member, and waits until the member is the leader.
+    /// The caller must release the cluster's reservation in `setting.admission` when all members are added.
+    func startFirstMember(in setting: Setting) async throws -> End {
+        try await checkEstimates(in: setting)
+        let isReplacing = setting.replacement.map { $0.unfinished == nil } ?? false
+        if isReplacing, let replacement = setting.replacement { try await tryRestore(before: replacement, in: setting) }
+        try await setting.replacement?.freeName()
+        // After a deletion, no further check may refuse the backup.
+        let first = try firstMember(
+            named: name, of: ClusterID(restoredFrom: source.identity, to: point), in: setting,
+            exemptSize: setting.admission.sparesOthers && !isReplacing ? .zero : nil)
         do {
-            end = try await startFirstMember(of: verified, at: site)
-        } catch let failure as RestoreFailure where !replacement.holders.isEmpty {
+            return try await first.start(
+                as: setting.site.hasFloors ? Intent(voters: nodes.count, isManaged: false) : nil,
+                nextSteps: members.advice(toAdd: nodes.dropFirst())
+            ) { size in if !isReplacing { try await reserve(size, setting.admission) } }
+        } catch let failure as RestoreFailure where isReplacing {
             throw RestoreFailure(
                 cause: failure.cause,
                 advice: "\(failure.advice) The previous cluster \(name) was already deleted; see `restore --discarded`."
             )
         }
-        return (end, try await members.add(on: nodes))
     }
 
-    /// Creates the cluster's first member, sends it the backup, and waits until the member is the leader.
-    ///
-    /// - Throws: `RestoreFailure`.
-    func startFirstMember(of verified: VerifiedSource, at site: RestoreSite) async throws -> End {
-        let (node, cluster) = (try site.node(named: nodes[0]), ClusterID(restoredFrom: source.identity, to: point))
-        var generator = SystemRandomNumberGenerator()
-        let member = Member(
-            id: ServerID(cluster: name, node: node.name), uid: .random(using: &generator), nodeID: node.id,
-            address: node.address, role: .nonVoter)
-        var rewriter = verified.rewriter
-        let place = ServerPlace(id: member.id, uid: member.uid, address: node.address)
-        do {
-            try await make(place, cluster)
-            try await fill(place, member, of: cluster, verified.snapshot, &rewriter)
-            if site.hasFloors, source.machine != Tree.registryName || raisesRevision {
-                try await append(rewriter.noop(floor: Self.floor), through: rewriter.last.index, to: place)
-            }
-        } catch {
-            throw await delete(place, after: error)
-        }
-        // From here on, the member may become the leader and accept writes, so it must not be deleted after a failure.
-        do {
-            try await end(
-                place, member, rewriter, intent: site.hasFloors ? Intent(voters: nodes.count, isManaged: false) : nil)
-        } catch {
-            throw RestoreFailure(
-                cause: error,
-                advice: """
-                    \(place.id) was kept. It has all data, but may not be a voter yet. If `flotilla cluster list` \
-                    shows a leader of \(name), \(members.advice(toAdd: nodes.dropFirst())). If not, \
-                    \(advice(toDelete: place))
-                    """)
-        }
-        return (rewriter.lastOfOld, rewriter.last.time)
+    func firstMember(
+        named name: ClusterName, of cluster: ClusterID, in setting: Setting, exemptSize: MemberSize?,
+        isQuiet: Bool = false
+    ) throws -> FirstMember {
+        FirstMember(
+            client: client, source: source, verified: setting.verified, name: name, cluster: cluster,
+            node: try setting.site.node(named: nodes[0]), raisesRevision: raisesRevision, exemptSize: exemptSize,
+            step: isQuiet ? { _ in } : step, report: report)
     }
 
-    private func advice(toDelete place: ServerPlace) -> String {
-        "run `flotilla server delete \(place.id)`, and restore again."
-    }
-
-    /// The value to which a restore advances revisions, fencing tokens and job IDs: the current time in microseconds.
-    /// The original cluster may have issued more numbers after the backup, but none as high as this value.
-    static var floor: UInt64 { UInt64(max(0, Date().timeIntervalSince1970 * 1_000_000)) }
-
-    /// Deletes the partly restored member, and returns the failure to report. The member is identified by its UID,
-    /// because another member may have taken its name in the meantime.
-    private func delete(_ place: ServerPlace, after cause: any Error) async -> RestoreFailure {
-        do {
-            let servers = try await client.overview(at: place.address, timeout: .seconds(10)).servers
-            if servers.contains(where: { $0.uid == place.uid }) {
-                step("deleting \(place.id), which has not all of it")
-                try await client.deleteServer(place.id, uid: place.uid, timeout: .seconds(30))
-            }
-            return RestoreFailure(
-                cause: cause,
-                advice: "Nothing is left of the restore. Remove the cause, and restore again.")
-        } catch {
-            return RestoreFailure(
-                cause: cause,
-                advice: """
-                    \(place.id) may be left with a part of the data, and can't be deleted now (\(error)). It serves no \
-                    clients. When its node is reachable, \(advice(toDelete: place))
-                    """)
-        }
-    }
-
-    // MARK: The first member
-
-    private func make(_ place: ServerPlace, _ cluster: ClusterID) async throws {
-        let request = ArchiveRequest.RestoreServer(
-            cluster: cluster, name: name, uid: place.uid, machine: source.machine,
-            machineConfiguration: settings(), timeoutMilliseconds: 0)
-        step("making \(place.id)")
-        try await retrying.run("\(place.id) to be made") {
-            try await client.restoreServer(request, at: place.address, timeout: .seconds(10))
-        }
-    }
-
-    /// Returns the settings of the new cluster's state machine. A lock cluster gets a minimum for its fencing tokens,
-    /// because the original cluster may have issued more tokens after the backup. The minimum is the current time in
-    /// microseconds, which increases faster than tokens do.
-    private func settings() -> ByteBuffer {
-        if source.machine == Tree.registryName, !raisesRevision {
-            step(
-                "the tree goes on at its archived revision; `restore --raise` or `flotilla history --raise` keeps revisions from being used twice"
-            )
-        }
-        guard source.machine == Locks.registryName else { return source.machineConfiguration }
-        let floor = LogIndex(Self.floor)
-        step("tokens of locks begin at \(floor), if the cluster runs version 1 of the machine")
-        var bytes = ByteBuffer()
-        Locks.Settings(tokenFloor: floor).encode(into: &bytes)
-        return bytes
-    }
-
-    /// Sends the snapshot and the log to the first member, but does not yet make the member a voter.
-    private func fill(
-        _ place: ServerPlace, _ member: Member, of cluster: ClusterID,
-        _ snapshot: (metadata: SnapshotMetadata, state: SnapshotVerifier.State)?, _ rewriter: inout LogRewriter
-    ) async throws {
-        if let snapshot { try await upload(to: place, SnapshotUpload(snapshot.metadata, of: cluster, on: member)) }
-        let check = snapshot == nil ? nil : try await checkLoadedState(of: place)
-        var (log, unsent) = (rewriter, ByteBuffer())
-        func send(through last: LogIndex) async throws {
-            guard unsent.readableBytes > 0 else { return }
-            step("entries through \(last)")
-            try await append(exchange(&unsent, with: ByteBuffer()), through: last, to: place)
-        }
-        // Batch small log chunks into one request. Each request waits for fsync, and a day of infrequent writes
-        // produces thousands of small chunks.
-        try await source.readLog { stretch in
-            let (before, entries) = (log.last.index, try log.rewrite(stretch))
-            if unsent.readableBytes + entries.readableBytes > Self.partBytes { try await send(through: before) }
-            unsent.writeImmutableBuffer(entries)
-            return !log.isAtEnd
-        }
-        try await send(through: log.last.index)
-        rewriter = log
-        guard let snapshot, let check, rewriter.last.index == snapshot.metadata.index else { return }
-        // Compare the restored state with the snapshot before the member becomes the leader. After that, timers,
-        // expiring sessions and version upgrades can change the state.
-        let noop = rewriter.noop()
-        try await append(noop, through: rewriter.last.index, to: place)
-        try await compare(place, snapshot.state, check)
-    }
-
-    /// Sends entries to the first member, and waits until it has applied them.
-    private func append(_ entries: ByteBuffer, through last: LogIndex, to place: ServerPlace) async throws {
-        var isRepeated = false
-        try await retrying.run("\(place.id) to apply entry \(last)") {
-            // On a retry, first check whether the member already has the entries. Only the response may have been lost,
-            // and the member rejects duplicates.
-            if isRepeated, try await has(last, place) { return }
-            isRepeated = true
-            try await client.restoreEntries(entries, to: place, timeout: Self.patience)
-        }
-    }
-
-    /// Returns whether the member has applied the entry at `index`.
-    ///
-    /// - Throws: `FlotillaError` with `busy` if the member has the entry but has not applied it yet.
-    private func has(_ index: LogIndex, _ place: ServerPlace) async throws -> Bool {
-        let values = try await metrics(of: place)
-        func value(_ name: String) -> UInt64 { values.first { $0.name == name }?.value ?? 0 }
-        guard value("last_index") >= index.rawValue else { return false }
-        guard value("applied_index") >= index.rawValue else {
-            throw FlotillaError(.busy, "it has applied entry \(value("applied_index"))")
-        }
-        return true
-    }
-
-    /// Makes the first member a voter, and waits until it is the leader.
-    private func end(_ place: ServerPlace, _ member: Member, _ rewriter: LogRewriter, intent: Intent?) async throws {
-        var voter = member
-        voter.role = .voter
-        try await append(rewriter.ending(with: voter, intent: intent), through: rewriter.last.index.next, to: place)
-        try await retrying.run("\(place.id) to lead") {
-            _ = try await client.cluster(name, of: Counter.self).location(waiting: true, timeout: Self.patience)
-        }
-    }
-
-    /// Sends the snapshot to the first member. Starts again from the beginning if the node discards the partial
-    /// snapshot, which happens when its disk is full or it restarts.
-    private func upload(to place: ServerPlace, _ start: SnapshotUpload) async throws {
-        step("sending \(source.label) to \(place.id)")
-        try await retrying.run("\(place.id) to take in the snapshot") { try await uploadOnce(to: place, start) }
-    }
-
-    private func uploadOnce(to place: ServerPlace, _ start: SnapshotUpload) async throws {
-        var upload = start
-        _ = try await source.readSnapshot { content, check in
-            switch content {
-            case .file:
-                try upload.append(check.drainPieces(), check: check)
-                while let part = upload.part(of: Self.partBytes) { try await send(part, to: place, &upload) }
-            case .entries(let bytes, let more):
-                try await send(upload.entries(bytes, more: more), to: place, &upload)
-            case .gone: break
+    /// Reserves capacity for the members on the other nodes. Waits for capacity if no other cluster can be affected.
+    private func reserve(_ size: MemberSize, _ admission: RestoreAdmission) async throws {
+        let giveUp = ContinuousClock.now + (admission.sparesOthers ? .zero : RestoredMembers.freeingTime)
+        while true {
+            do {
+                return try await Retrying(report: report).run("the free capacity of the nodes") {
+                    try await admission.reserve(size, for: name, on: Array(nodes.dropFirst()))
+                }
+            } catch let error as FlotillaError where error.code == .noRoom && .now < giveUp {
+                report("waiting, because \(error.message)")
+                // Nodes do not notify clients of free capacity, so the restore polls.
+                try await Task.sleep(for: .seconds(2))
             }
         }
-        guard upload.isTaken else {
-            throw ArchiveError(.different, "\(place.id) expects more data than \(source.label) contains")
-        }
-    }
-
-    private func send(
-        _ part: SnapshotUpload.Part, to place: ServerPlace, _ upload: inout SnapshotUpload
-    ) async throws {
-        guard let name = source.snapshot else { return }
-        // Retrying a part is safe, because the member responds with the position that it expects next. The member
-        // responds to the last part only after it has loaded its state machine.
-        let next = try await retrying.run("\(place.id) to take in the snapshot") {
-            try await client.restorePart(part.content, at: part.position, of: name, to: place, timeout: Self.patience)
-        }
-        guard next == part.next || next == nil else {
-            throw FlotillaError(
-                .busy, "\(place.id) has discarded the partly received snapshot; its disk may be full")
-        }
-        upload.isTaken = next == nil
-    }
-
-    // MARK: Checking the result
-
-    private func checkLoadedState(of place: ServerPlace) async throws -> RestoredStateCheck {
-        let values = try await retrying.run("the status of \(place.id)") { try await metrics(of: place) }
-        let unknownFields = values.first { $0.name == "unknown_fields_total" }?.value
-        return try RestoredStateCheck(machine: source.machine, unknownFields: unknownFields)
-    }
-
-    /// Makes the new member write a snapshot, and compares that snapshot's state with the archived state.
-    private func compare(
-        _ place: ServerPlace, _ expected: SnapshotVerifier.State, _ check: RestoredStateCheck
-    ) async throws {
-        step("comparing \(place.id) with \(source.label)")
-        // If the request times out, the member continues to write the snapshot, and the request is retried.
-        try await retrying.run("a snapshot of \(place.id)") {
-            try await client.takeSnapshot(of: place, timeout: Self.patience)
-        }
-        let found = try await SnapshotDigest(client: client, server: place, retrying: retrying).run()
-        guard found != expected else { return }
-        let difference =
-            "the encoded state of \(place.id) (\(found.bytes) bytes) differs from \(source.label) (\(expected.bytes) bytes)"
-        report(try check.warning(about: difference))
-    }
-
-    private func metrics(of place: ServerPlace) async throws -> [NamedValue] {
-        try await client.status(of: place, timeout: Self.patience)?.values ?? []
     }
 }

@@ -10,6 +10,8 @@ struct RestoreSite: Sendable {
     let hasFloors: Bool
     private let nodes: [NodeName: Hello.Node]
     private let placement: Placement
+    /// The size of each existing member, by cluster and node.
+    private(set) var memberSizes: [ClusterName: [NodeName: MemberSize]] = [:]
 
     /// Checks that every node responds and can take part in the restore.
     ///
@@ -21,11 +23,15 @@ struct RestoreSite: Sendable {
         var nodes: [NodeName: Hello.Node] = [:]
         var peers: [NodeName: Set<NodeName>] = [:]
         var zones: [NodeName: String] = [:]
+        var sizes: [ClusterName: [NodeName: MemberSize]] = [:]
         for name in names {
             do {
                 let overview = try await client.overview(of: name, timeout: .seconds(10))
                 (nodes[name], zones[name]) = (overview.node, overview.zone)
                 peers[name] = Set(overview.peers.map(\.name) + [name])
+                for member in overview.servers where member.state != "lost" {
+                    sizes[member.cluster, default: [:]][name] = MemberSize(of: member)
+                }
             } catch let error as FlotillaError {
                 throw FlotillaError(error.code, "nothing was restored: node \(name) does not respond: \(error.message)")
             }
@@ -52,6 +58,7 @@ struct RestoreSite: Sendable {
                 "nothing was restored: --raise needs the upgrade of all nodes to be finished (flotilla upgrade finish)")
         }
         self.init(nodes: nodes, zones: zones, hasFloors: hasFloors)
+        memberSizes = sizes
     }
 
     init(nodes: [NodeName: Hello.Node], zones: [NodeName: String], hasFloors: Bool) {
@@ -61,6 +68,16 @@ struct RestoreSite: Sendable {
     }
 
     func has(_ node: NodeName) -> Bool { nodes[node] != nil }
+
+    /// Returns whether the nodes have a member of a cluster that `isRestored` does not accept.
+    func hasOtherClusters(
+        in list: FlotillaClient.ClusterList, besides isRestored: (ClusterPage.Cluster) -> Bool
+    ) -> Bool {
+        list.clusters.contains { cluster in
+            list.presence(of: cluster.id) != .lost && cluster.members.contains { has($0.node) } && !isRestored(cluster)
+                && !cluster.name.isOfTrialRestore
+        }
+    }
 
     /// Whether one of the nodes has recorded the deletion of a cluster.
     func knowsDeletion(of id: ClusterID, named name: ClusterName, _ client: FlotillaClient) async throws -> Bool {

@@ -7,7 +7,7 @@ import FlotillaWire
 struct RestoredMembers {
     private static let patience = Duration.seconds(60)
     /// How long to wait for a node to free the memory and disk space of a deleted cluster.
-    private static let freeingTime = Duration.seconds(120)
+    static let freeingTime = Duration.seconds(120)
 
     let client: FlotillaClient
     let name: ClusterName

@@ -22,16 +22,16 @@ struct VerifiedSource {
         let start = LogRewriter(
             after: snapshot.map { ($0.metadata.index, $0.metadata.term, $0.metadata.time) } ?? (.zero, .zero, 0),
             version: snapshot?.metadata.machineVersion ?? MachineVersion(0), to: source.target)
-        var trial = start
+        var (trial, logBytes) = (start, 0)
         try await source.readLog { stretch in
-            entryBytes += try trial.rewrite(stretch).readableBytes
+            logBytes += try trial.rewrite(stretch).readableBytes
             return !trial.isAtEnd
         }
         self.snapshot = snapshot
         rewriter = start
         configuration = trial.configuration ?? snapshot?.metadata.configuration
         needs = RestoreNeeds(
-            machine: source.machine, version: trial.version, memoryBytes: UInt64(fileBytes),
-            diskBytes: UInt64(fileBytes + entryBytes))
+            machine: source.machine, version: trial.version,
+            size: MemberSize(memoryBytes: fileBytes, diskBytes: fileBytes + entryBytes), logBytes: logBytes)
     }
 }
