@@ -35,19 +35,22 @@ import Testing
         #expect(most == 4)
     }
 
-    @Test(arguments: [0, 100, 300, 1_000])
-    func `a member on an early lost disk is rebuilt although the other nodes restart`(milliseconds: Int) throws {
+    @Test func `a missing member is rebuilt after its node has received another member and the others restart`() throws
+    {
         var configuration = KernelConfiguration()
         configuration.rebuildAfter = .seconds(10)
-        let fleet = try KernelFleet(3, configuration: configuration, heals: true)
+        let fleet = try KernelFleet(3, configuration: configuration)
         try fleet.start("c", on: [1, 2, 3])
-        fleet.run(milliseconds: milliseconds)
+        fleet.run(milliseconds: 1_000)
         try fleet.replaceDisk(3)
-        fleet.run(milliseconds: 3_000)
+        try fleet.start("d", on: [1, 2, 3])
+        fleet.run(milliseconds: 2_000)
         for number in [1, 2] {
             try fleet.restart(number)
             fleet.run(milliseconds: 1_000)
         }
-        #expect(fleet.run(atMost: 20_000) { fleet.voters() == [1, 2, 3] })
+        #expect(
+            fleet.run(atMost: 20_000) { fleet.server("c", on: 3).map { $0.core.configuration.isVoter($0.uid) } == true }
+        )
     }
 }

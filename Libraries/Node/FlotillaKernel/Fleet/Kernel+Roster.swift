@@ -143,9 +143,9 @@ extension Kernel {
     /// roster. Called at the end of an event loop turn in which the roster has changed.
     func publishRoster() {
         raiseGenerationIfDue()
+        noteEmptySuccessors()
         guard let news = rosterBook.drainNews() else { return }
         for peer in peers { send(news, to: peer) }
-        noteEmptySuccessors()
         dropCandidates()
         updatePlanner()
         updateReport()

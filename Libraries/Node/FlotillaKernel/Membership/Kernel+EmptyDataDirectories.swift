@@ -96,8 +96,7 @@ extension Kernel {
         // Check whether the data directory that is now offline never hosted a member. That happens if the node ran on
         // an empty directory for a while, and now has its original data directory again.
         let isUnused = node.old.id.flatMap { roster[$0] }.map { !$0.isUsed && $0.zone != nil } ?? false
-        guard mark(of: node.old.id).mayHaveServers,
-            founding.tracksDiskGenerations || node.old.hasEmptySuccessor || isUnused,
+        guard mark(of: node.old.id).mayHaveServers, isSuccessor(node.new) || isUnused,
             let since = node.old.missedSince,
             let patience = configuration.rebuildAfter, now >= since + patience
         else { return false }

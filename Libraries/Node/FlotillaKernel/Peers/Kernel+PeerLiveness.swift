@@ -123,7 +123,7 @@ extension Kernel {
         sendReport(to: peer)
         // The peer's data directory evidently still exists, even if an operator has declared it lost, so stop treating
         // the peer as missing.
-        (peer.missedSince, peer.hasEmptySuccessor) = (nil, false)
+        peer.missedSince = nil
         peer.digestMismatches = 0
         versionNews += 1
         output.events.append(.peerUp(peer.name, peer.address))

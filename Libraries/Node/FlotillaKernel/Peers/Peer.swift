@@ -108,8 +108,6 @@ final class Peer {
     /// The start of the waiting time before this peer's members are rebuilt. Set when another node is up under the
     /// peer's name with an empty data directory, and reset to `nil` when this peer comes up again.
     var missedSince: Instant?
-    /// Whether another node with this peer's name has been seen that had never hosted a member.
-    var hasEmptySuccessor = false
     /// Whether this node has successfully dialled the peer at its advertised address. `isToBeReached` requests such a
     /// test even though the peer is already connected.
     var wasReached = false

@@ -52,14 +52,22 @@ extension Kernel {
                 + "connected to none of them")
     }
 
-    /// Sets `hasEmptySuccessor` for each disconnected peer whose name is now used by a node that has never hosted a
-    /// member. Only such a node has restarted with an empty data directory. A node with the same name that has hosted
-    /// members may belong to another fleet.
+    /// Records in the roster which nodes have restarted with an empty data directory, by counting a change of the new
+    /// directory's mark. Once that directory has hosted a member, nothing else distinguishes it from a node of a merged
+    /// fleet that has the same name.
     func noteEmptySuccessors() {
-        let unused = Dictionary(
-            grouping: roster.nodes.filter { !$0.isUsed && $0.zone != nil && $0.mark == .active }, by: \.name)
-        for peer in peers where !peer.isUp && unused[peer.name]?.contains(where: { $0.id != peer.id }) == true {
-            peer.hasEmptySuccessor = true
+        guard !founding.tracksDiskGenerations else { return }
+        for var row in roster.nodes where !row.isUsed && row.zone != nil && row.mark == .active && row.markCount == 0 {
+            guard peers.contains(where: { !$0.isUp && $0.name == row.name && $0.id != nil && $0.id != row.id }) else {
+                continue
+            }
+            row.markCount = 1
+            updateRoster(with: row)
         }
+    }
+
+    /// Returns whether a running node has taken the place of the offline data directory that has the same name.
+    func isSuccessor(_ node: Peer) -> Bool {
+        founding.tracksDiskGenerations || node.id.flatMap { roster[$0] }?.markCount ?? 0 > 0
     }
 }
