@@ -63,7 +63,7 @@ extension Trace {
         case .commit(let name): mix(all: 18, name.index.rawValue)
         case .abandon: mix(all: 19)
         case .removeServer(let kept): mix(all: 20, kept == nil ? 0 : 1)
-        case .tidyDiscards(let now, _): mix(all: 21, now)
+        case .tidyDiscards(let now, _, _): mix(all: 21, now)
         case .noteApprovals(let approvals): mix(all: 22, UInt64(approvals.count))
         case .noteRoster: mix(all: 23)
         case .markDirectory: mix(all: 24)

@@ -29,8 +29,8 @@ import Testing
         _ = try await worker.run(job).result.get()
     }
 
-    private func tidy(now: UInt64, days: Int = 7) async throws {
-        let job = StorageJob(number: 2, server: .none, work: .tidyDiscards(now: now, days: days))
+    private func tidy(now: UInt64, days: Int = 7, freeBytes: Int = 0) async throws {
+        let job = StorageJob(number: 2, server: .none, work: .tidyDiscards(now: now, days: days, freeBytes: freeBytes))
         _ = try await worker.run(job).result.get()
     }
 
@@ -189,5 +189,13 @@ import Testing
             try await disk.files.removeIfThere("\(path)/server")
             try await disk.files.write([old], to: "\(path)/server")
         }
+    }
+
+    @Test(arguments: [30, 31])
+    func `deleted members' data is erased if the node needs the disk space`(freeBytes: Int) async throws {
+        try await delete(servers[0])
+        disk.disk.leave(percentFree: 30)
+        try await tidy(now: Self.noon, freeBytes: freeBytes)
+        #expect(try await kept().isEmpty == (freeBytes == 31))
     }
 }

@@ -41,6 +41,14 @@ struct CapacityEstimator {
     /// Whether the free disk space is so close to `diskReserve` that members must reclaim all the space that they can.
     private(set) var isDiskTight = false
 
+    /// The free disk space below which large clusters are about to stop growing.
+    var diskBytesForGrowth: Int { diskReserve + diskReserve / 8 }
+
+    /// Whether the files of deleted members must be erased.
+    var needsDiscardedSpace: Bool {
+        measurement.disk.map { $0.freeBytes < max($0.bytes / 5, diskBytesForGrowth) } ?? false
+    }
+
     /// Whether large clusters cannot grow for lack of memory, and the node does not expect to free memory soon.
     var lacksMemory: Bool { memoryShortSince != nil && free.memory?.isFreeing == false }
     /// Whether disk space has been low for longer than a compaction could explain. The flag stays set until enough
@@ -72,11 +80,13 @@ struct CapacityEstimator {
     ///   - restoring: the memory of the state machines that are being restored from snapshots.
     ///   - provisional: the memory of the members that are deleted if they don't fit. No history is dropped for them.
     ///   - awaited: the memory that a halted member needs in order to restart.
+    ///   - reclaimable: the disk space of deleted members that the node erases when it needs the space.
     mutating func update(
-        _ states: StateLedger, restoring: Int, provisional: Int = 0, awaited: Int, applied: Int, at now: Instant
+        _ states: StateLedger, restoring: Int, provisional: Int = 0, awaited: Int, applied: Int, reclaimable: Int = 0,
+        at now: Instant
     ) {
         free.memory = memory(states, restoring: restoring, provisional: provisional, awaited: awaited, at: now)
-        free.disk = disk(states, written: applied &- appliedAtMeasurement, at: now)
+        free.disk = disk(states, written: applied &- appliedAtMeasurement &- reclaimable, at: now)
     }
 
     /// Returns the size of the largest member that would fit on this node in place of a member of size `old`. Sizes are

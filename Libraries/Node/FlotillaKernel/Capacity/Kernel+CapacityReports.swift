@@ -32,12 +32,12 @@ extension Kernel {
         let wasTight = capacity.estimator.isDiskTight
         if wasTight, isRewritingLargeState { capacity.estimator.expectDiskSpace() }
         if capacity.estimator.isShortOfMemory, isWritingLargeSnapshot { capacity.estimator.expectMemory() }
+        discarded.update(isNeeded: capacity.estimator.needsDiscardedSpace, at: now)
         capacity.estimator.update(
             capacity.states, restoring: restoringBytes, provisional: provisionalBytes,
-            awaited: capacity.halted.leastBytes, applied: appliedBytes,
+            awaited: capacity.halted.leastBytes, applied: appliedBytes, reclaimable: discarded.reclaimableBytes,
             at: now)
         guard capacity.estimator.isDiskTight, !wasTight else { return }
-        discarded.tidy(by: now)
         for server in servers where logs.resumeReclaiming(of: server) { sweep.markActive(server.slot) }
     }
 

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
@@ -17,6 +18,7 @@ extension Kernel {
             entries: table.isEmpty ? [] : table.regions(from: table.firstIndex, through: table.lastIndex),
             time: timeOfFleet().upperBound)
         discarded.retain(order, of: server.uid)
+        discarded.noteSize(server.log.storedBytes, of: server.creation.id, at: now)
     }
 
     /// Arranges for the files of a deleted member in the `lost` state to be retained. Such a member has no entries in
@@ -31,6 +33,7 @@ extension Kernel {
 
     /// Logs where a deleted member's data was retained, or why it was not retained.
     func reportDiscarded(_ server: ServerID, _ fate: DiscardedFiles.Fate) {
+        discarded.noteRemoval(of: server, isKept: { if case .kept = fate { true } else { false } }())
         switch fate {
         case .kept(let path): output.events.append(.dataKept(server, at: path, days: configuration.discardedDays))
         case .gone(let reason): output.events.append(.dataNotKept(server, reason: reason))
@@ -42,6 +45,9 @@ extension Kernel {
     func tidyDiscards() {
         guard let failed = discarded.beginTidyingIfDue(at: now) else { return }
         for server in failed { start(.removeServer(keeping: nil), of: server, .removal) }
-        start(.tidyDiscards(now: timeOfFleet().lowerBound, days: configuration.discardedDays), of: .none, .chore)
+        let work = StorageJob.Work.tidyDiscards(
+            now: timeOfFleet().lowerBound, days: configuration.discardedDays,
+            freeBytes: capacity.estimator.diskBytesForGrowth)
+        start(work, of: .none, .chore)
     }
 }

@@ -113,13 +113,13 @@ package struct DiscardedFiles: Sendable {
         }
     }
 
-    /// Deletes the data of members whose retention period has expired. While less than a fifth of the disk is free,
-    /// also deletes newer data, oldest day first. Data that is being restored is kept.
+    /// Deletes the data of members whose retention period has expired. While less than a fifth of the disk or less
+    /// than `freeBytes` is free, also deletes newer data, oldest day first. Data that is being restored is kept.
     ///
     /// - Parameters:
     ///   - now: the time in nanoseconds since 1970.
     ///   - days: the retention period in days; 0 deletes all data.
-    func tidy(now: UInt64, days: Int) async throws(FileSystemError) {
+    func tidy(now: UInt64, days: Int, freeBytes: Int) async throws(FileSystemError) {
         let all: [String]
         do throws(FileSystemError) { all = try await files.list(path) } catch {
             guard error.isNotFound else { throw error }
@@ -130,7 +130,7 @@ package struct DiscardedFiles: Sendable {
         var failure: FileSystemError?
         // Skip names that don't look like a date, because the node did not create them.
         for day in all where day.count == 10 && day.allSatisfy({ $0.isNumber || $0 == "-" }) {
-            if days > 0, day >= first, try await hasCapacity() { break }
+            if days > 0, day >= first, try await hasCapacity(freeBytes) { break }
             // If one day's data can't be deleted, continue with the other days, and throw the first error afterwards.
             do throws(FileSystemError) { try await clear("\(path)/\(day)") } catch { failure = failure ?? error }
         }
@@ -174,11 +174,11 @@ package struct DiscardedFiles: Sendable {
         try await files.perform(.removeDirectory(path: place))
     }
 
-    private func hasCapacity() async throws(FileSystemError) -> Bool {
+    private func hasCapacity(_ freeBytes: Int = 0) async throws(FileSystemError) -> Bool {
         guard case .room(let free, let total) = try await files.perform(.room(path: parent)) else {
             preconditionFailure("a look at the room that gives none")
         }
-        return free >= total / 5
+        return free >= total / 5 && free >= freeBytes
     }
 
     private var parent: String { String(path.dropLast("/discarded".count)) }

@@ -66,7 +66,7 @@ package struct StorageJob: Sendable {
         /// where they are kept for a few days.
         case removeServer(keeping: DiscardOrder?)
         /// Deletes the data of deleted members that has been kept for more than `days` days.
-        case tidyDiscards(now: UInt64, days: Int)
+        case tidyDiscards(now: UInt64, days: Int, freeBytes: Int)
         /// Saves which versions of state machines are approved.
         case noteApprovals([Approval])
         /// Saves the roster, the table of the fleet's nodes.

@@ -110,9 +110,9 @@ package final class StorageWorker: Sendable {
             }
             guard let order, let fate else { return .done }
             return .removed(order.creation.id, fate)
-        case .tidyDiscards(let now, let days):
+        case .tidyDiscards(let now, let days, let freeBytes):
             try await asStorageError { () async throws(FileSystemError) in
-                try await discards.tidy(now: now, days: days)
+                try await discards.tidy(now: now, days: days, freeBytes: freeBytes)
             }
             return .done
         case .noteApprovals(let approvals): return try await save(approvals, .approvals)
