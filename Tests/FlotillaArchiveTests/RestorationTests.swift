@@ -91,7 +91,7 @@ import Testing
         let result = try await restore { if case .changeMembers = $0 { refusal } else { nil } }
         let failure = try #require(#expect(throws: RestoreFailure.self) { try result.get() })
         #expect(
-            failure.advice.contains("Cluster back was kept")
+            failure.advice.contains("restored cluster back was kept")
                 && failure.advice.contains("`flotilla member add back@n2`"))
     }
 

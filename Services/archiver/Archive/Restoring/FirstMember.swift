@@ -135,8 +135,10 @@ struct FirstMember {
             machineConfiguration: settings(), timeoutMilliseconds: 0)
         request.exemptSize = exemptSize
         step("making \(place.id)")
-        try await retrying.run("\(place.id) to be made") {
-            try await client.restoreServer(request, at: place.address, timeout: .seconds(10))
+        try await RestoredMembers.awaitingCapacity(on: node.name, report: report) {
+            try await retrying.run("\(place.id) to be made") {
+                try await client.restoreServer(request, at: place.address, timeout: .seconds(10))
+            }
         }
     }
 

@@ -21,13 +21,17 @@ extension Restoration {
         }
     }
 
+    /// Deletes the member that an interrupted trial has left.
+    func deleteTrial(before replacement: Replacement) async throws {
+        let trialName = try ClusterName(trialRestoreOf: name)
+        for left in replacement.list.servers.values.joined() where left.name == trialName && left.awaitsRestore {
+            try await Replacement.delete(unfinished: left, client: client, report: report)
+        }
+    }
+
     /// Returns the size of a restored member, or `nil` if the first node has no disk space for the trial.
     private func measure(before replacement: Replacement, in setting: Setting) async throws -> MemberSize? {
         let trialName = try ClusterName(trialRestoreOf: name)
-        for left in replacement.list.servers.values.joined() where left.id.name == "\(trialName)" && left.awaitsRestore
-        {
-            try await Replacement.delete(unfinished: left, client: client, report: report)
-        }
         func attempt(exemptMemory: Int) async throws -> Result<MemberSize, RestoreFailure> {
             var generator = SystemRandomNumberGenerator()
             let first = try firstMember(

@@ -108,6 +108,12 @@ struct Restoration {
     /// Checks the nodes, frees the name, creates the cluster's first member, and waits until the member is the leader.
     /// The caller must release the cluster's reservation in `setting.admission` when all members are added.
     func startFirstMember(in setting: Setting) async throws -> End {
+        if let replacement = setting.replacement { try await deleteTrial(before: replacement) }
+        for member in setting.replacement?.members ?? [] where member.state == .stopped && nodes.contains(member.node) {
+            report(
+                "warning: \(member.id) is stopped, so its memory does not count as free. If the restore does not fit, "
+                    + "run `flotilla server start \(member.id)`, and repeat the restore")
+        }
         try await checkEstimates(in: setting)
         let isReplacing = setting.replacement.map { $0.unfinished == nil } ?? false
         if isReplacing, let replacement = setting.replacement { try await tryRestore(before: replacement, in: setting) }

@@ -46,7 +46,7 @@ struct RestoredMembers {
             throw RestoreFailure(
                 cause: error,
                 advice: """
-                    Cluster \(name) was kept. It has all data, and voters on \(done). Don't restore it again. See \
+                    The restored cluster \(name) was kept. It has all data, and voters on \(done). Don't restore it again. See \
                     `flotilla member list --cluster \(name)`, and \(rest).
                     """)
         }
@@ -74,21 +74,36 @@ struct RestoredMembers {
             ? "nothing is left to do" : "add the members that it lacks: \(commands.joined(separator: ", "))"
     }
 
-    private func add(_ node: NodeName, to cluster: ClusterClient<Counter>) async throws -> ServerUID {
-        let freedBy = ContinuousClock.now + Self.freeingTime
+    /// Repeats `body` while a node refuses a member for lack of capacity, which the node may still be freeing.
+    static func awaitingCapacity<Value>(
+        on node: NodeName, report: (String) -> Void, _ body: () async throws -> Value
+    ) async throws -> Value {
+        let freedBy = ContinuousClock.now + freeingTime
         let shortages = [.memory, .disk].map { Eligibility.Obstacle.lacks($0).reason(on: node) }
+        while true {
+            do { return try await body() } catch let error as FlotillaError
+                where shortages.contains(error.message) && .now < freedBy
+            {
+                report("waiting, because \(error.message)")
+                // Nodes do not notify clients of free capacity, so the restore polls.
+                try await Task.sleep(for: .seconds(2))
+            }
+        }
+    }
+
+    private func add(_ node: NodeName, to cluster: ClusterClient<Counter>) async throws -> ServerUID {
         let giveUp = ContinuousClock.now + Self.patience
         while true {
-            do { return try await cluster.addMember(on: node, timeout: Self.patience).member } catch let error
+            do {
+                return try await Self.awaitingCapacity(on: node, report: report) {
+                    try await cluster.addMember(on: node, timeout: Self.patience).member
+                }
+            } catch let error
                 as FlotillaError where error.code == .clusterChangeNotPermitted && ContinuousClock.now < giveUp
             {
                 // Wait and retry, because the leader rejects a membership change until the previously added member's
                 // promotion to voter is committed.
                 try await Task.sleep(for: .milliseconds(50))
-            } catch let error as FlotillaError where shortages.contains(error.message) && .now < freedBy {
-                report("waiting, because \(error.message)")
-                // Nodes do not notify clients of free capacity, so the restore polls.
-                try await Task.sleep(for: .seconds(2))
             } catch let error as FlotillaError where error.code == .alreadyMember {
                 // The node already has a member: an interrupted restore added it, an embedded node joined its store, or
                 // a member is being moved there. Use the existing member.
