@@ -368,7 +368,8 @@ let testTargets: [Target] = [
         "FlotillaArchiveTests",
         [
             "FlotillaArchive", "FlotillaClient", "FlotillaCommandLine", "FlotillaMachine", "FlotillaMachines",
-            "FlotillaServing", "FlotillaStorage", "FlotillaWire", "FlotillaTestNode", grdb, nioCore, logging,
+            "FlotillaFleet", "FlotillaServing", "FlotillaStorage", "FlotillaWire", "FlotillaTestNode", grdb, nioCore,
+            logging,
         ]),
     tests(
         "FlotillaExporterTests",

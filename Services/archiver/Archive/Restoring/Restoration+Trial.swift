@@ -6,12 +6,13 @@ import FlotillaWire
 /// Tries a restore under a temporary name before `--replace` deletes anything. Only a node can tell whether its state
 /// machine accepts the backup, and how much memory the state needs.
 extension Restoration {
-    /// Restores the first member under a temporary name, deletes it, and reserves its real size on all nodes.
+    /// Restores the first member under a temporary name, deletes it, and reserves its real size on all nodes. Without
+    /// a trial, reserves the estimated size.
     ///
     /// - Throws: an error that says that nothing was deleted. The existing cluster is then still running.
     func tryRestore(before replacement: Replacement, in setting: Setting) async throws {
         do {
-            guard let size = try await measure(before: replacement, in: setting) else { return }
+            let size = try await measure(before: replacement, in: setting) ?? setting.verified.needs.size
             try await setting.admission.reserve(
                 size, for: name, on: nodes, freed: setting.site.memberSizes[name] ?? [:])
         } catch let failure as RestoreFailure {

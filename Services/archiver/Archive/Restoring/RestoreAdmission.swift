@@ -27,7 +27,7 @@ final class RestoreAdmission: Sendable {
     func refusal(
         of size: MemberSize, on nodes: [NodeName], freed: [NodeName: MemberSize] = [:], isBeside: Bool = false
     ) async throws -> FlotillaError? {
-        refusal(of: size, on: try await facts(about: nodes), freed: freed, sparesOthers: sparesOthers || isBeside)
+        Self.refusal(of: size, on: try await facts(about: nodes), freed: freed, sparesOthers: sparesOthers || isBeside)
     }
 
     /// Reserves capacity for the members of a cluster until `release` is called.
@@ -50,7 +50,7 @@ final class RestoreAdmission: Sendable {
                     node.reserved = others.compactMap { $0[node.name] }.reduce(.zero, +)
                     return node
                 }
-                let error = refusal(of: size, on: nodes, freed: freed, sparesOthers: sparesOthers)
+                let error = Self.refusal(of: size, on: nodes, freed: freed, sparesOthers: sparesOthers)
                 if error == nil {
                     reserved[cluster] = nodes.reduce(into: [:]) { $0[$1.name] = size - (freed[$1.name] ?? .zero) }
                 }
@@ -65,15 +65,18 @@ final class RestoreAdmission: Sendable {
 
     func release(_ cluster: ClusterName) { reserved.withLock { $0[cluster] = nil } }
 
-    private func refusal(
+    /// Returns the error for the first node that lacks capacity. The first of `nodes` receives the first member.
+    static func refusal(
         of size: MemberSize, on nodes: [Eligibility.Node], freed: [NodeName: MemberSize], sparesOthers: Bool
     ) -> FlotillaError? {
-        nodes.lazy.compactMap { node in
+        nodes.enumerated().lazy.compactMap { place, node in
             let freed = freed[node.name] ?? .zero
-            return Eligibility(
-                for: .request, size: size, counted: freed, share: sparesOthers ? .restore(exempt: freed) : .reserve
-            )
-            .shortfall(on: node)?.error(on: node.name)
+            let check = Eligibility(for: .request, size: size, counted: freed, share: .reserve)
+            // The leader applies its own limit to the members after the first, even if they replace equally large members.
+            let shortfall =
+                (sparesOthers ? check.limited(to: .restore(exempt: freed)).shortfall(on: node) : nil)
+                ?? (sparesOthers && place == 0 ? nil : check.shortfall(on: node))
+            return shortfall?.error(on: node.name)
         }.first
     }
 
@@ -82,15 +85,30 @@ final class RestoreAdmission: Sendable {
         for name in nodes {
             let overview = try await client.firstPageOfOverview(
                 at: try site.node(named: name).address, timeout: .seconds(10))
-            var node = Eligibility.Node(name: name)
-            node.freeCapacity = overview.freeCapacity
-            // Releases before 0.5 report only the free disk space.
-            if node.freeCapacity.disk == nil, let free = overview["disk_free_bytes"].map(Int.init(clamping:)) {
-                node.freeCapacity.disk = FreeCapacity.Space(freeBytes: free, bytesWithReserve: free, smallBytes: 0)
-            }
-            all.append(node)
+            all.append(Eligibility.Node(capacityOf: overview))
         }
         return all
+    }
+}
+
+extension Eligibility.Node {
+    init(capacityOf overview: NodeOverview) {
+        self.init(name: overview.node.name)
+        freeCapacity = overview.freeCapacity
+        // Releases before 0.5 report only the free disk space.
+        if freeCapacity.disk == nil, let free = overview["disk_free_bytes"].map(Int.init(clamping:)) {
+            freeCapacity.disk = FreeCapacity.Space(freeBytes: free, bytesWithReserve: free, smallBytes: 0)
+        }
+        // A node reports no negative free capacity, so compute how much of its reserves the node already uses.
+        func value(_ name: String) -> Int { Int(clamping: overview[name] ?? 0) }
+        if freeCapacity.disk?.freeBytes == 0, overview["disk_free_bytes"] != nil {
+            let (free, reserve) = (value("disk_free_bytes"), value("disk_reserve_bytes"))
+            freeCapacity.disk?.freeBytes = min(0, free - reserve)
+            freeCapacity.disk?.bytesWithReserve = free - reserve / 2
+        }
+        if freeCapacity.memory?.freeBytes == 0 {
+            freeCapacity.memory?.freeBytes = min(0, value("state_max_bytes") - value("state_bytes"))
+        }
     }
 }
 
