@@ -104,7 +104,8 @@ class LostFleetTests(unittest.TestCase):
         self.assertNotIn("delete", uncovered, "nothing could take the place of the cluster")
 
         self.lose_all()
-        self.assertEqual(results(self.archive.restore("--dry-run")), dict.fromkeys(shapes, "checked") | {"gone": "left out"})
+        self.assertEqual(results(self.archive.restore("--dry-run")),
+                         dict.fromkeys(shapes, "checked") | {"gone": "left out"})
         printed = fleet.shell(commands("Restoring a whole fleet").replace("10.0.0.1:7401", fleet.endpoints))
         self.assertIn("gone: left out: it was deleted at", printed)
         self.assertIn("3 restored, 0 restored earlier, 1 left out, 0 failed", printed)

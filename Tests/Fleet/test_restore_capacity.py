@@ -22,7 +22,8 @@ class RestoreCapacityTests(unittest.TestCase):
         self.fleet.flotilla(f"import keys --cluster {name}")
 
     def restore(self, options, status=0):
-        return self.fleet.shell(f"flotilla-archiver restore --database archive.sqlite --from shop {options} 2>&1", status)
+        command = f"flotilla-archiver restore --database archive.sqlite --from shop {options} 2>&1"
+        return self.fleet.shell(command, status)
 
     def clusters(self):
         return sorted(line.split("\t")[0] for line in self.fleet.flotilla("cluster list").splitlines())
@@ -30,7 +31,8 @@ class RestoreCapacityTests(unittest.TestCase):
     def test_a_copy_is_refused_but_a_replacement_uses_the_space_of_the_original(self):
         self.begin("a")
         for options in ["--dry-run", ""]:
-            self.assertRegex(self.restore(f"--cluster copy --members n1 {options}", 1), r"n1 lacks at least \d+ MiB of memory")
+            self.assertRegex(self.restore(f"--cluster copy --members n1 {options}", 1),
+                             r"n1 lacks at least \d+ MiB of memory")
         self.fleet.flotilla("put /key later --cluster shop")
         self.assertIn("estimates", self.restore("--cluster shop --members n1 --replace --dry-run"))
         self.assertFalse(self.fleet.has_key("shop"))
