@@ -60,8 +60,8 @@ extension Eligibility {
         return lacking > 0 ? Shortfall(resource: .disk, bytes: lacking) : nil
     }
 
-    /// Returns how many bytes of memory or disk space a node may allocate for a member of size `memberBytes`. The result
-    /// is negative if the node already exceeds the member's share.
+    /// Returns how many bytes of memory or disk space a node may allocate for a member of size `memberBytes`. The
+    /// result is negative if the node already exceeds the member's share.
     package func availableBytes(in space: FreeCapacity.Space, for memberBytes: Int) -> Int {
         // A node reports a shortage when less than eight times `smallBytes` remains free.
         let ordinary = space.freeBytes - 8 * space.smallBytes

@@ -2,8 +2,8 @@ import FlotillaWire
 
 /// Decides whether a node may host a new member of a given cluster.
 ///
-/// The healing planner, the leader that adds the member, the hosting node, the command line and the archiver all use this
-/// type. Each caller supplies the facts that it knows. An unknown fact never makes a node ineligible.
+/// The healing planner, the leader that adds the member, the hosting node, the command line and the archiver all use
+/// this type. Each caller supplies the facts that it knows. An unknown fact never makes a node ineligible.
 package struct Eligibility: Sendable {
     /// The known facts about a node that is running on one particular data directory.
     package struct Node: Sendable {
@@ -69,8 +69,8 @@ package struct Eligibility: Sendable {
     ///
     /// - Parameters:
     ///   - size: The member's size, or `nil` if the member needs no additional memory or disk space.
-    ///   - counted: The capacity that the member inherits, because the node's usage already includes a part of the member
-    ///     or a member that will be deleted.
+    ///   - counted: The capacity that the member inherits, because the node's usage already includes a part of the
+    ///     member or a member that will be deleted.
     package init(
         for purpose: Purpose, level: FormatLevel = .original, machine: (name: String, version: MachineVersion)? = nil,
         size: MemberSize? = nil, counted: MemberSize = .zero, share: Share = .reserve

@@ -105,8 +105,8 @@ extension MemberReplacementPlanner {
         case add(NodeName)
         case move(Member, to: NodeName)
         case remove(Member)
-        /// Replaces a member whose data is unusable with an empty member on the node of the same name, which runs on the
-        /// given data directory.
+        /// Replaces a member whose data is unusable with an empty member on the node of the same name, which runs on
+        /// the given data directory.
         case replace(Member, on: NodeID)
 
         package var isRepair: Bool { if case .replace = self { true } else { false } }

@@ -110,8 +110,8 @@ package struct MemberReplacementPlanner: Equatable, Sendable {
     }
 
     /// Whether the new member of a repair may use the capacity that its node holds in reserve. The result is `false` if
-    /// the node has a new data directory, and healing could instead move the member to a node that has enough unreserved
-    /// capacity and spreads the cluster over zones equally well.
+    /// the node has a new data directory, and healing could instead move the member to a node that has enough
+    /// unreserved capacity and spreads the cluster over zones equally well.
     package func mayUseReserve(toRepair member: Member, on disk: NodeID, of cluster: Cluster) -> Bool {
         disk == member.nodeID || !cluster.configuration.isManaged || !cluster.healsAutomatically
             || targets(for: member, of: cluster).gaining(0, over: member).best(.up, mayUseReserve: false) == nil

@@ -140,8 +140,8 @@ import Testing
         #expect(fleet.run { fleet.isWhole(on: [1, 2, 3]) } && levels(fleet) == [.moves])
     }
 
-    /// - Parameter knowsPeers: whether the new data directories list the other nodes as peers. Otherwise each adopts the
-    ///   highest level before the fleet connects to it.
+    /// - Parameter knowsPeers: whether the new data directories list the other nodes as peers. Otherwise each adopts
+    ///   the highest level before the fleet connects to it.
     @Test(arguments: [true, false])
     func `replacing every disk does not finish a manual upgrade`(knowsPeers: Bool) throws {
         let fleet = try olderFleet(.manual)

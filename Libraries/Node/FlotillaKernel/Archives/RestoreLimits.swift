@@ -1,7 +1,8 @@
 import FlotillaFleet
 import FlotillaWire
 
-/// The restores on this node that must leave capacity for the node's other clusters, and how much data each has received.
+/// The restores on this node that must leave capacity for the node's other clusters, and how much data each has
+/// received.
 struct RestoreLimits {
     private var limits: [ServerUID: (exempt: MemberSize, receivedBytes: Int)] = [:]
 

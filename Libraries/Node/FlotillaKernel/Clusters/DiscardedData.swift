@@ -12,8 +12,8 @@ struct DiscardedData {
     private var orders: [ServerUID: DiscardOrder] = [:]
     private var failedRemovals: [ServerUID] = []
     private var nextTidying: Instant
-    /// The sizes of the members whose files are about to be moved aside, and the total size of the files that were moved.
-    /// Both are forgotten at `countedUntil`, because an operator may delete the files.
+    /// The sizes of the members whose files are about to be moved aside, and the total size of the files that were
+    /// moved. Both are forgotten at `countedUntil`, because an operator may delete the files.
     private var sizes: [ServerID: Int] = [:]
     private var countedUntil = Instant(nanoseconds: 0)
     /// The disk space of recently deleted members, which counts as free because the node erases the files on demand.

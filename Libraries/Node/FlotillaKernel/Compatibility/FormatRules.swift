@@ -68,8 +68,8 @@ struct FormatRules {
 
     /// Returns the level that a new node with manual upgrades still offers once it knows the nodes in `roster`.
     ///
-    /// A new data directory does not make a new fleet. If the node kept its offer, the fleet would finish its upgrade as
-    /// soon as all older data directories were replaced.
+    /// A new data directory does not make a new fleet. If the node kept its offer, the fleet would finish its upgrade
+    /// as soon as all older data directories were replaced.
     static func levelToKeepOffering(by own: Roster.Node, in roster: Roster) -> FormatLevel {
         let reported = roster.nodes.filter { $0.zone != nil && $0.mark.mayHaveServers }
         return reported.reduce(own.offeredLevel) { min($0, $1.offeredLevel) }

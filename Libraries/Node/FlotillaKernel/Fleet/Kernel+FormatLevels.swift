@@ -20,8 +20,8 @@ extension Kernel {
 
     // MARK: This node
 
-    /// Withdraws the offer of a new data directory if upgrades are manual and the fleet offers less. Called when this node
-    /// learns about other nodes.
+    /// Withdraws the offer of a new data directory if upgrades are manual and the fleet offers less. Called when this
+    /// node learns about other nodes.
     func lowerOfferedLevel() {
         guard configuration.machineUpgrade != .all, !ownRow.isUsed else { return }
         // A node without a roster runs a release that has no format levels.

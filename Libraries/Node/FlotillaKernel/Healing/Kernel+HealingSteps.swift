@@ -4,12 +4,12 @@ import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
 
-/// Each leader heals its cluster: the leader repairs unusable members, replaces members on dead nodes, and adds, moves or
-/// removes members. `MemberReplacementPlanner` chooses the next step, and `HealingThrottle` decides whether the step may
-/// start now.
+/// Each leader heals its cluster: the leader repairs unusable members, replaces members on dead nodes, and adds, moves
+/// or removes members. `MemberReplacementPlanner` chooses the next step, and `HealingThrottle` decides whether the step
+/// may start now.
 extension Kernel {
-    /// Performs the next healing step for the cluster, if `server` is the leader. Called once a second, and sooner for a
-    /// cluster that is next in the queue for a copy.
+    /// Performs the next healing step for the cluster, if `server` is the leader. Called once a second, and sooner for
+    /// a cluster that is next in the queue for a copy.
     func reconcile(_ server: HostedServer) {
         forgetReplacedMembers(of: server)
         let postponed = takeNextStep(of: server)
@@ -46,8 +46,8 @@ extension Kernel {
     }
 
     /// Returns whether healing can stop checking the cluster until the fleet or the configuration changes. That is not
-    /// the case while a member is down on a running node or needs a repair, because the member may return, or the repair
-    /// may become possible, without any such change.
+    /// the case while a member is down on a running node or needs a repair, because the member may return, or the
+    /// repair may become possible, without any such change.
     private func isAtRest(_ cluster: MemberReplacementPlanner.Cluster) -> Bool {
         !cluster.configuration.members.contains { cluster.absent.contains($0.uid) && deadNodeDetector.isUp($0.nodeID) }
             && !healingThrottle.planner.needsRepair(cluster)

@@ -81,8 +81,8 @@ final class Peer {
     /// The protocol features of the current connection to the peer. Empty while the peer is disconnected.
     var linkFeatures: RemoteCapabilities { link?.features ?? RemoteCapabilities() }
     var willingness = Willingness.willing
-    /// The names that this node and the peer are known or suspected to use for different clusters. All are only suspected
-    /// while the peer is down.
+    /// The names that this node and the peer are known or suspected to use for different clusters. All are only
+    /// suspected while the peer is down.
     var namesakes: [ClusterName: Namesake] = [:]
     /// The earliest time at which the peer may be asked about `namesakes` again.
     var nextNamesakeCheck: Instant

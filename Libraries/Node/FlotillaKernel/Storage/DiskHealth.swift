@@ -93,8 +93,8 @@ struct DiskHealth {
         if writes != filling?.writes ?? 0 { filling = (writes, now) }
     }
 
-    /// Returns how long records have been pending without any progress of the disk. While the records wait for a new log
-    /// file, each write to that file is progress.
+    /// Returns how long records have been pending without any progress of the disk. While the records wait for a new
+    /// log file, each write to that file is progress.
     func hung(until now: Instant, waitsForFile: Bool) -> Duration {
         guard waitsForFile, let filling else { return waited(until: now) }
         return min(waited(until: now), now - filling.at)

@@ -8,8 +8,8 @@ extension LogStore {
     /// The size of the fetched entries of all repairs on the node above which only one repair continues at a time.
     private static var repairBytesMax: Int { 32 << 20 }
 
-    /// Returns whether a repair must wait until a larger repair has written its entries and freed their memory. A repair
-    /// that waits for an unreachable member delays no other repair.
+    /// Returns whether a repair must wait until a larger repair has written its entries and freed their memory. A
+    /// repair that waits for an unreachable member delays no other repair.
     private func waitsForMemory(_ repair: Repair) -> Bool {
         var (total, largest) = (0, 0)
         for other in repairingServers.lazy.compactMap(\.log.repair) {

@@ -12,8 +12,8 @@ struct ConcurrentCopies {
         let index: LogIndex
         let began: UInt64
 
-        /// Whether the new member still lacks the entry that added it. Older copies are not counted, because a copy that
-        /// has stalled may give up its slot.
+        /// Whether the new member still lacks the entry that added it. Older copies are not counted, because a copy
+        /// that has stalled may give up its slot.
         func isUnderWay(at now: UInt64) -> Bool {
             guard let leader, now < began + 4 * FleetTruth.second, leader.core.role == .leader, leader.core.term == term
             else { return false }

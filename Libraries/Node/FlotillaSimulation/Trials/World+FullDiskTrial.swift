@@ -15,8 +15,8 @@ extension World {
             let leader = leader(of: request.cluster)
         else { return false }
         computers[leader.host].disk.isFull = true
-        // Write more than fits into the preallocated write-ahead log files. The node may also have files for reuse, unless
-        // it has already given up its leadership.
+        // Write more than fits into the preallocated write-ahead log files. The node may also have files for reuse,
+        // unless it has already given up its leadership.
         let settings = plan.options.walSettings(in: "")
         guard fill(settings.preparedFiles + 2, of: request.cluster, from: trialClient),
             self.leader(of: request.cluster)?.host != leader.host

@@ -1,7 +1,7 @@
 import FlotillaWire
 
-/// Reads a write-ahead log file in parts, so that recovery needs little memory however long the file is. The window holds
-/// one part, or one batch if the batch is longer.
+/// Reads a write-ahead log file in parts, so that recovery needs little memory however long the file is. The window
+/// holds one part, or one batch if the batch is longer.
 final class WALFileWindow {
     private static let bytesMax = 8 << 20
 
@@ -43,7 +43,8 @@ final class WALFileWindow {
         return UnsafeRawBufferPointer(rebasing: memory.bytes[offset - loaded.lowerBound..<end - loaded.lowerBound])
     }
 
-    /// Returns the header of the batch at an offset, or `nil` if there is no valid header or the batch exceeds the file.
+    /// Returns the header of the batch at an offset, or `nil` if there is no valid header or the batch exceeds the
+    /// file.
     func batch(at offset: Int, seed: UInt32) async throws(StorageError) -> (header: WALBatchHeader, checksum: UInt32)? {
         let block = try await bytes(at: offset, count: WALFormat.blockBytes)
         return WALBatchHeader.load(from: block, at: offset, seed: seed).flatMap {

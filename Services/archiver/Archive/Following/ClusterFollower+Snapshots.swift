@@ -128,7 +128,8 @@ extension ClusterFollower {
                     do { try await pull(from: server, including: goal) } catch let error as ArchiveError
                         where error.isFaultOfMember
                     {
-                        // Tell the member, which checks its snapshot before confirming it, and replaces a corrupted file.
+                        // Tell the member, which checks its snapshot before confirming it, and replaces a corrupted
+                        // file.
                         _ = try await takeSnapshot(at: server, patience: patience)
                         throw error
                     }

@@ -3,8 +3,8 @@ import FlotillaWire
 
 /// Creates a new cluster from an archive or from the files of a deleted member.
 ///
-/// All data is verified, and the nodes are checked, before any data is sent. Then `FirstMember` creates the member on the
-/// first node. The members on the other nodes are added with ordinary membership changes.
+/// All data is verified, and the nodes are checked, before any data is sent. Then `FirstMember` creates the member on
+/// the first node. The members on the other nodes are added with ordinary membership changes.
 struct Restoration {
     let client: FlotillaClient
     let source: any RestoreSource

@@ -72,7 +72,8 @@ final class RestoreAdmission: Sendable {
         nodes.enumerated().lazy.compactMap { place, node in
             let freed = freed[node.name] ?? .zero
             let check = Eligibility(for: .request, size: size, counted: freed, share: .reserve)
-            // The leader applies its own limit to the members after the first, even if they replace equally large members.
+            // The leader applies its own limit to the members after the first, even if they replace equally large
+            // members.
             let shortfall =
                 (sparesOthers ? check.limited(to: .restore(exempt: freed)).shortfall(on: node) : nil)
                 ?? (sparesOthers && place == 0 ? nil : check.shortfall(on: node))
