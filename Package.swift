@@ -341,7 +341,9 @@ let testTargets: [Target] = [
             "FlotillaSimulation", "FlotillaKernel", "FlotillaConsensus", "FlotillaStorage", "FlotillaMachine",
             "FlotillaMachines", "FlotillaWire", nioCore,
         ]),
-    tests("FlotillaTestingTests", ["FlotillaTesting", "FlotillaMachine", "FlotillaMachines", "FlotillaWire", nioCore]),
+    tests(
+        "FlotillaTestingTests",
+        ["FlotillaTesting", "FlotillaCoding", "FlotillaMachine", "FlotillaMachines", "FlotillaWire", nioCore]),
     tests("FlotillaSimulatorTests", ["FlotillaSimulator"]),
     tests(
         "FlotillaClientTests",

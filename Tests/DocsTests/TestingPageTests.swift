@@ -6,7 +6,7 @@ import Testing
 /// The tests that docs/build/testing.md shows, and the upgrade of docs/build/changing-state-machines.md.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct TestingPageTests {
     @Test func `a name stays taken when the leader dies`() throws {
-        let names = try TestCluster(of: Usernames.self)
+        let names = try TestCluster(of: Usernames.self, strict: true)
         #expect(try names.process(.claim(name: "anna")))
         names.stop(try names.leader)
         #expect(try !names.process(.claim(name: "anna")))
@@ -75,7 +75,7 @@ import Testing
         }
 
         @Test func `new code reads the old snapshot and log`() throws {
-            let old = try TestCluster(of: OldUsernames.self)
+            let old = try TestCluster(of: OldUsernames.self, strict: true)
             try old.process(.claim(name: "anna"))
             try old.takeSnapshot()
             try old.process(.claim(name: "ben"))

@@ -10,6 +10,8 @@ extension StateMachine {
     public static var hasComparableSnapshots: Bool { false }
     /// By default, no fields are declared as removed.
     public static var droppedFields: Set<String> { [] }
+    /// By default, no properties are declared as caches.
+    public static var cachedFields: Set<String> { [] }
     /// Empty by default, because only a `CodableMachine` can detect ignored declarations.
     public var _ignoredDeclarations: [String] { [] }
     /// By default, the state machine contributes no values to overviews and metrics.

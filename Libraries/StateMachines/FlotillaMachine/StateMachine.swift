@@ -86,6 +86,11 @@ public protocol StateMachine: Sendable {
     /// A `CodableMachine` halts instead if the snapshot also lacks a non-optional field, because that indicates a rename.
     static var droppedFields: Set<String> { get }
 
+    /// The names of properties anywhere in the state that snapshots omit on purpose, because they can be computed again.
+    ///
+    /// `TestCluster` warns about any other property whose value does not survive a snapshot.
+    static var cachedFields: Set<String> { get }
+
     /// Creates the initial state. Called whenever a member starts, and before a snapshot is restored.
     ///
     /// - Throws: An error if the configuration is invalid. The cluster is then not created.

@@ -35,6 +35,7 @@ final class DeterminismCheck: @unchecked Sendable {
     private static let bytesPerEntry = 128
 
     var isEnabled = true
+    let storage = StorageCheck()
     /// All applied entries, each with the version and the sessions that preceded it. The check keeps its own copy
     /// because members compact their logs.
     private var log: [(entry: ByteBuffer, version: MachineVersion, sessions: SessionTable?)] = []
@@ -46,6 +47,7 @@ final class DeterminismCheck: @unchecked Sendable {
 
     func throwIfMistaken() throws(FlotillaError) {
         if isEnabled, let mistake { throw FlotillaError(.internalError, mistake) }
+        try storage.throwIfBroken()
     }
 
     func forgetMistake() { mistake = nil }
@@ -77,6 +79,8 @@ final class DeterminismCheck: @unchecked Sendable {
         var state: StoredState?
         look {
             state = try StoredState(of: machine)
+            // The other checks report a snapshot that cannot be restored.
+            if let state, let restored = try? code.restore(state) { storage.compare(machine, with: restored, code) }
             try record(Outcome(member: "member \(member)", state: state), of: machine, code, at: index) {
                 "entry \(index)"
             }
@@ -123,8 +127,10 @@ final class DeterminismCheck: @unchecked Sendable {
         look {
             guard known == nil, spareBytes > 0, let state = try StoredState(of: machine) else { return }
             spareBytes -= state.byteCount
+            let restored = try code.restore(state, sessions: machine.sessions)
+            storage.compare(machine, with: restored, code)
             twin = Twin(
-                machine: try code.restore(state, sessions: machine.sessions), version: version,
+                machine: restored, version: version,
                 original: code.state(machine), stored: state, frozen: machine.freeze())
         }
         let (last, reply) = try machine.applyKeepingReply(entry, &version, &replies, &effects)

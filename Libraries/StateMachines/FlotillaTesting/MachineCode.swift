@@ -8,6 +8,7 @@ struct MachineCode: Sendable {
     let id: ObjectIdentifier
     let name: String
     let versions: ClosedRange<MachineVersion>
+    let cachedFields: Set<String>
     let make: @Sendable () throws -> HostedMachine
     let state: @Sendable (HostedMachine) -> Any?
     /// Decoders for a command and for a reply. Each returns `nil` if the bytes cannot be decoded.
@@ -18,6 +19,7 @@ struct MachineCode: Sendable {
         id = ObjectIdentifier(type)
         name = String(describing: type)
         versions = Machine.versions
+        cachedFields = Machine.cachedFields
         make = {
             MachineHost(try Machine(configuration: configuration), aux: Machine.makeAux(configuration: configuration))
         }

@@ -83,6 +83,19 @@ public final class TestCluster<Machine: StateMachine> {
         try stage.rules.throwIfBroken()
     }
 
+    /// Starts a cluster that optionally treats warnings as errors.
+    ///
+    /// With `strict`, a call throws `internalError` if a property of the state does not survive a snapshot. Otherwise the
+    /// cluster prints a warning. The other parameters are those of ``init(of:members:settings:seed:)``.
+    public convenience init(
+        of machine: Machine.Type = Machine.self, members: Int = 3, settings: ByteBuffer = ByteBuffer(),
+        seed: UInt64 = 1,
+        strict: Bool
+    ) throws(FlotillaError) {
+        try self.init(of: machine, members: members, settings: settings, seed: seed)
+        stage.determinism.storage.isStrict = strict
+    }
+
     // MARK: Commands and queries
 
     /// Applies a command on the cluster, and returns the reply.

@@ -11,12 +11,15 @@ struct ValueDifference: CustomStringConvertible {
         (path.isEmpty ? "" : "`\(path.trimmingPrefix("."))` is ") + "\(left) against \(right)"
     }
 
+    /// The names of the properties that lead to the difference, from the outermost to the innermost.
+    private(set) var properties: [String] = []
+
     /// Returns the first difference between two values, or `nil` if reflection finds no difference.
     ///
     /// - Parameter ignoresAbsent: Whether to skip parts that only one value has, and optionals that are `nil` in
-    ///   `right`.
+    ///   `right`. Properties whose names are in `ignored` are always skipped.
     static func first(
-        between left: Any?, and right: Any?, ignoresAbsent: Bool = false, depth: Int = 0
+        between left: Any?, and right: Any?, ignoresAbsent: Bool = false, ignored: Set<String> = [], depth: Int = 0
     ) -> ValueDifference? {
         var whole: ValueDifference { ValueDifference(path: "", left: shortText(of: left), right: shortText(of: right)) }
         guard let left, let right else { return ignoresAbsent || left == nil && right == nil ? nil : whole }
@@ -29,11 +32,15 @@ struct ValueDifference: CustomStringConvertible {
             return String(reflecting: left) == String(reflecting: right) ? nil : whole
         }
         for name in Set(ours.keys).union(theirs.keys).sorted() {
+            let property = name.hasPrefix(".") && (style == .struct || style == .class) ? String(name.dropFirst()) : nil
+            if let property, ignored.contains(property) { continue }
             guard
                 var found = first(
-                    between: ours[name], and: theirs[name], ignoresAbsent: ignoresAbsent, depth: depth + 1)
+                    between: ours[name], and: theirs[name], ignoresAbsent: ignoresAbsent, ignored: ignored,
+                    depth: depth + 1)
             else { continue }
             found.path = name + found.path
+            if let property { found.properties.insert(property, at: 0) }
             return found
         }
         return nil

@@ -1,0 +1,35 @@
+import FlotillaMachine
+import FlotillaWire
+
+/// Finds properties of a state machine that do not survive a snapshot. A comparison of encoded states cannot find them,
+/// because every encoding lacks the same properties.
+final class StorageCheck {
+    /// Whether a finding is an error instead of a printed warning.
+    var isStrict = false
+    /// The properties that have been reported for each state machine type.
+    private var reported: [ObjectIdentifier: Set<String>] = [:]
+    private var pending: FlotillaError?
+
+    /// Compares a state machine with a copy that was restored from its snapshot.
+    func compare(_ original: HostedMachine, with restored: HostedMachine, _ code: MachineCode) {
+        guard
+            let lost = ValueDifference.first(
+                between: code.state(original), and: code.state(restored),
+                ignored: code.cachedFields.union(reported[code.id] ?? [])),
+            let property = lost.properties.last
+        else { return }
+        reported[code.id, default: []].insert(property)
+        let message =
+            "a snapshot of \(code.name) does not store a part of the state, which a restart would lose: \(lost) in the "
+            + "restored state. Add the property to CodingKeys or to the coder. If the property is a cache, declare "
+            + "`static let cachedFields: Set<String> = [\"\(property)\"]`"
+        if isStrict {
+            pending = pending ?? FlotillaError(.internalError, message)
+        } else {
+            print("warning: \(message)")
+        }
+    }
+
+    /// Throws the recorded error once, so that a test can expect the error and continue.
+    func throwIfBroken() throws(FlotillaError) { if let error = pending.take() { throw error } }
+}
