@@ -132,6 +132,14 @@ enum Programs {
         }
     }
 
+    static func runWorker(
+        on mails: ClusterClient<Queue>, send: @escaping @Sendable (Mail) async throws -> Void
+    ) async throws {
+        try await mails.work(concurrency: 8, timeLimit: .seconds(30)) { job in
+            try await send(job.json(Mail.self))
+        }
+    }
+
     static func postpone(_ job: QueueJob) async throws {
         try await job.giveBack(after: .seconds(30))
     }
@@ -158,10 +166,7 @@ enum Programs {
     }
 
     static func audit(at own: String, among hosts: [String]) throws -> StoreService {
-        let audit: MachineHandler = { call in
-            var reader = WireReader(call.argument)
-            print("\(call.server) now shows", try String(from: &reader))
-        }
+        let audit = machineHandler { (text: String, call) in print("\(call.server) now shows", text) }
         let store = try StoreService(at: own, among: hosts, in: "data", of: Banner.self, handlers: ["audit": audit])
         return store
     }

@@ -8,10 +8,7 @@ struct Mailer: Service {
     func run() async throws {
         guard try await store.waitUntilReady() else { return }
         let mails = try await store.client.create("mails", of: Queue.self, lease: .seconds(10))
-        for try await mail in mails.jobs() {
-            print("sending \(mail.string)")
-            try await mail.settle()
-        }
+        try await mails.work(concurrency: 4) { mail in print("sending \(mail.string)") }
     }
 }
 

@@ -64,4 +64,19 @@ private struct Crier: StateMachine {
         node.askToStop()
         try await node.ended()
     }
+
+    @Test func `a typed handler receives its argument, and throws for an argument of another type`() async throws {
+        func call(_ argument: ByteBuffer) throws -> HandlerCall {
+            HandlerCall(handler: "h", server: try ServerID("c@n1"), argument: argument)
+        }
+        try await confirmation { called in
+            let handler = machineHandler { (number: Int64, _) in called(count: number == 7 ? 1 : 2) }
+            try await handler(call(ByteBuffer(integer: Int64(7), endianness: .little)))
+            for count in [4, 12] {
+                await #expect(throws: WireError.self) {
+                    try await handler(call(ByteBuffer(repeating: 0, count: count)))
+                }
+            }
+        }
+    }
 }

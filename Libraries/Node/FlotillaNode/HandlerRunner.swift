@@ -1,4 +1,5 @@
 import FlotillaMachine
+import FlotillaWire
 import Logging
 
 /// A function that is registered on a node, and that state machines call with `Effects.call`.
@@ -9,6 +10,22 @@ import Logging
 /// Up to 65,536 calls can wait for each handler. The node drops further calls and logs a warning. When the node stops,
 /// it cancels the running call and discards the waiting calls.
 public typealias MachineHandler = @Sendable (HandlerCall) async throws -> Void
+
+/// Returns a ``MachineHandler`` that decodes the argument of each call.
+///
+/// If the argument is not an `Argument`, the node logs the error, and the closure is not called.
+public func machineHandler<Argument: WireCodable>(
+    _ handler: @escaping @Sendable (_ argument: Argument, _ call: HandlerCall) async throws -> Void
+) -> MachineHandler {
+    { call in
+        var reader = WireReader(call.argument)
+        let argument = try Argument(from: &reader)
+        guard reader.remaining == 0 else {
+            throw WireError(.malformed, "the argument has \(reader.remaining) more bytes than a \(Argument.self)")
+        }
+        try await handler(argument, call)
+    }
+}
 
 /// Runs the `MachineHandler` functions that state machines call, with one task and one queue for each handler.
 final class HandlerRunner: Sendable {

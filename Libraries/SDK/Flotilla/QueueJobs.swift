@@ -3,20 +3,23 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 import ServiceLifecycle
+import Synchronization
 
 /// The sequence of jobs that a worker receives from a queue, as returned by `jobs(prefetch:)`.
 public struct QueueJobs: AsyncSequence, Sendable {
     let queue: ClusterClient<Queue>
     let prefetch: Int
 
-    /// An iterator over jobs. When the iterator is released, the queue redelivers its unsettled jobs.
+    /// An iterator over jobs. When the iterator is released, the queue redelivers its unsettled jobs. During a graceful
+    /// shutdown, the queue redelivers them only when the jobs have been released too.
     public struct Iterator: AsyncIteratorProtocol {
         /// Stops the queue consumer when the iterator is released. Jobs do not retain this object, so the consumer
-        /// stops even if a job outlives the loop.
+        /// stops even if a job outlives the loop. During a graceful shutdown, jobs may still be running in other tasks,
+        /// and the consumer stops with the last job.
         private final class Loop: Sendable {
             let consumer: QueueConsumer
             init(_ consumer: QueueConsumer) { self.consumer = consumer }
-            deinit { consumer.leave() }
+            deinit { if acceptsNewWork || Task.isCancelled { consumer.leave() } }
         }
 
         fileprivate let queue: ClusterClient<Queue>
@@ -70,6 +73,18 @@ public struct QueueJob: ByteContent, Sendable {
     /// The message body.
     public let content: ByteBuffer
     private let consumer: QueueConsumer
+    private let progress = Progress()
+
+    private final class Progress: Sendable { let isFinished = Atomic(false) }
+
+    /// Whether the queue has responded to an attempt to settle, give back or reject this job.
+    var isFinished: Bool { progress.isFinished.load(ordering: .relaxed) }
+
+    /// Records the queue's response, which is the number of affected messages.
+    private func finish(with count: Int) -> Bool {
+        progress.isFinished.store(true, ordering: .relaxed)
+        return count > 0
+    }
 
     init(_ delivery: Queue.Delivery, of consumer: QueueConsumer) {
         id = delivery.id
@@ -84,7 +99,7 @@ public struct QueueJob: ByteContent, Sendable {
     ///   letter.
     /// - Throws: The errors of `ClusterClient.process(_:timeout:)`.
     @discardableResult
-    public func settle() async throws -> Bool { try await consumer.settle([id]) > 0 }
+    public func settle() async throws -> Bool { finish(with: try await consumer.settle([id])) }
 
     /// Returns the message to the queue, which redelivers it with exponential backoff.
     ///
@@ -95,7 +110,7 @@ public struct QueueJob: ByteContent, Sendable {
     /// - Returns: `false` if the worker no longer holds the message.
     /// - Throws: The errors of `ClusterClient.process(_:timeout:)`.
     @discardableResult
-    public func giveBack() async throws -> Bool { try await consumer.giveBack([id]) > 0 }
+    public func giveBack() async throws -> Bool { finish(with: try await consumer.giveBack([id])) }
 
     /// Returns the message to the queue, which redelivers it after the given delay.
     ///
@@ -107,7 +122,7 @@ public struct QueueJob: ByteContent, Sendable {
     ///   below 3. Nothing is given back in that case. Otherwise, the errors of `ClusterClient.process(_:timeout:)`.
     @discardableResult
     public func giveBack(after delay: Duration) async throws -> Bool {
-        try await consumer.giveBack([id], after: delay) > 0
+        finish(with: try await consumer.giveBack([id], after: delay))
     }
 
     /// Makes the message a dead letter, which the queue keeps but no longer delivers.
@@ -116,5 +131,5 @@ public struct QueueJob: ByteContent, Sendable {
     ///   letter.
     /// - Throws: The errors of `ClusterClient.process(_:timeout:)`.
     @discardableResult
-    public func reject() async throws -> Bool { try await consumer.reject([id]) > 0 }
+    public func reject() async throws -> Bool { finish(with: try await consumer.reject([id])) }
 }
