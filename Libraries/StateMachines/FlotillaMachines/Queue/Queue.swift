@@ -120,6 +120,9 @@ public struct Queue: StateMachine {
 
     // MARK: Commands
 
+    /// The properties that a restored queue does not need.
+    public static var cachedFields: Set<String> { ["version", "mostEntries", "lastRestored"] }
+
     /// The versions of the state machine that this release can run.
     public static var versions: ClosedRange<MachineVersion> { 0...3 }
 
