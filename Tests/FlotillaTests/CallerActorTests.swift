@@ -8,6 +8,11 @@ import Testing
     /// Gives an actor a thread that a test can block without starving other tasks.
     private final class QueueExecutor: SerialExecutor {
         private let queue = DispatchQueue(label: "caller")
+        private let key = DispatchSpecificKey<Bool>()
+
+        init() { queue.setSpecific(key: key, value: true) }
+
+        var isCurrent: Bool { DispatchQueue.getSpecific(key: key) == true }
 
         func enqueue(_ job: UnownedJob) { queue.async { job.runSynchronously(on: self.asUnownedSerialExecutor()) } }
     }
@@ -33,6 +38,18 @@ import Testing
             try await tree.withProjection(of: "/*", as: Int.self) { count += $0.values.count }
             try await tree.withProjection(of: "/*", decoding: { $0.string }) { count += $0.values.count }
             return [count, local]
+        }
+
+        /// Each closure captures a property instead of `self`.
+        func useCaptureLists(_ tree: ClusterClient<Tree>, _ locks: ClusterClient<Locks>) async throws -> [Bool] {
+            try await [
+                locks.withLock("a") { [executor] _ in executor.isCurrent },
+                locks.lead("a") { [executor] _ in executor.isCurrent },
+                tree.withLease(.seconds(60)) { [executor] _ in executor.isCurrent },
+                tree.keepLease(.seconds(60)) { [executor] _ in executor.isCurrent },
+                tree.withProjection(of: "/*", as: Int.self) { [executor] _ in executor.isCurrent },
+                tree.transaction { [executor] _ in executor.isCurrent },
+            ]
         }
 
         func passSendableClosures(_ tree: ClusterClient<Tree>, _ locks: ClusterClient<Locks>) async throws -> [Int] {
@@ -70,6 +87,7 @@ import Testing
             let (tree, locks) = (try client.tree("tree"), try client.locks("locks"))
             #expect(try await Caller().useState(tree, locks) == [6, 1])
             #expect(try await Caller().passSendableClosures(tree, locks) == [1, 1, 2, 3, 4])
+            #expect(try await Caller().useCaptureLists(tree, locks) == Array(repeating: true, count: 6))
         }
     }
 

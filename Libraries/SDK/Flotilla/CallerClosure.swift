@@ -3,6 +3,10 @@
 /// Work under a lock needs its own task, so that the work can be cancelled without cancelling the caller. Only the closure
 /// runs on the caller's actor. `body` does not, so a busy actor delays neither renewals nor cancellation.
 ///
+/// A public function that takes such a closure marks it `@_inheritActorContext(always)`. Otherwise Swift 6.3 runs a
+/// closure with a capture list outside the caller's actor (swiftlang/swift#87097). The compiler warns that the attribute
+/// does not apply to this kind of parameter, but honours it.
+///
 /// - Parameter body: Must not call the closure concurrently, and must wait for each call to finish.
 func lending<Input: Sendable, Output: Sendable>(
     _ closure: nonisolated(nonsending) (Input) async throws -> Output, on actor: isolated (any Actor)?,

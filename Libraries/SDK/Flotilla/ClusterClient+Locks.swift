@@ -37,7 +37,7 @@ extension ClusterClient where Machine == Locks {
     @discardableResult
     nonisolated(nonsending) public func withLock<Value: Sendable>(
         _ lock: String, as holder: String? = nil, waiting patience: Duration? = nil,
-        _ work: nonisolated(nonsending) (_ token: FencingToken) async throws -> Value
+        @_inheritActorContext(always) _ work: nonisolated(nonsending) (_ token: FencingToken) async throws -> Value
     ) async throws -> Value {
         try await lending(work, on: #isolation) { try await claim(lock, holder, patience).acquire().run($0) }
     }
@@ -66,7 +66,7 @@ extension ClusterClient where Machine == Locks {
     @discardableResult
     nonisolated(nonsending) public func lead<Value: Sendable>(
         _ election: String, as holder: String? = nil,
-        _ work: nonisolated(nonsending) (_ token: FencingToken) async throws -> Value
+        @_inheritActorContext(always) _ work: nonisolated(nonsending) (_ token: FencingToken) async throws -> Value
     ) async throws -> Value {
         try await lending(work, on: #isolation) { work in
             try await runServiceLoop { try await stand(in: election, as: holder, work) }

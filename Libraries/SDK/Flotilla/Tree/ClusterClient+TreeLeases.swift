@@ -33,7 +33,8 @@ extension ClusterClient where Machine == Tree {
     /// - Throws: The closure's error, ``LeaseLost``, or `FlotillaError` if no lease was granted.
     @discardableResult
     nonisolated(nonsending) public func withLease<Value: Sendable>(
-        _ duration: Duration, _ work: nonisolated(nonsending) (Tree.Lease) async throws -> Value
+        _ duration: Duration,
+        @_inheritActorContext(always) _ work: nonisolated(nonsending) (Tree.Lease) async throws -> Value
     ) async throws -> Value {
         try await lending(work, on: #isolation) { try await HeldLease.grant(duration, by: self).run($0) }
     }
@@ -59,7 +60,8 @@ extension ClusterClient where Machine == Tree {
     ///   permanently. `CancellationError` at a graceful shutdown, unless the closure returns `Void`.
     @discardableResult
     nonisolated(nonsending) public func keepLease<Value: Sendable>(
-        _ duration: Duration, _ work: nonisolated(nonsending) (Tree.Lease) async throws -> Value
+        _ duration: Duration,
+        @_inheritActorContext(always) _ work: nonisolated(nonsending) (Tree.Lease) async throws -> Value
     ) async throws -> Value {
         try await lending(work, on: #isolation) { work in
             try await runServiceLoop { try await HeldLease.grant(duration, by: self).runRestarting(work) }

@@ -110,7 +110,8 @@ extension ClusterClient where Machine == Tree {
     ///   error's `fate` is `unknown`, the last attempt may have been committed.
     @discardableResult
     nonisolated(nonsending) public func transaction<Value>(
-        timeout: Duration? = nil, _ body: nonisolated(nonsending) (TreeTransaction) async throws -> Value
+        timeout: Duration? = nil,
+        @_inheritActorContext(always) _ body: nonisolated(nonsending) (TreeTransaction) async throws -> Value
     ) async throws -> Value {
         let deadline = deadline(after: timeout)
         return try await retryingConflicts(until: deadline) { () -> Value? in

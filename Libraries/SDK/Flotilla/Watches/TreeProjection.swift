@@ -197,7 +197,7 @@ extension ClusterClient where Machine == Tree {
     @discardableResult
     nonisolated(nonsending) public func withProjection<Value: Decodable & Sendable, Output: Sendable>(
         of pattern: TreePattern, as type: Value.Type, timeout: Duration? = nil,
-        _ work: nonisolated(nonsending) (TreeProjection<Value>) async throws -> Output
+        @_inheritActorContext(always) _ work: nonisolated(nonsending) (TreeProjection<Value>) async throws -> Output
     ) async throws -> Output {
         try await withProjection(of: pattern, decoding: { try $0.json(Value.self) }, timeout: timeout, work)
     }
@@ -224,7 +224,8 @@ extension ClusterClient where Machine == Tree {
     @discardableResult
     nonisolated(nonsending) public func withProjection<Value: Sendable, Output: Sendable>(
         of pattern: TreePattern, decoding transform: @escaping @Sendable (Tree.Item) throws -> Value,
-        timeout: Duration? = nil, _ work: nonisolated(nonsending) (TreeProjection<Value>) async throws -> Output
+        timeout: Duration? = nil,
+        @_inheritActorContext(always) _ work: nonisolated(nonsending) (TreeProjection<Value>) async throws -> Output
     ) async throws -> Output {
         try await lending(work, on: #isolation) { try await project(pattern, transform, timeout, $0) }
     }
