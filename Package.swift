@@ -402,7 +402,7 @@ let testTargets: [Target] = [
         "TrapNode", in: "Tests/TrapNode",
         [
             "FlotillaNode", "FlotillaKernel", "FlotillaMachine", "FlotillaMachines", "FlotillaWire", lifecycle, logging,
-            signals,
+            signals, nioCore,
         ]),
     // Test traits that schedule and skip tests, the sizes of randomized tests, and system calls that are not portable.
     part("TestSupport", in: "Tests/TestSupport", []),

@@ -67,6 +67,13 @@ enum Programs {
         return isMine
     }
 
+    static func limitCalls(at own: String, among hosts: [String]) throws -> StoreService {
+        let store = try StoreService(at: own, among: hosts, in: "data", machines: .shipped(and: Usernames.self)) {
+            $0.kernel.machineCallLimit = .seconds(10)
+        }
+        return store
+    }
+
     static func addWorkers(of store: StoreService) async throws {
         var app = Application(router: Router())
         app.addServices(store, Mailer(store: store), Janitor(store: store))

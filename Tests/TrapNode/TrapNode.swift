@@ -54,7 +54,7 @@ extension Int64 {
     fileprivate var inverse: Int64 { 12 / (13 - self) }
 }
 
-/// A test node that registers the crashing state machines `Trapper` and `Picky`. It accepts the options of
+/// A test node that registers the crashing state machines `Trapper`, `Picky` and `Faulty`. It accepts the options of
 /// `flotilla-node` that the tests need.
 @main
 struct TrapNode {
@@ -77,7 +77,9 @@ struct TrapNode {
             configuration.peers.append((try NodeName(parts[0]), try NodeAddress(parts[1])))
         }
         configuration.handlesTraps = !CommandLine.arguments.contains("--no-handlers")
+        if let limit = Int(value("--call-limit-seconds")) { configuration.kernel.machineCallLimit = .seconds(limit) }
         var machines = MachineRegistry.shipped(and: Picky.self)
+        machines.register(Faulty.self)
         machines.register(Trapper.self, as: "trapper")
         let node = FlotillaNode(configuration: configuration, machines: machines) { address in
             FileHandle.standardOutput.write(Data("ready \(name) \(address)\n".utf8))

@@ -121,7 +121,7 @@ extension Kernel {
         var shown = NodeOverview.Server(
             id: server.creation.id, uid: server.uid, cluster: server.creation.clusterName,
             machine: server.creation.machine, state: state(of: server), leader: knownLeader(of: server),
-            note: note(on: server), values: positions(of: server) + failedWrites(of: server),
+            note: note(on: server), values: positions(of: server) + failedWrites(of: server) + slowCall(of: server),
             vote: server.core.vote.flatMap { server.name(of: $0) })
         // A joining member may briefly have an empty configuration.
         let members = server.core.configuration.members.isEmpty ? server.creation.initial : server.core.configuration
@@ -129,9 +129,9 @@ extension Kernel {
             cluster: server.creation.clusterID, seats: members.seatList { $0 == server.uid || server.core.isUp($0) },
             appliesEntries: !server.cannotServe, isEnding: server.core.committedEnd != nil)
         if detail == .health {
-            shown.reduceToHealth(adding: server.machine.overview)
+            shown.reduceToHealth(adding: server.machineValues)
         } else {
-            shown.values += server.counters.values + slowness(of: server) + server.machine.overview
+            shown.values += server.counters.values + slowness(of: server) + server.machineValues
         }
         return shown
     }
@@ -144,6 +144,11 @@ extension Kernel {
             capacity.refusals.bytes(for: server.uid).map { NamedValue("refused_growth_bytes", UInt64($0)) },
             wait >= .seconds(1) ? NamedValue("oldest_command_nanoseconds", wait.wholeNanoseconds) : nil,
         ].compactMap { $0 }
+    }
+
+    private func slowCall(of server: HostedServer) -> [NamedValue] {
+        gate.slowCall(of: server.uid).map { [NamedValue("slow_call_nanoseconds", $0.duration.wholeNanoseconds)] }
+            ?? []
     }
 
     private func slowness(of server: HostedServer) -> [NamedValue] {
@@ -163,7 +168,8 @@ extension Kernel {
         let members =
             shortage(of: server).map { "short: \($0)" } ?? obstacleToHealing(of: server).map { "blocked: \($0)" }
         let snapshots = server.snapshotRetry.fault.map { "snapshots are failing: \($0)" }
-        return [members, snapshots].compactMap { $0 }.joined(separator: "; ")
+        let slowCall = gate.slowCall(of: server.uid).map { "slow call: \($0.kind)" }
+        return [members, snapshots, slowCall].compactMap { $0 }.joined(separator: "; ")
     }
 
     private func state(of server: HostedServer) -> String {

@@ -76,6 +76,8 @@ public final class Kernel {
         public var dials: [Dial] = []
         /// Background jobs on the members' files. The owner reports the result of each job with `jobEnded`.
         package var jobs: [StorageJob] = []
+        /// The numbers of the jobs that must no longer wait for a state machine's slow code.
+        package var abandonedJobs: [UInt64] = []
         /// The calls to application handlers that state machines have requested, in order.
         public var calls: [HandlerCall] = []
         /// The deleted members whose deletion records the write-ahead log no longer needs to retain.
@@ -280,8 +282,8 @@ public final class Kernel {
     /// crash.
     let applyMark: ApplyMark
     /// Runs a closure so that a trap in the closure does not terminate the process, and returns whether the closure
-    /// completed. The runtime sets this property.
-    package var survives: ((@escaping () -> Void) -> Bool)?
+    /// completed. If the closure is a slow query, tells the client. The runtime sets this property.
+    package var survives: ((@escaping () -> Void, QueryOrigin?) -> Bool)?
     /// Returns a monotonic time in nanoseconds that, unlike `now`, also advances during a turn. The kernel's owner sets
     /// this closure. The kernel uses the time to limit the work in each turn, so that a slow state machine does not
     /// delay other clusters, and to report slow state machines.
@@ -386,6 +388,7 @@ public final class Kernel {
             if peer.address != seed.address { peer.seedAddress = seed.address }
         }
         for server in recovered.lost { quarantine(server, because: server.damage?.description) }
+        for server in recovered.servers { addToGate(server.creation) }
         for server in inOrderOfRecovery(recovered.servers) { recover(server) }
         recoverDeletions(of: recovered)
         counters.serversRecovered = UInt64(recovered.servers.count { !$0.creation.clusterName.isCatalogue })

@@ -223,6 +223,12 @@ public struct KernelConfiguration: Sendable {
     /// The default is ``MachineUpgrade/all``. With any other policy, upgrading the format level requires an operator's
     /// approval.
     public var machineUpgrade = MachineUpgrade.all
+    /// The longest time for which one call into your code may block the node's other clusters.
+    ///
+    /// At the limit, the node logs the member and exits the process with status 70. After the restart, the member is
+    /// halted, unless the call was a query. The limit does not apply to a node that hosts only one cluster, or to
+    /// encoding and decoding snapshots. The default is 5 minutes. The value must be positive.
+    public var machineCallLimit: Duration = .seconds(300)
     /// The number of log entries in each range over which members compare their replies to detect divergence.
     ///
     /// The default is 4,096, and 0 disables all comparisons. The value must be the same on all nodes.

@@ -36,6 +36,8 @@ final class ConnectionHandler: ChannelInboundHandler {
     /// of 1 MiB. A channel retains its read buffers, so large reads use too much memory with many clients.
     private static let fewConnections = 32
     private var isFlushing = false
+    /// Whether `interrupt` is writing. The kernel is then in the middle of its work, and must not be called.
+    private var isInterrupting = false
     private var backlogTimer: Scheduled<Void>?
 
     init(runtime: NodeRuntime, dial: Kernel.Dial?, boundary: TLSBoundary? = nil) {
@@ -55,7 +57,8 @@ final class ConnectionHandler: ChannelInboundHandler {
     }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-        guard let link else { return }
+        // A channel reads during a write only if the write has failed, and the connection is then closed.
+        guard let link, !isInterrupting else { return }
         var arrived = unwrapInboundIn(data)
         do {
             var hasCompletedFrame = false
@@ -140,10 +143,18 @@ final class ConnectionHandler: ChannelInboundHandler {
     func channelInactive(context: ChannelHandlerContext) {
         self.context = nil
         backlogTimer?.cancel()
+        if isInterrupting {
+            context.eventLoop.assumeIsolated().execute { self.reportClosure() }
+        } else {
+            reportClosure()
+        }
+        context.fireChannelInactive()
+    }
+
+    private func reportClosure() {
         reserveUpload(0)
         if let link { runtime.closed(link, reason: closeReason) }
         link = nil
-        context.fireChannelInactive()
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
@@ -153,7 +164,7 @@ final class ConnectionHandler: ChannelInboundHandler {
     }
 
     func channelWritabilityChanged(context: ChannelHandlerContext) {
-        if !isFlushing { checkBacklog() }
+        if !isFlushing, !isInterrupting { checkBacklog() }
         context.fireChannelWritabilityChanged()
     }
 
@@ -191,6 +202,13 @@ final class ConnectionHandler: ChannelInboundHandler {
         // The socket has accepted the backlog, so let the kernel send the data that it was holding back.
         if hadBacklog, context.channel.isWritable { runtime.scheduleTurn() }
         if link.closesAfterFlush { close() }
+    }
+
+    /// Sends a frame while the kernel is waiting for a state machine.
+    func interrupt(with frame: ByteBuffer) {
+        isInterrupting = true
+        context?.writeAndFlush(wrapOutboundOut(frame), promise: nil)
+        isInterrupting = false
     }
 
     /// Closes the connection immediately. Data that the socket does not accept is discarded, possibly in the middle of

@@ -26,7 +26,7 @@ final class DedicatedThread: @unchecked Sendable {
 
     private let thread: pthread_t
 
-    /// Starts a thread. The system keeps at most 15 bytes of its name. `join` must be called once.
+    /// Starts a thread. The system keeps at most 15 bytes of its name. Either `join` or `detach` must be called once.
     init(name: String, _ body: @escaping @Sendable () -> Void) {
         let start = Unmanaged.passRetained(Start(name: name, body: body))
         #if canImport(Darwin)
@@ -52,4 +52,7 @@ final class DedicatedThread: @unchecked Sendable {
 
     /// Waits until the thread has ended. Must not be called on the thread itself.
     func join() { pthread_join(thread, nil) }
+
+    /// Lets the system release the thread when it ends.
+    func detach() { pthread_detach(thread) }
 }

@@ -86,6 +86,11 @@ public final class FlotillaNode: Service {
             await shutDown(group)
             throw error
         }
+        let runsOnlyOwnCode = configuration.ownsProcess && machines.names.allSatisfy(machines.isProven)
+        let watchdog =
+            runsOnlyOwnCode
+            ? nil : MachineWatchdog(storage.gate, limit: configuration.kernel.machineCallLimit, logger: logger)
+        defer { watchdog?.stop() }
         var failure: (any Error)?
         do { try await run(storage, security, on: group.next(), threads) } catch { failure = error }
         failure = await step(after: failure) {
@@ -265,7 +270,6 @@ public final class FlotillaNode: Service {
                 now: NodeRuntime.now, wallClock: flotilla_wall_nanoseconds(),
                 applyMark: applyMark)
             kernel.stopwatch = { NodeRuntime.now.nanoseconds }
-            if configuration.handlesTraps { kernel.survives = SpareThread(for: loop, logger: logger).survives }
             let security = files.settings.map { settings in
                 NodeSecurity(settings, mode: files.mode, limit: limit, on: loop) { isPaused in
                     listener.pauseAccepting(isPaused)
@@ -276,6 +280,7 @@ public final class FlotillaNode: Service {
                 listening: listening, security: security, connectionLimit: limit, logger: logger,
                 failed: { ended.fail($0.naming(logOf: storage.settings.directory)) })
             runtime.value = created
+            if configuration.handlesTraps { created.isolateTraps() }
             if let access = files.access { created.enforce(access) }
             created.showSecurity()
             created.resources = ResourceWatch(of: created, configuration, storage, threads, on: loop)

@@ -17,11 +17,14 @@ final class JobThreads: Sendable {
     private let identification = Mutex<Task<Void, Never>?>(nil)
 
     /// Runs a job, and passes the outcome to `then` on the job's thread.
-    func run(_ job: StorageJob, by worker: StorageWorker, then: @escaping @Sendable (StorageOutcome) -> Void) {
+    func run(
+        _ job: StorageJob, by worker: StorageWorker, code: any MachineCodeRunner = InlineMachineCode(),
+        then: @escaping @Sendable (StorageOutcome) -> Void
+    ) {
         let thread = job.isUrgent ? reading : job.encodesState ? encoding : background
         running.withLock { $0 += 1 }
         Task(executorPreference: thread.executor) { [running] in
-            then(await worker.run(job))
+            then(await worker.run(job, code: code))
             running.withLock { $0 -= 1 }
         }
     }

@@ -56,6 +56,7 @@ extension KernelConfiguration {
         try Self.check("reclaimInterval", reclaimInterval)
         try Self.check("diskStallLimit", diskStallLimit)
         try Self.check("diskHangLimit", diskHangLimit)
+        try Self.check("machineCallLimit", machineCallLimit)
         guard pingInterval > .zero, pingInterval < suspicionCeiling, pingInterval <= Self.day else {
             throw Self.refusal(
                 "pingInterval is \(pingInterval)",

@@ -24,6 +24,7 @@ final class NodeRuntime {
     private let wal: WALThread
     private let threads: JobThreads
     private let worker: StorageWorker
+    private let machineCode: MachineCodeThreads
     private let runner: HandlerRunner
     private let failed: (StorageError) -> Void
     let logger: Logger
@@ -70,6 +71,7 @@ final class NodeRuntime {
         self.wal = wal
         self.threads = threads
         self.worker = worker
+        machineCode = MachineCodeThreads(kernel.gate)
         self.runner = runner
         self.failed = failed
         self.listening = listening
@@ -100,6 +102,26 @@ final class NodeRuntime {
         threads.identifyProgram { program in
             guard let program else { return }
             loop.execute { bound.value.kernel.programIsKnown(program) }
+        }
+    }
+
+    /// Makes the kernel run queries on a spare thread, where a trap does not end the process.
+    func isolateTraps() {
+        let spare = SpareThread(for: loop, logger: logger)
+        // `unowned` is safe because only the runtime calls the kernel.
+        kernel.survives = { [unowned self] body, origin in
+            var firstNotice: Instant?
+            var isFinal = false
+            return spare.survives(body) {
+                guard let origin, !isFinal else { return }
+                if let firstNotice {
+                    guard Self.now - firstNotice >= SlowQueryNotice.finalAfter else { return }
+                    isFinal = true
+                }
+                firstNotice = Self.now
+                let notice = SlowQueryNotice(server: origin.server, isFinal: isFinal)
+                self.connections[origin.link]?.interrupt(with: notice.frame)
+            }
         }
     }
 
@@ -165,6 +187,7 @@ final class NodeRuntime {
 
     private func jobEnded(_ outcome: StorageOutcome) {
         updateClock()
+        machineCode.end(outcome.number)
         kernel.jobEnded(outcome)
         scheduleTurn()
     }
@@ -233,6 +256,9 @@ final class NodeRuntime {
         flushLinks(clientsFirst: !hasRecords)
         for job in kernel.output.jobs { start(job) }
         kernel.output.jobs = []
+        if !kernel.output.abandonedJobs.isEmpty {
+            for job in exchange(&kernel.output.abandonedJobs, with: []) { machineCode.abandon(job) }
+        }
         for call in kernel.output.calls {
             if let reason = runner.run(call) { log(.effectDropped(call.server, reason: reason)) }
         }
@@ -258,7 +284,8 @@ final class NodeRuntime {
     private func start(_ job: StorageJob) {
         let bound = NIOLoopBound(self, eventLoop: loop)
         let loop = loop
-        threads.run(job, by: worker) { outcome in loop.execute { bound.value.jobEnded(outcome) } }
+        let code = job.isOfApplication ? machineCode.begin(job) : InlineMachineCode()
+        threads.run(job, by: worker, code: code) { outcome in loop.execute { bound.value.jobEnded(outcome) } }
     }
 
     private func scheduleWakeUp(at deadline: Instant) {
@@ -326,6 +353,7 @@ final class NodeRuntime {
         kernel.sayGoodbye()
         performOutput()
         isStopped = true
+        machineCode.stop()
         resources?.stop()
         wakeUp?.cancel()
         for connection in connections.values { connection.close() }

@@ -23,6 +23,7 @@ struct NodeStorage: Sendable {
     /// The record of which log entries are being applied, which identifies a command that crashes the node. The kernel
     /// takes the `ApplyMark` out of the box when the kernel is created.
     let applyMark: OneTimeBox<ApplyMark>
+    let gate: MachineGate
     /// The thread that writes `applyMark` to its file, or `nil` if the file could not be opened.
     private let applyMarkThread: ApplyMarkThread?
 
@@ -79,12 +80,13 @@ struct NodeStorage: Sendable {
             let start = recovered.start
             let (applyMark, applyMarkThread, damage) = try openApplyMark(
                 in: directory.path, atTraps: configuration.handlesTraps, applyMarkFailed: applyMarkFailed)
+            let gate = applyMark.gate
             if let damage { report.harmless.append(damage) }
             return NodeStorage(
                 directory: directory, files: files, zeroFillPace: zeroFillPace, settings: settings,
                 segmentLimits: limits, mode: mode, start: start, report: report,
                 disk: ResourceUse.disk(of: directory.path), recovered: OneTimeBox(recovered),
-                applyMark: OneTimeBox(applyMark), applyMarkThread: applyMarkThread)
+                applyMark: OneTimeBox(applyMark), gate: gate, applyMarkThread: applyMarkThread)
         } catch {
             // Ignore an error from closing, so that the original error is reported. The directory is also unlocked when
             // the process exits.

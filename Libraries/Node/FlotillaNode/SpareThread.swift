@@ -26,7 +26,16 @@ final class SpareThread {
 
     private final class Work {
         let body: () -> Void
-        init(_ body: @escaping () -> Void) { self.body = body }
+        let waiting: () -> Void
+
+        init(_ body: @escaping () -> Void, _ waiting: @escaping () -> Void) {
+            self.body = body
+            self.waiting = waiting
+        }
+
+        static func at(_ context: UnsafeMutableRawPointer?) -> Work? {
+            context.map { Unmanaged<Work>.fromOpaque($0).takeUnretainedValue() }
+        }
     }
 
     /// The thread that runs the code. It is started on first use, and again after each trap.
@@ -44,18 +53,19 @@ final class SpareThread {
 
     /// Runs `body` on the spare thread, and waits until it returns or traps.
     ///
+    /// - Parameter waiting: Called on the caller's thread after every 50 ms of waiting.
     /// - Returns: `false` if `body` trapped.
-    func survives(_ body: @escaping () -> Void) -> Bool {
+    func survives(_ body: @escaping () -> Void, waiting: @escaping () -> Void) -> Bool {
         if spare == nil, traps < trapsMax { spare = flotilla_start_spare() }
         guard let spare else {
             body()
             return true
         }
-        let work = Unmanaged.passRetained(Work(body))
+        let work = Unmanaged.passRetained(Work(body, waiting))
         defer { work.release() }
         var trap: UnsafeMutableRawPointer?
         let hasEnded = flotilla_run_on_spare(
-            spare, { context in context.map { Unmanaged<Work>.fromOpaque($0).takeUnretainedValue() }?.body() },
+            spare, { Work.at($0)?.body() }, { Work.at($0)?.waiting() },
             work.toOpaque(), &trap)
         if !hasEnded { noteTrap(TrapReason.text(at: trap)) }
         return hasEnded

@@ -38,6 +38,13 @@ static pthread_once_t once = PTHREAD_ONCE_INIT;
 // Why the system took no handler; 0 when it took all.
 static int refusal;
 
+// Holds each thread's `flotilla_blame`.
+static pthread_key_t blames;
+static pthread_once_t blames_once = PTHREAD_ONCE_INIT;
+static atomic_bool has_blames;
+
+enum { BLAME_WORDS = 5, BLAME_OFFSET = 8 };
+
 static int read_page(int file, void *memory, size_t count) {
     for (size_t done = 0; done < count;) {
         ssize_t got = pread(file, (char *)memory + done, count - done, (off_t)done);
@@ -114,25 +121,64 @@ static bool concerns(const struct page *page, const siginfo_t *cause) {
     return thread == 0 || thread == flotilla_thread();
 }
 
+static _Atomic uint64_t *blame_words(const struct page *page) {
+    return (_Atomic uint64_t *)((uintptr_t)page->memory + page->count) + 1;
+}
+
+static void store_blame(const struct page *page, const struct flotilla_blame *blame) {
+    for (int i = 1; i < BLAME_WORDS; i++) atomic_store(blame_words(page) + i, blame->range[i - 1]);
+    atomic_store(blame_words(page), 1);
+}
+
+static void write_blamed_page(const struct page *page) {
+    flotilla_write_page(page->file, page->memory, page->count);
+    if (atomic_load(blame_words(page)) == 0) return;
+    const void *words = (const void *)((uintptr_t)blame_words(page));
+    while (pwrite(page->file, words, BLAME_WORDS * sizeof(uint64_t), BLAME_OFFSET) < 0 && errno == EINTR) {}
+}
+
 // Calls only what a signal handler may call. Several threads may be in it at once: they write the same. Whether there was something
-// to write.
-static bool write_pages(const siginfo_t *cause) {
+// to write. `cause` and `blame` may be NULL.
+static bool write_pages(const siginfo_t *cause, const struct flotilla_blame *blame) {
     atomic_fetch_add(&handling, 1);
     bool writes = false;
     pid_t process = getpid();
     // In milliseconds. Whoever holds the handlers may wait for a disk that never answers, or be this very thread.
     int patience = 1000;
     for (struct page *page = atomic_load(&pages); page != NULL; page = atomic_load(&page->next)) {
-        if (page->process != process || !concerns(page, cause)) continue;
+        bool is_blamed = blame != NULL && blame->memory == page->memory;
+        if (page->process != process || !(is_blamed || (cause != NULL && concerns(page, cause)))) continue;
+        if (is_blamed) store_blame(page, blame);
         if (!writes) atomic_fetch_add(&traps, 1);
         writes = true;
         for (; patience > 0 && atomic_load(&holding) > 0; patience--) poll(NULL, 0, 1);
-        flotilla_write_page(page->file, page->memory, page->count);
+        write_blamed_page(page);
     }
     if (writes) atomic_fetch_add(&traps, 1);
     atomic_fetch_sub(&handling, 1);
     return writes;
 }
+
+static void make_blames(void) { atomic_store(&has_blames, pthread_key_create(&blames, NULL) == 0); }
+
+static const struct flotilla_blame *own_blame(void) { return atomic_load(&has_blames) ? pthread_getspecific(blames) : NULL; }
+
+void flotilla_set_blame(const struct flotilla_blame *blame) {
+    pthread_once(&blames_once, make_blames);
+    const struct flotilla_blame *before = own_blame();
+    if (atomic_load(&has_blames)) pthread_setspecific(blames, blame);
+    if (before == NULL || atomic_load(&traps) == 0) return;
+    pthread_mutex_lock(&changing);
+    for (struct page *page = atomic_load(&pages); page != NULL; page = atomic_load(&page->next)) {
+        _Atomic uint64_t *words = blame_words(page);
+        bool is_own = page->memory == before->memory;
+        for (int i = 1; i < BLAME_WORDS && is_own; i++) is_own = atomic_load(words + i) == before->range[i - 1];
+        if (is_own) atomic_store(words, 0);
+    }
+    pthread_mutex_unlock(&changing);
+}
+
+void flotilla_write_blame(const struct flotilla_blame *blame) { write_pages(NULL, blame); }
 
 // Whether the processor refuses the same instruction again when the thread goes on. Only what is known to be so counts:
 // the process would live on otherwise.
@@ -156,7 +202,7 @@ static void handle(int signal, siginfo_t *cause, void *context) {
     if ((signal == SIGILL || signal == SIGTRAP) && cause->si_code != SI_USER && cause->si_code != SI_QUEUE)
         flotilla_park_if_spare(cause->si_addr);
     // Some programs live with a signal, and meet it all the time. They are not to wait for the disk each time.
-    if (!atomic_load(&met[signal]) && write_pages(cause)) atomic_store(&met[signal], true);
+    if (!atomic_load(&met[signal]) && write_pages(cause, own_blame())) atomic_store(&met[signal], true);
     errno = error;
     const struct sigaction *before = &former[signal];
     if (before->sa_handler == SIG_DFL) {

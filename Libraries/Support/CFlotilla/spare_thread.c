@@ -7,6 +7,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/socket.h>
+#include <sys/time.h>
 #include <unistd.h>
 
 // The two sides wake each other through a pair of sockets, because a signal handler may write to one.
@@ -19,7 +20,7 @@ struct flotilla_spare {
     _Atomic(void *) trap;
 };
 
-enum { RUN = 'r', DONE = 'd', TRAPPED = 't' };
+enum { RUN = 'r', DONE = 'd', TRAPPED = 't', SILENT = 's' };
 
 // Has the spare of a thread while that runs a body.
 static pthread_key_t running;
@@ -32,11 +33,12 @@ static void say(int socket, char word) {
     while (write(socket, &word, 1) < 0 && errno == EINTR) {}
 }
 
-// 0 when the other side is closed.
+// 0 when the other side is closed, and SILENT when the socket's receive timeout has expired.
 static char hear(int socket) {
     char word = 0;
-    while (read(socket, &word, 1) < 0 && errno == EINTR) {}
-    return word;
+    ssize_t count;
+    while ((count = read(socket, &word, 1)) < 0 && errno == EINTR) {}
+    return count < 0 && errno == EAGAIN ? SILENT : word;
 }
 
 static void *serve(void *argument) {
@@ -77,16 +79,21 @@ struct flotilla_spare *flotilla_start_spare(void) {
     spare->worker = sockets[1];
     fcntl(spare->caller, F_SETFD, FD_CLOEXEC);
     fcntl(spare->worker, F_SETFD, FD_CLOEXEC);
+    struct timeval timeout = {.tv_sec = 0, .tv_usec = 50000};
+    setsockopt(spare->caller, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
     if (pthread_create(&spare->thread, NULL, serve, spare) == 0) return spare;
     release(spare);
     return NULL;
 }
 
-bool flotilla_run_on_spare(struct flotilla_spare *spare, void (*body)(void *), void *context, void **trap) {
+bool flotilla_run_on_spare(struct flotilla_spare *spare, void (*body)(void *), void (*waiting)(void *), void *context,
+                           void **trap) {
     atomic_store(&spare->body, body);
     atomic_store(&spare->context, context);
     say(spare->caller, RUN);
-    if (hear(spare->caller) == DONE) return true;
+    char word;
+    while ((word = hear(spare->caller)) == SILENT) waiting(context);
+    if (word == DONE) return true;
     *trap = atomic_load(&spare->trap);
     release(spare);
     return false;

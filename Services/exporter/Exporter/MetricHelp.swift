@@ -44,6 +44,7 @@ enum MetricHelp {
         "wal_max_bytes": "The limit for the total size of the write-ahead log files.",
         "refused_growth_bytes": "The size of the commands that a leader has recently rejected for lack of capacity.",
         "oldest_command_nanoseconds": "How long a leader's oldest command has waited, if at least a second.",
+        "slow_call_nanoseconds": "The duration of a recent call into a state machine that took at least a second.",
         "queue_dead_letters": "Dead letters of a queue.",
         "memory_table_bytes": "Bytes of log entries in memory.",
         "resident_memory_bytes": "Memory that the node's process uses.",

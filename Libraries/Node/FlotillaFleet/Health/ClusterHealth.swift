@@ -73,6 +73,11 @@ struct ClusterHealth {
         for server in cluster.servers where server["snapshot_failing"] == 1 {
             add(.snapshotFailing, on: server.id.node, "can't write a snapshot" + server.explanation)
         }
+        for server in cluster.servers {
+            guard let nanoseconds = server["slow_call_nanoseconds"] else { continue }
+            let text = "has spent \(nanoseconds / 1_000_000_000) s in one call of its state machine"
+            add(.slowCall, on: server.id.node, text + server.explanation)
+        }
     }
 
     private mutating func addWarning(about seat: ReportedMembership.Seat) {

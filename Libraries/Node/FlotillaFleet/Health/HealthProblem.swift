@@ -36,6 +36,7 @@ package struct HealthProblem: Equatable, Sendable {
         case memberLagging = "member_lagging"
         case underReplicated = "under_replicated"
         case snapshotFailing = "snapshot_failing"
+        case slowCall = "slow_call"
         case clusterFull = "cluster_full"
         case zoneMissing = "zone_missing"
 
@@ -69,6 +70,7 @@ package struct HealthProblem: Equatable, Sendable {
             case .memberMissing, .underReplicated: "flotillaclustershort"
             case .memberLagging: "flotillareplicationlag"
             case .snapshotFailing: "flotillasnapshotfailing"
+            case .slowCall: "a-call-into-a-state-machine-is-slow"
             case .clusterFull: "flotillatreefilling"
             case .zoneMissing: "a-node-has-no-zone"
             }

@@ -51,6 +51,7 @@ extension NodeOverview.Server {
         "term", "durable_index", "commit_index", "applied_index", "intended_voters", "live_bytes", "state_bytes",
         "short",
         "members_differ", "snapshot_failing", "refused_growth_bytes", "oldest_command_nanoseconds",
+        "slow_call_nanoseconds",
     ]
 
     /// Removes the metrics that do not affect the health of the fleet, and adds the state machine's metrics only if the

@@ -23,8 +23,12 @@ extension Kernel {
 
     /// Removes entries from the member's memory table that are both applied and stored in segments, or that are no
     /// longer needed.
-    func releaseMemory(of server: HostedServer) {
-        let last = server.log.lastReleasableEntry(settled: server.releasableIndex, base: server.core.logTerms.baseIndex)
+    ///
+    /// - Parameter includingUnapplied: Whether to also remove committed entries that the state machine has yet to
+    ///   apply. The member then reads those entries back from segments.
+    func releaseMemory(of server: HostedServer, includingUnapplied: Bool = false) {
+        let settled = includingUnapplied ? max(server.releasableIndex, server.core.commitIndex) : server.releasableIndex
+        let last = server.log.lastReleasableEntry(settled: settled, base: server.core.logTerms.baseIndex)
         entryMemory.update(server.table) { $0.release(through: last) }
     }
 
@@ -44,8 +48,8 @@ extension Kernel {
         while excess > 0, let next = largest.popMax() {
             guard let server = servers[slot: next.slot] else { continue }
             // First release entries that had to stay in memory after the last flush, because they may no longer be
-            // needed.
-            releaseMemory(of: server)
+            // needed. The backlog of a slow state machine must not use the memory of all other members.
+            releaseMemory(of: server, includingUnapplied: server.mayTrap)
             excess -= next.bytes - server.table.byteCount
             logs.flush(server, through: server.table.lastIndex)
             // Count the member's memory as freed only if a flush is running. A flush cannot start until the entries are

@@ -73,7 +73,7 @@ extension Kernel {
     /// Returns the memory used by the member's state machine. Prefers the state machine's own estimate, because on a
     /// node without a memory limit the value in the `StateLedger` may be a second old.
     func stateBytes(of server: HostedServer) -> Int {
-        server.machine.estimatedMemoryBytes ?? capacity.states[server.slot]
+        server.estimatedMemoryBytes ?? capacity.states[server.slot]
     }
 
     /// Tells a leader's state machine to drop its history if the voters are so low on memory or disk space that

@@ -12,7 +12,7 @@ import FlotillaWire
 extension Kernel {
     func measureState(of server: HostedServer) {
         let bytes =
-            server.machine.estimatedMemoryBytes
+            server.estimatedMemoryBytes
             ?? (server.machine is AbsentMachine ? 0 : Int(clamping: server.log.snapshots.newestBytes))
         capacity.states.note(bytes: bytes, history: server.machine.historyBytes, of: server.slot)
         if let plan = capacity.estimator.plan { capacity.restores?.setFree(plan.ceiling - capacity.states.bytes) }
@@ -64,7 +64,7 @@ extension Kernel {
     /// Returns whether `server` may be halted for lack of memory. The catalogue is exempt, as are state machines
     /// without a memory estimate, whose size is only a guess.
     func mayHaltForMemory(_ server: HostedServer) -> Bool {
-        !server.isCatalogue && server.machine.estimatedMemoryBytes != nil
+        !server.isCatalogue && server.estimatedMemoryBytes != nil
     }
 
     func haltForMemory(_ server: HostedServer, needing bytes: Int) {

@@ -1,6 +1,7 @@
 import FlotillaConsensus
 import FlotillaFleet
 import FlotillaLog
+import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
 
@@ -131,7 +132,12 @@ extension Kernel {
             uid: member.uid, clusterID: request.cluster, clusterName: request.name, id: member.id,
             machine: request.machine, machineConfiguration: request.machineConfiguration, initial: request.initial,
             createdAt: wallClock)
-        let machine = try makeMachine(for: creation)
+        addToGate(creation)
+        let machine: HostedMachine
+        do throws(FlotillaError) { machine = try makeMachine(for: creation) } catch {
+            gate.remove(creation.uid)
+            throw error
+        }
         if let old {
             if old.divergence != nil { replacedClusters.insert(request.cluster) }
             let needsItsDiskSpace = lacksDiskSpace(old)

@@ -43,7 +43,9 @@ extension Kernel {
     /// Returns the error with which the leader rejects a command that it cannot decode at `version`, or `nil` if the
     /// command is valid.
     func refusal(ofCommand command: ByteBuffer, at version: MachineVersion, by server: HostedServer) -> FlotillaError? {
-        do { try server.machine.check(command, at: version) } catch {
+        do throws(WireError) {
+            try server.call(.commandDecoding) { machine throws(WireError) in try machine.check(command, at: version) }
+        } catch {
             return unreadable(command, because: error, by: server)
         }
         return nil
@@ -53,7 +55,7 @@ extension Kernel {
     /// version can decode it, and otherwise `malformed`.
     func unreadable(_ command: ByteBuffer, because reason: WireError?, by server: HostedServer) -> FlotillaError {
         let highest = highestVersion(of: server)
-        guard server.machine.canRead(command, at: highest) else {
+        guard server.call(.commandDecoding, { $0.canRead(command, at: highest) }) else {
             let text = "the state machine of \(server.creation.id) can't read this command"
             return FlotillaError(.malformed, reason.map { "\(text): \($0.message)" } ?? text)
         }
@@ -87,7 +89,7 @@ extension Kernel {
         let sessions = server.machine.sessions
         for command in commands
         where refusals[command.offset] == nil && command.session.map(sessions.hasApplied) != true {
-            guard server.machine.mayGrow(command.bytes, at: version) else { continue }
+            guard server.call(.commandDecoding, { $0.mayGrow(command.bytes, at: version) }) else { continue }
             refusals[command.offset] = noRoom.error
             capacity.refusals.record(bytes: bytes, for: server.uid, lacking: noRoom.lack, at: now)
             server.counters.busyRejections += 1

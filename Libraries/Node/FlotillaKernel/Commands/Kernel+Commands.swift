@@ -89,6 +89,7 @@ extension Kernel {
                 ? refusals(in: items, count: count, at: check.version, of: server, on: link) : nil)
         let time = entryTime(for: server)
         let term = server.core.term
+        let isOutermost = server.gate?.enter(.commandDecoding, of: server.uid) ?? false
         items.withUnsafeReadableBytes { bytes in
             while index - first + intake.refused.count < count, intake.fault == nil {
                 if skipIfRefused(in: bytes, at: &position, by: server, &intake) { continue }
@@ -104,6 +105,7 @@ extension Kernel {
                     into: server, link: link, &intake)
             }
         }
+        if isOutermost { server.gate?.leave() }
         let taken = index - first
         if taken > 0 {
             guard case .success(first) = server.core.propose(count: taken) else {

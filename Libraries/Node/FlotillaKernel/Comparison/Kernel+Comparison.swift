@@ -102,7 +102,7 @@ extension Kernel {
     /// Returns the index after which a leader wants the members to compare their states, and chooses a new index if a
     /// comparison is due. The leader announces the index with each reply checksum until it has applied that entry.
     private func nameNextState(by server: HostedServer) -> LogIndex? {
-        guard server.core.role == .leader, server.machine.hasComparableSnapshots else { return nil }
+        guard server.core.role == .leader, server.hasComparableSnapshots else { return nil }
         if server.comparison.nextState <= server.applied {
             guard isStateDue(of: server) else { return nil }
             server.comparison.nextState = server.applied + Self.rangesAhead * rangeLength
@@ -125,7 +125,7 @@ extension Kernel {
         guard server.mayTrap, server.core.role == .leader, server.applied > .zero, isCompared(server),
             server.members.contains(where: { $0.peer.map(isComparable) ?? false })
         else { return }
-        let bytes = server.machine.hasComparableSnapshots ? Int(clamping: server.log.snapshots.newestBytes) : 0
+        let bytes = server.hasComparableSnapshots ? Int(clamping: server.log.snapshots.newestBytes) : 0
         let last = server.core.lastIndex
         guard
             server.comparison.schedule.isDue(
@@ -162,7 +162,9 @@ extension Kernel {
 
     /// Freezes the state, as for a snapshot, and starts a background job that computes its checksum.
     private func checksumState(of server: HostedServer) {
-        guard server.machine.hasComparableSnapshots, let frozen = server.machine.freeze() else { return }
+        // An application's encoder may never return, and each job would occupy another thread.
+        if server.mayTrap, server.comparison.isSumming { return }
+        guard server.hasComparableSnapshots, let frozen = server.freezeState() else { return }
         // Leave out the sessions of an application's state machine. Sessions cache replies, and replies restored from
         // an earlier release's snapshot may have fewer fields.
         let sessions = server.mayTrap ? SessionTable() : server.machine.sessions

@@ -12,7 +12,7 @@ extension Kernel {
     func tellAux(_ event: RawAuxEvent, of server: HostedServer) {
         var effects = Effects()
         do throws(WireError) {
-            _ = try server.machine.tellAux(event, at: auxContext(of: server), effects: &effects)
+            _ = try callAux(event, of: server, effects: &effects)
         } catch {
             output.events.append(
                 .effectDropped(server.creation.id, reason: "its own part can't read what it is told: \(error)"))
@@ -39,7 +39,7 @@ extension Kernel {
         var effects = Effects()
         let reply: ByteBuffer?
         do throws(WireError) {
-            reply = try server.machine.tellAux(.call(command), at: auxContext(of: server), effects: &effects)
+            reply = try callAux(.call(command), of: server, effects: &effects)
         } catch {
             let reason = "the state machine of \(server.creation.id) can't read this command"
             return respond(.error(FlotillaError(.malformed, reason)), to: ticket)
@@ -65,6 +65,14 @@ extension Kernel {
             for case .tryAppend(let command, let reply) in effects.list { forwardToLeader(command, reply, of: server) }
         }
         issue(effects, of: server)
+    }
+
+    private func callAux(
+        _ event: RawAuxEvent, of server: HostedServer, effects: inout Effects
+    ) throws(WireError) -> ByteBuffer? {
+        try server.call(.aux) { machine throws(WireError) in
+            try machine.tellAux(event, at: auxContext(of: server), effects: &effects)
+        }
     }
 
     private func auxContext(of server: HostedServer) -> AuxContext {

@@ -29,7 +29,7 @@ extension Kernel {
         server.monitors.roles.removeAll()
         for role in roles {
             var effects = Effects()
-            server.machine.entered(role, effects: &effects)
+            server.call(.notification) { $0.entered(role, effects: &effects) }
             issue(effects, of: server)
         }
     }
@@ -40,7 +40,7 @@ extension Kernel {
         guard server.failure == nil else { return }
         notifyRoles(of: server)
         var effects = Effects()
-        server.machine.entered(.endOfLife, effects: &effects)
+        server.call(.notification) { $0.entered(.endOfLife, effects: &effects) }
         issue(effects, of: server)
     }
 
@@ -49,7 +49,7 @@ extension Kernel {
         server.monitors.endsSeen = nil
         notifySessionMonitors(of: server)
         var effects = Effects()
-        server.machine.installed(at: server.applied, replacing: old, effects: &effects)
+        server.call(.notification) { $0.installed(at: server.applied, replacing: old, effects: &effects) }
         issue(effects, of: server)
         // Announce the follower role only if the member is still a follower. The member may have been elected during
         // the restore, and that role change has its own notification.
@@ -65,7 +65,7 @@ extension Kernel {
         guard server.core.role == .leader, server.core.readyToServe else { return }
         raiseVersion(of: server)
         var effects = Effects()
-        server.machine.tick(at: logTime(of: server), effects: &effects)
+        server.call(.tick) { $0.tick(at: logTime(of: server), effects: &effects) }
         dropHistoryIfUnwanted(of: server, effects: &effects)
         issue(effects, of: server)
     }

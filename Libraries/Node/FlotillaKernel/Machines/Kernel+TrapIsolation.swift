@@ -18,6 +18,8 @@ extension Kernel {
     func mustRehearse(for server: HostedServer) -> Bool {
         guard server.mayTrap, survives != nil else { return false }
         if peers.contains(where: { !$0.isUp || $0.link == nil }) { return true }
+        // A second crash would halt the member, although only the client's command is faulty.
+        if applyMark.isSuspected(.commandDecoding, of: server.uid) { return true }
         // A voter that has not responded may be the previous leader in the middle of a crash, which takes a while if
         // the process writes a backtrace or a core dump.
         if !server.core.hasReachedAllVoters { return true }
@@ -26,13 +28,39 @@ extension Kernel {
         return server.core.configuration.members.count(where: \.isVoter) == 2
     }
 
+    /// Runs a member's code on the spare thread, or on the event loop if the node has no spare thread.
+    ///
+    /// - Parameter link: The connection of a client that must be told if its query is slow.
+    /// - Returns: `false` if `body` trapped.
+    func isolate(
+        _ call: MachineCall, of uid: ServerUID, askedOn link: Link? = nil, _ body: @escaping () -> Void
+    ) -> Bool {
+        let isOutermost = !gate.isEntered
+        defer { if isOutermost { gate.leave() } }
+        // Enter the gate on the thread that runs the code, because a crash is attributed by thread.
+        let enterAndRun = { [gate] in
+            _ = gate.enter(call, of: uid)
+            body()
+        }
+        guard let survives else {
+            enterAndRun()
+            return true
+        }
+        return survives(enterAndRun, link.map { QueryOrigin(link: $0.id, server: uid) })
+    }
+
+    /// The connection on which a running query has arrived, and the member that runs the query.
+    package struct QueryOrigin {
+        package var link: LinkID
+        package var server: ServerUID
+    }
+
     /// Calls `run` with the member's state machine for each input, on the spare thread that isolates traps.
     ///
     /// - Returns: The indexes of the inputs that caused a trap.
     func trapping(
         among inputs: [ByteBuffer], of server: HostedServer, _ run: @escaping (HostedMachine, Int, ByteBuffer) -> Void
     ) -> [Int] {
-        guard let survives else { return [] }
         var found: [Int] = []
         var next = 0
         func runRest(_ machine: HostedMachine) {
@@ -41,7 +69,9 @@ extension Kernel {
                 next += 1
             }
         }
-        while next < inputs.count, !survives({ [machine = server.machine] in runRest(machine) }) {
+        while next < inputs.count,
+            !isolate(.commandDecoding, of: server.uid, { [machine = server.machine] in runRest(machine) })
+        {
             found.append(next)
             next += 1
         }
@@ -56,13 +86,14 @@ extension Kernel {
     }
 
     /// Evaluates the next queries on the spare thread that isolates traps, until the time or size limit of one step is
-    /// reached. Returns `nil` if the state machine is built in or the node has no spare thread.
+    /// reached. Returns `nil` if the state machine is built in.
     func spareAnswers(
-        to queries: QueryBatch.Cursor, at context: QueryContext, of server: HostedServer, _ timer: StepTimer
+        to queries: QueryBatch.Cursor, at context: QueryContext, of server: HostedServer, askedOn link: Link,
+        _ timer: StepTimer
     ) -> ArraySlice<SpareAnswer>? {
-        guard server.mayTrap, let survives else { return nil }
+        guard server.mayTrap else { return nil }
         var answers: [SpareAnswer] = []
-        let hasSurvived = survives { [machine = server.machine, stopwatch] in
+        let hasSurvived = isolate(.query, of: server.uid, askedOn: link) { [machine = server.machine, stopwatch] in
             var (rest, timer, bytes) = (queries, timer, 0)
             while let query = rest.next()?.query {
                 var answer = SpareAnswer(evaluation: .answered)

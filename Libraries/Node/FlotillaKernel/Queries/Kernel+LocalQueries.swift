@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaMachine
+import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
@@ -21,8 +22,13 @@ extension Kernel {
                 .failure(FlotillaError(.unknownCluster, "node \(identity.name) has no member of cluster \(cluster)")))
         }
         server.counters.queries += 1
-        let ticket = WaitingReads.Ticket(
-            link: .none, body: ByteBuffer(), deadline: now + patience, isForLeader: consistency == .leader, look: look)
+        var ticket = WaitingReads.Ticket(
+            link: .none, body: ByteBuffer(), deadline: now + patience, isForLeader: consistency == .leader)
+        ticket.look = { [gate, uid = server.uid] state in
+            let isOutermost = gate.enter(.query, of: uid)
+            look(state)
+            if isOutermost { gate.leave() }
+        }
         serve(ticket, consistency, 1, by: server)
     }
 

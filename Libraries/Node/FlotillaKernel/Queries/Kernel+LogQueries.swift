@@ -31,11 +31,11 @@ extension Kernel {
         case .query(let query): finish(query, read.pending, with: entries, of: server)
         case .machine(let then, let asMember):
             var effects = Effects()
-            then(entries, &effects)
+            server.call(.logRead) { _ in then(entries, &effects) }
             issue(effects, of: server, asMember: asMember)
         case .aux(let ticket):
             var reply = ByteBuffer()
-            _ = read.pending.finish(entries, &reply)
+            _ = server.call(.logRead) { _ in read.pending.finish(entries, &reply) }
             respond(auxReply: reply, to: ticket)
         case .request: preconditionFailure("an entry is shown with its header, which what a machine reads has not")
         }
@@ -49,9 +49,20 @@ extension Kernel {
         guard let link = links[query.link] else { return }
         markDirty(link)
         var isAnswered = false
-        writeAnswer(query.correlation, at: query.context, from: server, to: link) { buffer in
-            isAnswered = pending.finish(entries, &buffer)
-            return isAnswered
+        if server.mayTrap {
+            var bytes = ByteBuffer()
+            guard isolate(.query, of: server.uid, askedOn: link, { isAnswered = pending.finish(entries, &bytes) })
+            else {
+                output.events.append(.trapCaught(server.creation.id))
+                return reject([query.correlation], server: server.uid, trapped(server, on: "query"), on: link)
+            }
+            let answer = SpareAnswer(evaluation: .answered, bytes: bytes)
+            if isAnswered { _ = write(answer, query.correlation, at: query.context, from: server, to: link) }
+        } else {
+            writeAnswer(query.correlation, at: query.context, from: server, to: link) { buffer in
+                isAnswered = pending.finish(entries, &buffer)
+                return isAnswered
+            }
         }
         if !isAnswered { evaluateAgain(query, of: server) }
     }
@@ -72,7 +83,12 @@ extension Kernel {
         var again = query
         again.attempts += 1
         again.context = queryContext(of: server)
-        switch evaluate(query.query, query.correlation, at: again.context, in: server, for: link) {
+        let queries = QueryBatch.Cursor(verified: QueryBatch.body(of: query.query, correlation: query.correlation))
+        let spare = spareAnswers(to: queries, at: again.context, of: server, askedOn: link, StepTimer(began: 0))
+        let evaluation =
+            spare?.first.map { write($0, query.correlation, at: again.context, from: server, to: link) }
+            ?? evaluate(query.query, query.correlation, at: again.context, in: server, for: link)
+        switch evaluation {
         case .answered: break
         case .failed(let reason):
             reject([query.correlation], server: server.uid, refusalOfQuery(by: server, because: reason), on: link)

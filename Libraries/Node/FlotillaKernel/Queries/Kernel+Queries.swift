@@ -195,12 +195,18 @@ extension WaitingReads.Ticket {
     func part(_ query: ByteBuffer, correlation: UInt64, after entry: AppliedEntry?) -> WaitingReads.Ticket {
         var part = self
         part.after = entry
-        part.body = ByteBuffer()
-        // Use placeholders for the target and the consistency. Both were read from the original frame, and are not read
-        // from this body.
-        QueryBatch.begin(target: .none, consistency: .local, into: &part.body)
-        QueryBatch.append(correlation: correlation, into: &part.body) { $0.writeImmutableBuffer(query) }
-        QueryBatch.setCount(1, from: 0, in: &part.body)
+        part.body = QueryBatch.body(of: query, correlation: correlation)
         return part
+    }
+}
+
+extension QueryBatch {
+    /// Returns the body of a `queries` frame with one query. The target and the consistency are placeholders.
+    static func body(of query: ByteBuffer, correlation: UInt64) -> ByteBuffer {
+        var body = ByteBuffer()
+        begin(target: .none, consistency: .local, into: &body)
+        append(correlation: correlation, into: &body) { $0.writeImmutableBuffer(query) }
+        setCount(1, from: 0, in: &body)
+        return body
     }
 }

@@ -69,7 +69,7 @@ extension Kernel {
         var refused: [(error: FlotillaError, correlations: [UInt64])] = []
         var waiting: [WaitingEntryRead] = []
         var timer = StepTimer(began: began)
-        var spare = spareAnswers(to: queries, at: context, of: server, timer)
+        var spare = spareAnswers(to: queries, at: context, of: server, askedOn: link, timer)
         while let (correlation, query) = queries.next() {
             let evaluation =
                 spare?.popFirst().map { write($0, correlation, at: context, from: server, to: link) }
@@ -93,7 +93,7 @@ extension Kernel {
         fetchEntries(for: waiting, of: server)
     }
 
-    private func write(
+    func write(
         _ spare: SpareAnswer, _ correlation: UInt64, at context: QueryContext, from server: HostedServer, to link: Link
     ) -> Evaluation {
         guard case .answered = spare.evaluation else { return spare.evaluation }

@@ -50,12 +50,12 @@ package final class HostedServer {
     // MARK: Properties used by every command
 
     var appliedTerm: Term = .zero
-    /// Whether the state machine is supplied by the application instead of being built in, and must therefore be
-    /// expected to trap.
-    var mayTrap = false
+    /// The gate for calls into the state machine, or `nil` if the state machine is built in.
+    var gate: MachineGate?
     package internal(set) var machineVersion: MachineVersion = 0
     /// The state machine version that this member, as leader, last proposed in a log entry.
     var proposedVersion: MachineVersion = 0
+    /// The state machine. Use `call` for every method that can run an application's code.
     package internal(set) var machine: HostedMachine { didSet { isPlain = false } }
     /// The member's applied index, last log index and term at the time when the member last started running on this
     /// node.

@@ -100,31 +100,6 @@ extension Kernel {
         }
     }
 
-    /// Creates the state machine of a member that is restarting.
-    ///
-    /// Returns a placeholder state machine and a failure if creation fails, or if the next entries have already crashed
-    /// the node twice. The member then participates in Raft, but applies no entries.
-    ///
-    /// - Parameter next: The log index to report in the failure if the state machine cannot be created.
-    func makeMachineOrFail(for creation: ServerCreation, next: LogIndex) -> (HostedMachine, MachineFailure?) {
-        if let poison = applyMark.poison(of: creation.uid) {
-            let message =
-                "its node has crashed twice while entries \(poison.lowerBound) to \(poison.upperBound) were applied; "
-                + "'flotilla server restart \(creation.id) --retry-apply' retries them"
-            return (AbsentMachine(), MachineFailure(index: poison.lowerBound, message: message))
-        }
-        do throws(FlotillaError) { return (try makeMachine(for: creation), nil) } catch {
-            return (AbsentMachine(), MachineFailure(index: next, message: error.message))
-        }
-    }
-
-    func makeMachine(for creation: ServerCreation) throws(FlotillaError) -> HostedMachine {
-        try registry.makeMachine(
-            named: creation.machine,
-            configuration: MachineConfiguration(
-                cluster: creation.clusterName, settings: creation.machineConfiguration))
-    }
-
     /// Creates a running member and adds the member to the kernel's tables.
     func host(
         _ creation: ServerCreation, machine: HostedMachine, state: RecoveredState, log: ServerLog, restart: RestartPoint
@@ -136,7 +111,7 @@ extension Kernel {
         let server = HostedServer(
             slot: servers.nextSlot, creation: creation, core: core, machine: machine, log: log,
             restart: restart, answerBudget: answerBudget)
-        server.mayTrap = !registry.isProven(creation.machine)
+        if !registry.isProven(creation.machine) { server.gate = gate }
         servers.insert(server)
         measureState(of: server)
         sweep.markActive(server.slot)

@@ -83,6 +83,7 @@ extension Kernel {
         servers.remove(server)
         removeFromLists(server)
         applyMark.clear(server.uid)
+        gate.remove(server.uid)
         stops.remove(server.uid)
         respond(.error(error), to: stops.waiters.remove { $0.awaited == server.uid })
         entryMemory.remove(server.table)
@@ -156,6 +157,7 @@ extension Kernel {
     func cancelJobs(of server: HostedServer, _ error: FlotillaError) {
         for number in jobs.keys.sorted() {
             guard let job = jobs[number], job.server == server.uid else { continue }
+            if server.mayTrap { output.abandonedJobs.append(number) }
             switch job.work {
             case .fetch, .replay, .restore: jobs[number] = nil
             case .lookUp(let reads, _):

@@ -16,10 +16,7 @@ extension Kernel {
         }
         let restorer: MachineRestorer
         do throws(FlotillaError) {
-            restorer = try registry.restoreMachine(
-                named: server.creation.machine,
-                configuration: MachineConfiguration(
-                    cluster: server.creation.clusterName, settings: server.creation.machineConfiguration))
+            restorer = try makeRestorer(for: server.creation)
             try dropState(of: server, for: file)
         } catch {
             let next = (metadata?.index ?? server.applied).next

@@ -153,7 +153,7 @@ extension Kernel {
             startCountingBytes(of: server)
             return logs.promote(checkpoint, of: server)
         }
-        guard let frozen = server.machine.freeze() else {
+        guard let frozen = server.freezeState() else {
             let cause: SnapshotRetry.Cause =
                 newest == .zero ? .unsupported : .machine(reason: "the state machine's snapshot() returned nil")
             return snapshotFailed(cause, at: index, for: server)

@@ -9,7 +9,7 @@ extension HostedServer: LogOwner {
 
     /// The state machine's estimate of the size of its live data, clamped so that calculations with the value cannot
     /// overflow.
-    var estimatedLiveBytes: Int? { machine.estimatedLiveBytes.map { min(max(0, $0), 1 << 60) } }
+    var estimatedLiveBytes: Int? { call(.statistics) { $0.estimatedLiveBytes }.map { min(max(0, $0), 1 << 60) } }
 
     /// The approximate number of stored bytes that the member still needs. The value is the state machine's estimate if
     /// there is one, and is otherwise derived from the last snapshot.

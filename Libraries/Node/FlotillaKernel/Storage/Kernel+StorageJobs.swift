@@ -13,8 +13,10 @@ extension Kernel {
         jobNumber += 1
         jobs[jobNumber] = (uid, pending)
         if pending.isForClient, let server = servers[uid] { answerBudget.chargeRead(jobNumber, to: server.flow) }
-        let limits = servers[runningOrStopped: uid]?.log.policy.segmentLimits
-        output.jobs.append(StorageJob(number: jobNumber, server: uid, work: work, limits: limits))
+        let server = servers[runningOrStopped: uid]
+        var job = StorageJob(number: jobNumber, server: uid, work: work, limits: server?.log.policy.segmentLimits)
+        job.isOfApplication = server?.mayTrap ?? false
+        output.jobs.append(job)
     }
 
     /// Tells the kernel the outcome of a job from `output.jobs`.

@@ -8,6 +8,9 @@ import FlotillaWire
 /// also hosts other members. Between the two terminations, the process may have terminated while applying other
 /// members' entries, but a termination while nothing was being applied resets the count.
 ///
+/// The `MachineGate` records other calls into a state machine in the same page. A member is also poisoned by two
+/// terminations of which at least one occurred in such a call, and by one call that exceeded its time limit.
+///
 /// This class never waits for the disk. An `ApplyMarkWatch` and a signal handler write the page to its `ApplyMarkFile`.
 /// The class is not thread-safe and must be used by only one thread.
 public final class ApplyMark {
@@ -23,6 +26,7 @@ public final class ApplyMark {
     }
 
     private let page: ApplyMarkPage
+    package let gate: MachineGate
     /// The entries that were being applied when earlier runs of the node terminated, with the most recent last. A range
     /// is removed once its entries have been applied successfully.
     private var suspects: [Range]
@@ -39,6 +43,7 @@ public final class ApplyMark {
     public init(_ page: ApplyMarkPage) throws(StorageError) {
         try page.check()
         self.page = page
+        gate = MachineGate(page)
         (suspects, poisoned) = Self.judge(page.contents)
         page.contents = ApplyMarkPage.Contents(suspects: suspects, poisoned: poisoned)
     }
@@ -51,14 +56,16 @@ public final class ApplyMark {
 
     /// Records that the member is about to apply the entries from `first` through `last`.
     public func begin(_ uid: ServerUID, from first: LogIndex, through last: LogIndex) {
-        page.applying = Range(uid: uid, indexes: first...max(first, last))
+        page.beginCall(Range(uid: uid, indexes: first...max(first, last)), isBlamed: true)
     }
 
     /// Records that the member has applied its entries through `last`. The entries are then no longer suspected of
     /// crashing the node.
     public func end(_ uid: ServerUID, through last: LogIndex) {
-        page.applying = nil
-        guard suspects.contains(where: { $0.uid == uid && last >= $0.indexes.upperBound }) else { return }
+        page.endCall()
+        guard suspects.contains(where: { $0.uid == uid && $0.isOfEntries && last >= $0.indexes.upperBound }) else {
+            return
+        }
         // `suspects` has at most one range per member, so this removes only the range that was just applied.
         suspects.removeAll { $0.uid == uid }
         page.suspects = suspects
@@ -66,6 +73,11 @@ public final class ApplyMark {
 
     /// Returns the member's entries that have crashed the node twice and must not be applied; `nil` if there are none.
     public func poison(of uid: ServerUID) -> ClosedRange<LogIndex>? { poisoned.first { $0.uid == uid }?.indexes }
+
+    /// Returns whether the node last terminated in a call of the given kind by this member.
+    package func isSuspected(_ call: MachineCall, of uid: ServerUID) -> Bool {
+        suspects.contains { $0.uid == uid && $0.call == call }
+    }
 
     /// Allows a member to apply the entries again that were blocked (poisoned) because they crashed the node twice.
     /// Called when a client asks the member to retry applying them, or when the member is deleted.
@@ -81,17 +93,26 @@ public final class ApplyMark {
         guard let mark = left.applying else { return ([], left.poisoned) }
         var suspects = left.suspects.filter { $0.uid != mark.uid }
         var poisoned = left.poisoned
-        if let before = left.suspects.last(where: { $0.uid == mark.uid }), mark.indexes.overlaps(before.indexes) {
+        if let poison = poison(in: mark, after: left.suspects.last { $0.uid == mark.uid }) {
             poisoned.removeAll { $0.uid == mark.uid }
             // If the list of blocked (poisoned) entry ranges is full, drop the oldest range. The dropped entries are
             // blocked again if they still crash the node.
             if poisoned.count == ApplyMarkPage.poisonedMax { poisoned.removeFirst() }
-            poisoned.append(Range(uid: mark.uid, indexes: mark.indexes.clamped(to: before.indexes)))
+            poisoned.append(poison)
         } else {
             suspects.append(mark)
         }
         // Drop the oldest ranges of entries suspected of a crash if they don't fit into the saved page. The `+ 1` is
         // for the most recent range, which has its own field in the page.
         return (Array(suspects.suffix(ApplyMarkPage.poisonedMax - poisoned.count + 1)), poisoned)
+    }
+
+    /// Returns what a termination in `mark` proves to be poisoned, given the member's earlier termination.
+    private static func poison(in mark: Range, after before: Range?) -> Range? {
+        if mark.isOverdue { return mark }
+        guard let before else { return nil }
+        guard mark.isOfEntries, before.isOfEntries else { return mark }
+        guard mark.indexes.overlaps(before.indexes) else { return nil }
+        return Range(uid: mark.uid, indexes: mark.indexes.clamped(to: before.indexes))
     }
 }

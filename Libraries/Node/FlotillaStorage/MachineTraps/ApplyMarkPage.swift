@@ -17,7 +17,15 @@ import Synchronization
 /// | … | 32 each | the entries that were being applied at earlier terminations of the node, the latest first |
 /// | 4088 | 8 | number of these earlier ranges |
 ///
-/// The ID of the thread that applies the entries follows the page, in memory only.
+/// A range can also describe another call into a state machine (see `MachineCall`). These words follow the page, in
+/// memory only:
+///
+/// | offset | bytes | field |
+/// | --- | --- | --- |
+/// | 4096 | 8 | the ID of the thread that makes the current call |
+/// | 4104 | 8 + 32 | 1 and a range, which replace offsets 8 to 47 in the file when another thread is ending the process |
+/// | 4144 | 8 | the number of calls so far |
+/// | 4152 | 8 | 1 during a call, including a query, else 0 |
 ///
 /// The class is `Sendable` because each word is atomic, and the memory stays at the same address as long as the object
 /// lives.
@@ -32,7 +40,10 @@ public final class ApplyMarkPage: @unchecked Sendable {
     /// The size of the page and of its file.
     public static let byteCount = 4_096
     private static let threadOffset = byteCount
-    private static let wordCount = byteCount / 8 + 1
+    private static let blameOffset = byteCount + 8
+    private static let callsOffset = byteCount + 48
+    private static let inCallOffset = byteCount + 56
+    private static let wordCount = byteCount / 8 + 8
     private static let magic: UInt32 = 0x4154_4c46
     private static let rangeBytes = 32
     private static let listOffset = 88
@@ -80,24 +91,48 @@ public final class ApplyMarkPage: @unchecked Sendable {
         get { Contents(applying: applying, suspects: suspects, poisoned: poisoned) }
         set {
             self[0] = UInt64(Self.magic) | 1 << 32
-            applying = newValue.applying
+            if let range = newValue.applying { beginCall(range, isBlamed: true) } else { endCall() }
             poisoned = newValue.poisoned
             suspects = newValue.suspects
         }
     }
 
-    /// The entries that are being applied.
-    var applying: ApplyMark.Range? {
-        get { self[8] == 0 ? nil : range(at: 16) }
-        set {
-            if let newValue {
-                store(newValue, at: 16)
-                // Record the applying thread, so that the signal handler does not blame these entries if another thread
-                // crashes.
-                words[Self.threadOffset / 8].store(flotilla_thread(), ordering: .relaxed)
-            }
-            self[8] = newValue == nil ? 0 : 1
-        }
+    /// The entries or the call that a termination of the process would be attributed to.
+    private var applying: ApplyMark.Range? {
+        hasBlame ? range(at: Self.blameOffset + 8) : self[8] == 0 ? nil : range(at: 16)
+    }
+
+    /// - Parameter isBlamed: Whether a termination of the process is attributed to the call.
+    func beginCall(_ range: ApplyMark.Range, isBlamed: Bool) {
+        store(range, at: 16)
+        // Record the calling thread, so that the signal handler does not blame this call if another thread crashes.
+        words[Self.threadOffset / 8].store(flotilla_thread(), ordering: .relaxed)
+        self[Self.callsOffset] &+= 1
+        self[Self.inCallOffset] = 1
+        self[8] = isBlamed ? 1 : 0
+    }
+
+    func endCall() {
+        self[8] = 0
+        self[Self.inCallOffset] = 0
+    }
+
+    /// Whether a thread other than the event loop is ending the process.
+    var hasBlame: Bool { self[Self.blameOffset] != 0 }
+
+    var isInCall: Bool { self[Self.inCallOffset] != 0 }
+
+    /// The call that is running. Only two reads that return the same number prove that the range is consistent.
+    var currentCall: (number: UInt64, range: ApplyMark.Range)? {
+        isInCall ? range(at: 16).map { (self[Self.callsOffset], $0) } : nil
+    }
+
+    /// Returns `range` in the form in which a signal handler records it.
+    func blame(for range: ApplyMark.Range) -> flotilla_blame {
+        let (first, last) = (range.indexes.lowerBound.rawValue, range.indexes.upperBound.rawValue)
+        return flotilla_blame(
+            memory: memory,
+            range: (range.uid.high.littleEndian, range.uid.low.littleEndian, first.littleEndian, last.littleEndian))
     }
 
     /// The entries that were being applied when earlier runs of the node terminated, with the most recent last.

@@ -11,6 +11,7 @@ package struct ApplyMarkWatch {
     private let copy = ApplyMarkPage()
     /// The contents of the page at the last check.
     private var seen = ApplyMarkPage.Contents()
+    private var seenCall: UInt64?
     /// The contents of the file; `nil` if unknown.
     private var written: ApplyMarkPage.Contents?
     /// The number of times that the crash signal handler had written the `ApplyMarkFile`, as of the last call to
@@ -29,6 +30,7 @@ package struct ApplyMarkWatch {
         let traps = flotilla_hold_traps()
         defer { flotilla_release_traps() }
         let now = file.page.contents
+        let call = file.page.currentCall?.number
         let hasChanged = now != seen
         var due = now
         if traps != self.traps {
@@ -36,11 +38,11 @@ package struct ApplyMarkWatch {
             // crashing the process. Record these entries now, instead of waiting for a second check to find them. If
             // the process survives, the next check corrects the file.
             written = nil
-        } else if now.applying != seen.applying {
+        } else if now.applying != seen.applying || call != seenCall && !file.page.hasBlame {
             due.applying = nil
         }
         self.traps = traps
-        seen = now
+        (seen, seenCall) = (now, call)
         guard due != written else { return hasChanged }
         written = nil
         copy.contents = due

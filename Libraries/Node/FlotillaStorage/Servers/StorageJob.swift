@@ -11,6 +11,8 @@ package struct StorageJob: Sendable {
     package var work: Work
     /// The maximum size of the member's segments; `nil` for the worker's default.
     package var limits: SegmentLimits?
+    /// Whether the member runs an application's state machine, whose code may trap or never return.
+    package var isOfApplication = false
 
     package init(number: UInt64, server: ServerUID, work: Work, limits: SegmentLimits? = nil) {
         self.limits = limits

@@ -6,7 +6,9 @@ import NIOCore
 extension StorageWorker {
     /// Returns the checksum of a member's state as it would be stored in a snapshot, and the size of the serialized
     /// state machine. The checksum does not depend on how the state is divided into blocks.
-    func checksum(of state: FrozenState, _ uid: ServerUID) async throws(StorageError) -> (UInt32, bytes: Int) {
+    func checksum(
+        of state: FrozenState, _ uid: ServerUID, _ code: any MachineCodeRunner
+    ) async throws(StorageError) -> (UInt32, bytes: Int) {
         var began = flotilla_monotonic_nanoseconds()
         var checksum: UInt32 = 0
         var bytes = 0
@@ -14,7 +16,7 @@ extension StorageWorker {
             checksum = piece.withUnsafeReadableBytes { Checksum.crc32c($0, continuing: checksum) }
         }
         do {
-            while let piece = try state.pieces() {
+            while let piece = try await code.run(.encoding, state.pieces) {
                 checksum = piece.withUnsafeReadableBytes { Checksum.crc32c($0, continuing: checksum) }
                 bytes += piece.readableBytes
                 await files.throttle(since: &began)

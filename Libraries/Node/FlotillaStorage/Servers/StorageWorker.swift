@@ -48,10 +48,10 @@ package final class StorageWorker: Sendable {
         reader = SegmentReader(servers: servers, files: files, limits: reading)
     }
 
-    package func run(_ job: StorageJob) async -> StorageOutcome {
+    package func run(_ job: StorageJob, code: any MachineCodeRunner = InlineMachineCode()) async -> StorageOutcome {
         let result: Result<StorageOutcome.Value, StorageError>
         do throws(StorageError) {
-            result = .success(try await perform(job.work, of: job.server, job.limits ?? limits))
+            result = .success(try await perform(job.work, of: job.server, job.limits ?? limits, code))
         } catch {
             result = .failure(error)
         }
@@ -59,20 +59,20 @@ package final class StorageWorker: Sendable {
     }
 
     private func perform(
-        _ work: StorageJob.Work, of uid: ServerUID, _ limits: SegmentLimits
+        _ work: StorageJob.Work, of uid: ServerUID, _ limits: SegmentLimits, _ code: any MachineCodeRunner
     ) async throws(StorageError) -> StorageOutcome.Value {
         switch work {
         case .flush(let order): return try await flush(order, of: uid, limits)
         case .read(let slices, let maxBytes): return .read(try await read(slices, maxBytes: maxBytes))
         case .lookUp(let wanted, let maxBytes, let least):
             return .lookedUp(try await lookUp(wanted, maxBytes: maxBytes, atLeast: least))
-        case .snapshot(let order): return .snapshot(try await write(order, of: uid))
+        case .snapshot(let order): return .snapshot(try await write(order, of: uid, code))
         case .sumUp(let state):
-            let (checksum, bytes) = try await checksum(of: state, uid)
+            let (checksum, bytes) = try await checksum(of: state, uid, code)
             return .summedUp(checksum, bytes: bytes)
         case .promote(let checkpoint): return .snapshot(try await checkpoint.durablyPromote(files))
         case .restore(let file, let handlePiece):
-            return .restored(try await restore(file, handlePiece))
+            return .restored(try await restore(file, handlePiece, code))
         case .compact(let order): return .compacted(try await compact(order, of: uid, limits))
         case .examine(let order): return .examined(try await repair(order, of: uid).missing())
         case .repair(let order, let found): return .repaired(try await repair(order, of: uid).write(found))
@@ -210,13 +210,16 @@ package final class StorageWorker: Sendable {
 
     // MARK: Snapshots
 
-    private func write(_ order: SnapshotOrder, of uid: ServerUID) async throws(StorageError) -> SnapshotFile {
+    private func write(
+        _ order: SnapshotOrder, of uid: ServerUID, _ code: any MachineCodeRunner
+    ) async throws(StorageError) -> SnapshotFile {
         let directory = SnapshotDirectory(
             path: try await directory(of: uid).directory, server: uid, cluster: order.metadata.cluster)
         do {
             return try await SnapshotWriter(directory: directory, files: files).write(
-                order.metadata, kind: order.kind, live: order.live(), sessions: order.sessions(), salt: order.salt,
-                pieces: order.pieces)
+                order.metadata, kind: order.kind, live: code.run(.encoding, order.live), sessions: order.sessions(),
+                salt: order.salt,
+                pieces: { try await code.run(.encoding, order.pieces) })
         } catch let error as StorageError {
             throw error
         } catch {
@@ -225,12 +228,13 @@ package final class StorageWorker: Sendable {
     }
 
     private func restore(
-        _ file: SnapshotFile, _ handlePiece: @Sendable (SnapshotPiece?) throws -> Void
+        _ file: SnapshotFile, _ handlePiece: @escaping @Sendable (SnapshotPiece?) throws -> Void,
+        _ code: any MachineCodeRunner
     ) async throws(StorageError) -> MachineVersion {
         try await SnapshotReader.with(file, files: files) { (reader) async throws(StorageError) in
             while true {
                 let piece = try await reader.nextPiece()
-                do { try handlePiece(piece) } catch {
+                do { try await code.run(.decoding) { try handlePiece(piece) } } catch {
                     throw StorageError(.machine, "the state machine rejects it: \(error)")
                 }
                 if piece == nil { return reader.metadata.machineVersion }

@@ -40,7 +40,7 @@ package struct SnapshotWriter: Sendable {
     /// - Throws: errors of `pieces`, `SnapshotRefusal`, or `StorageError`.
     package func write(
         _ metadata: SnapshotMetadata, kind: SnapshotKind, live: LiveIndexes, sessions: [ByteBuffer] = [],
-        salt: UInt64, isCancelled: @Sendable () -> Bool = { false }, pieces: () throws -> ByteBuffer?
+        salt: UInt64, isCancelled: @Sendable () -> Bool = { false }, pieces: () async throws -> ByteBuffer?
     ) async throws -> SnapshotFile {
         precondition(metadata.cluster == directory.cluster, "a snapshot of another cluster")
         try Self.check(metadata, live)
@@ -81,7 +81,7 @@ package struct SnapshotWriter: Sendable {
 
     private func fill(
         _ path: String, _ metadata: SnapshotMetadata, live: LiveIndexes, sessions: [ByteBuffer], salt: UInt64,
-        isCancelled: @Sendable () -> Bool, pieces: () throws -> ByteBuffer?
+        isCancelled: @Sendable () -> Bool, pieces: () async throws -> ByteBuffer?
     ) async throws -> UInt64 {
         let file = try await asStorageError { () async throws(FileSystemError) in
             try await files.open(path, [.write, .createNew])
@@ -115,10 +115,10 @@ package struct SnapshotWriter: Sendable {
     }
 
     private func appendState(
-        _ pieces: () throws -> ByteBuffer?, to sink: inout SnapshotFileWriter, _ isCancelled: @Sendable () -> Bool
+        _ pieces: () async throws -> ByteBuffer?, to sink: inout SnapshotFileWriter, _ isCancelled: @Sendable () -> Bool
     ) async throws {
         while !isCancelled() {
-            guard let piece = try pieces() else { return }
+            guard let piece = try await pieces() else { return }
             try await append(piece, .state, to: &sink)
         }
         throw SnapshotRefusal.cancelled

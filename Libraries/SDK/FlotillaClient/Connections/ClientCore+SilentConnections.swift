@@ -80,7 +80,8 @@ extension ClientCore {
             cluster.laggingMember = nil
             suspectLeader(of: cluster)
         }
-        resend(sent(over: connection).filter { table[$0].kind == .localQuery && route(table[$0].route).0.node == nil })
+        let locals = sent(over: connection).filter { table[$0].kind == .localQuery && !table[$0].isHeld }
+        resend(locals.filter { route(table[$0].route).0.node == nil })
         drain()
     }
 }

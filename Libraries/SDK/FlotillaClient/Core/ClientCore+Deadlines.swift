@@ -85,6 +85,7 @@ extension ClientCore {
         }
         if slot.isSent {
             let server = serverAsked(slot)
+            if slot.isSlow { return slowQueryError(.timeout, noAnswerText(from: server), at: server) }
             return FlotillaError(.timeout, noAnswerText(from: server), leader: server ?? cluster.leader?.id)
         }
         let reason = reasons[ObjectIdentifier(cluster)] ?? reasonWithoutLeader(cluster)

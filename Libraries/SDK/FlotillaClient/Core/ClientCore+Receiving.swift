@@ -6,6 +6,7 @@ extension ClientCore: NodeConnectionDelegate {
         _ connection: NodeConnection, received header: FrameHeader, body: ByteBuffer
     ) throws(WireError) {
         guard let type = FrameType(rawValue: header.type) else {
+            if header.type == SlowQueryNotice.frameType { return receive(try SlowQueryNotice(body), over: connection) }
             counters.unknownFrames += 1
             return
         }

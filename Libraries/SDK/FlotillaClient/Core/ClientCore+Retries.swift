@@ -13,6 +13,7 @@ extension ClientCore {
             if hasLeft, !moveToNextSession(number) { continue }
             table[number].generation &+= 1
             table[number].state = .queued
+            table[number].heldUntil = .distantPast
             counters.retries += 1
             let kind = table[number].kind
             let frame = retryFrame(
@@ -77,6 +78,7 @@ extension ClientCore {
         let lost = sent(over: connection)
         resendUncertain(lost.filter { table[$0].isSafeToResend })
         for number in lost where table[number].isSent {
+            let error = table[number].isSlow ? slowQueryError(error.code, error.message, at: nil) : error
             finish(number, abandonedBecause: error, what: "\(error.message) after it was sent")
         }
     }
@@ -90,7 +92,7 @@ extension ClientCore {
                 .compactMap { $0.connection?.number })
         let stray = table.open(ofRoutes: cluster.routeNumbers) { slot in
             guard case .sent(let connection) = slot.state, !connections.contains(connection) else { return false }
-            return slot.kind.isForLeader && slot.isSafeToResend
+            return slot.kind.isForLeader && slot.isSafeToResend && !slot.isHeld
         }
         resendUncertain(stray)
     }

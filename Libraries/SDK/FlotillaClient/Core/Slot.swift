@@ -32,6 +32,8 @@ struct Slot {
     var isSealed = false
     /// Whether an earlier attempt to send the command may have been applied, although its response will never arrive.
     var isUncertain = false
+    /// The time until which a query is not resent to another member, because its node has reported a slow query.
+    var heldUntil = NIODeadline.distantPast
     private var lastRefusal: Refusal?
     /// The frame that contains the encoded operation. `offset` and `length` give the operation's position in the frame.
     var frame: OutFrame?
@@ -54,8 +56,13 @@ struct Slot {
         if case .sent = state { true } else { false }
     }
 
+    var isHeld: Bool { heldUntil != .distantPast }
+
+    /// Whether the query may be blocking its node, and is never resent unless that node rejects it.
+    var isSlow: Bool { heldUntil == .distantFuture }
+
     /// Whether the operation can be sent again without harm.
-    var isSafeToResend: Bool { kind.isQuery || serial > 0 }
+    var isSafeToResend: Bool { kind.isQuery ? !isSlow : serial > 0 }
 
     /// Whether the operation is a command that the cluster may have applied, although no response has arrived.
     var mayBeApplied: Bool { !kind.isQuery && (isSent || isUncertain) }
@@ -74,6 +81,7 @@ struct Slot {
         serial = 0
         isSealed = false
         isUncertain = false
+        heldUntil = .distantPast
     }
 
     /// Writes a command's session ID, serial number and checksum into its encoded bytes.

@@ -35,8 +35,8 @@ int flotilla_open_flag_data_sync(void);
 int flotilla_write_out(int file, int64_t offset, int64_t count);
 
 /// Opens a file that is to say what a page of memory says, and reads it into that memory. The file is made if it is not there;
-/// behind its end the memory keeps what it holds. Eight more bytes stand behind the page: the number of the thread that it speaks of, or
-/// 0. The memory must stay until the file is closed, since signal handlers read it. The descriptor, or -1 with `errno`.
+/// behind its end the memory keeps what it holds. Six more words follow the page: the number of the thread that it speaks of, or
+/// 0, and five words for a `flotilla_blame`. The memory must stay until the file is closed, since signal handlers read it. The descriptor, or -1 with `errno`.
 int flotilla_open_page(const char *path, void *memory, size_t count);
 
 /// Writes a page of memory into its file; nothing is durable by it. 0, or -1 with `errno`.
@@ -53,6 +53,20 @@ uint64_t flotilla_thread(void);
 /// lets the process live, the next signal of the kind writes nothing. A forked child does not write the pages of its parent. 0, or -1
 /// with `errno` when the system refuses.
 int flotilla_write_pages_at_traps(void);
+
+/// Names the call that is responsible for the end of the process. Five words, 1 and the range, are stored after the
+/// thread number of the page at `memory`, and replace bytes 8 to 47 of the page's file.
+struct flotilla_blame {
+    const void *memory;
+    uint64_t range[4];
+};
+
+/// Sets what a signal handler records if the calling thread traps. NULL records nothing, and withdraws the record of a
+/// trap that the thread has survived.
+void flotilla_set_blame(const struct flotilla_blame *blame);
+
+/// Records `blame` now, as a signal handler would.
+void flotilla_write_blame(const struct flotilla_blame *blame);
 
 /// Has signal handlers wait before they write pages, until `flotilla_release_traps` or for a second. So what the caller writes
 /// meanwhile does not replace what they write. Returns another number than before when they have begun or ended a write since.
@@ -72,8 +86,9 @@ struct flotilla_spare;
 struct flotilla_spare *flotilla_start_spare(void);
 
 /// Runs a function on the thread, and waits for it. False if it has trapped. The thread then sleeps for ever, and the spare is
-/// released, and `trap` gets the address of the instruction.
-bool flotilla_run_on_spare(struct flotilla_spare *spare, void (*body)(void *), void *context, void **trap);
+/// released, and `trap` gets the address of the instruction. The caller runs `waiting` after every 50 ms of waiting.
+bool flotilla_run_on_spare(struct flotilla_spare *spare, void (*body)(void *), void (*waiting)(void *), void *context,
+                           void **trap);
 
 /// Ends the thread, and releases the spare.
 void flotilla_stop_spare(struct flotilla_spare *spare);
