@@ -236,10 +236,10 @@ import Testing
         let shelf = try Shelf()
         let other = try ArchiveDatabase(path: shelf.path, for: .archiving)
         try shelf.database.alone {
-            #expect(throws: DatabaseError.self) { try other.alone(patience: .milliseconds(10)) {} }
+            #expect(throws: DatabaseError.self) { try other.alone(timeout: .milliseconds(10)) {} }
             try other.emptyWriteAheadLog()
         }
-        try other.alone(patience: .zero) {}
+        try other.alone(timeout: .zero) {}
         #expect(try other.prune(Retention(count: 1, archivedBefore: nil)) == (0, 0))
     }
 

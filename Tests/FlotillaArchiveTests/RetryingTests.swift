@@ -9,13 +9,13 @@ import Testing
     private let told = Mutex<[String]>([])
 
     /// Retries an operation that fails `failures` times with `code` and then succeeds, and returns the number of
-    /// attempts. The default `patience` is long, because a sleep can take minutes while CPU-heavy tests run in
+    /// attempts. The default `timeout` is long, because a sleep can take minutes while CPU-heavy tests run in
     /// parallel.
     private func attempts(
-        _ code: FlotillaError.Code, failures: Int, patience: Duration = .seconds(7_200), silence: Duration = .zero
+        _ code: FlotillaError.Code, failures: Int, timeout: Duration = .seconds(7_200), silence: Duration = .zero
     ) async throws -> Int {
         var count = 0
-        let retrying = Retrying(patience: patience, silence: silence) { line in self.told.withLock { $0.append(line) } }
+        let retrying = Retrying(timeout: timeout, silence: silence) { line in self.told.withLock { $0.append(line) } }
         return try await retrying.run("the tide") {
             count += 1
             if count <= failures { throw FlotillaError(code, "attempt \(count)") }
@@ -37,6 +37,6 @@ import Testing
 
     @Test func `a permanent error is thrown, as is a temporary error after the time limit`() async {
         await #expect(throws: FlotillaError.self) { try await attempts(.halted, failures: 1) }
-        await #expect(throws: FlotillaError.self) { try await attempts(.busy, failures: .max, patience: .zero) }
+        await #expect(throws: FlotillaError.self) { try await attempts(.busy, failures: .max, timeout: .zero) }
     }
 }

@@ -17,8 +17,8 @@ import Testing
 
     /// Returns a fake resolver that maps a name ending in the digit N to 10.0.0.N. A lookup blocks for the name `gone`,
     /// and for every name while `isSilent` is set.
-    private func names(patience: TimeAmount, isSilent: Counted<Bool> = Counted(false)) -> HostNames {
-        HostNames(patience: patience) { [silence, lookUps] place in
+    private func names(timeout: TimeAmount, isSilent: Counted<Bool> = Counted(false)) -> HostNames {
+        HostNames(timeout: timeout) { [silence, lookUps] place in
             lookUps.change { $0.append(place.host) }
             if place.host == "gone" || isSilent.value { silence.wait() }
             guard let digit = place.host.last?.wholeNumberValue,
@@ -33,7 +33,7 @@ import Testing
     }
 
     @Test func `a hanging DNS lookup does not delay the lookups of other names`() async throws {
-        let names = names(patience: .hours(1))
+        let names = names(timeout: .hours(1))
         let gone = names.addresses(of: HostNames.Place(host: "gone", port: 7401), on: loop)
         #expect(try await find("n2", names) == ["10.0.0.2"])
         #expect(try await find("n3", names) == ["10.0.0.3"])
@@ -42,7 +42,7 @@ import Testing
     }
 
     @Test func `a hanging DNS lookup times out with an error, and is not started a second time`() async throws {
-        let names = names(patience: .milliseconds(10))
+        let names = names(timeout: .milliseconds(10))
         for _ in 0..<2 {
             let error = await #expect(throws: HostNameError.self) { try await find("gone", names) }
             #expect(error?.description == "the name gone can't be resolved: no name server has responded within 10 ms")
@@ -55,7 +55,7 @@ import Testing
 
     @Test func `the last known address is used while DNS does not respond`() async throws {
         let isSilent = Counted(false)
-        let names = names(patience: .hours(1), isSilent: isSilent)
+        let names = names(timeout: .hours(1), isSilent: isSilent)
         #expect(try await find("n2", names) == ["10.0.0.2"])
         isSilent.change { $0 = true }
         #expect(try await find("n2", names) == ["10.0.0.2"])
@@ -65,7 +65,7 @@ import Testing
     @Test func `a numeric IP address is not looked up in DNS`() async throws {
         let node = try await TestNode.start("n1")
         let channel = try await ClientBootstrap(group: loop).connect(
-            toHost: "127.0.0.1", port: Int(node.address.port), on: loop, names: names(patience: .hours(1))
+            toHost: "127.0.0.1", port: Int(node.address.port), on: loop, names: names(timeout: .hours(1))
         ).get()
         #expect(lookUps.value.isEmpty)
         try await channel.close()

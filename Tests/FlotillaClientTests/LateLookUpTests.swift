@@ -11,7 +11,7 @@ import Testing
     @Test func `a request ends with its event loop, and the lookup still serves other event loops`() async throws {
         let silence = DispatchSemaphore(value: 0)
         let address = try SocketAddress(ipAddress: "10.0.0.1", port: 7401)
-        let names = HostNames(patience: .hours(1)) { _ in
+        let names = HostNames(timeout: .hours(1)) { _ in
             silence.wait()
             return .success([address])
         }

@@ -263,10 +263,10 @@ struct MessageTests {
             let teller = bench.client.cluster(bench.cluster.name, of: Teller.self)
             // Open the session first, so that the leader is known and the deadline passes after the command was sent.
             try await teller.openSession()
-            let (node, patience) = (bench.nodes[0].name, Duration.milliseconds(300))
-            #expect(await code { _ = try await teller.askAux(41, timeout: patience) } == .outcomeUnknown)
-            #expect(await code { _ = try await teller.askAux(42, on: node, timeout: patience) } == .outcomeUnknown)
-            #expect(await code { try await teller.tellAux(43, on: node, timeout: patience) } == .outcomeUnknown)
+            let (node, timeout) = (bench.nodes[0].name, Duration.milliseconds(300))
+            #expect(await code { _ = try await teller.askAux(41, timeout: timeout) } == .outcomeUnknown)
+            #expect(await code { _ = try await teller.askAux(42, on: node, timeout: timeout) } == .outcomeUnknown)
+            #expect(await code { try await teller.tellAux(43, on: node, timeout: timeout) } == .outcomeUnknown)
         }
     }
 }

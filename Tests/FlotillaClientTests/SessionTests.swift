@@ -111,8 +111,8 @@ struct SessionTests {
     @Test("Commands that a hung leader does not reply to are resent to the new leader", arguments: [false, true])
     func silentLeader(isReadLocally: Bool) async throws {
         let leads = Counted(1)
-        let patience = Duration.milliseconds(isReadLocally ? 500 : 100)
-        try await Bench.with(nodes: 2, { $0.suspicionTimeout = patience }) { cluster in
+        let timeout = Duration.milliseconds(isReadLocally ? 500 : 100)
+        try await Bench.with(nodes: 2, { $0.suspicionTimeout = timeout }) { cluster in
             let second = TestLeader(Adder(), of: cluster, on: cluster.nodes[1])
             return (0..<2).map { number in
                 { received in

@@ -17,7 +17,7 @@ import Testing
             if isFull { fleet.change("kv") { $0.full = [$0.members[2]] } }
             let client = try await FlotillaClient.connect(to: fleet.nodes.map(\.address))
             let list = try await client.cluster(try ClusterName("kv"), of: Counter.self).members()
-            var watch = NewMemberWatch(client: client, patience: .zero)
+            var watch = NewMemberWatch(client: client, timeout: .zero)
             found = try await watch.trouble(of: list.configuration.members[2], in: list)
             await client.shutdown()
         }

@@ -378,7 +378,7 @@ extension Fleet {
 
     @Test(.timeLimit(.minutes(1))) func `a slow fleet gets a cached view and a background refresh`() async throws {
         let (count, (answers, answer)) = (Counter(), AsyncStream<Void>.makeStream())
-        let views = FleetViews(patience: .zero) {
+        let views = FleetViews(timeout: .zero) {
             let number = count.value.add(1, ordering: .relaxed).newValue
             if number == 2 { for await _ in answers {} }
             return Fleet(nodes: [], seconds: Double(number))

@@ -22,7 +22,7 @@ import Testing
     }
 
     @Test func `a reservation shrinks as its member is copied, and expires if the member has no leader`() {
-        var reservations = Reservations(patience: .seconds(60))
+        var reservations = Reservations(timeout: .seconds(60))
         let size = MemberSize(memoryBytes: 50, diskBytes: 0)
         reservations.add(size, for: ServerUID(high: 1, low: 1), at: at(0))
         var node = plain

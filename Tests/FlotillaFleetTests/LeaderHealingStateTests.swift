@@ -5,7 +5,7 @@ import Testing
 
 @Suite struct LeaderHealingStateTests {
     private let member: Member
-    private let fresh = LeaderHealingState(term: Term(1), patience: .seconds(60), now: at(0))
+    private let fresh = LeaderHealingState(term: Term(1), timeout: .seconds(60), now: at(0))
 
     init() throws { member = try Scene(zones: "a", on: [0]).cluster.configuration.members[0] }
 

@@ -13,10 +13,10 @@ import Testing
         do {
             let untouched = Monitor(false)
             held = untouched
-            loop.execute { LoopWatchdog.watch(loop, patience: .hours(1)) { untouched.withLock { $0 = true } } }
+            loop.execute { LoopWatchdog.watch(loop, timeout: .hours(1)) { untouched.withLock { $0 = true } } }
         }
         let wasNoticed = loop.submit {
-            LoopWatchdog.watch(loop, patience: .milliseconds(20)) { isStuck.withLock { $0 = true } }
+            LoopWatchdog.watch(loop, timeout: .milliseconds(20)) { isStuck.withLock { $0 = true } }
             return isStuck.wait(nanoseconds: 50_000_000_000, until: { $0 }, then: { $0 })
         }
         #expect(try await wasNoticed.get() && held != nil)

@@ -11,7 +11,7 @@ struct LinkTests {
     private typealias Reach = (_ from: Int, _ to: Int) -> Bool
 
     /// Ten election timeouts.
-    private static let patience: UInt64 = 5_000_000_000
+    private static let timeout: UInt64 = 5_000_000_000
 
     /// Starts a cluster on all nodes, blocks the links that `reaches` excludes, and waits for twenty election timeouts.
     /// Returns whether a leader is serving at the end, and the number of elections in the second half of that time.
@@ -28,9 +28,9 @@ struct LinkTests {
         }
         // Wait before counting elections, because a partitioned leader needs time to notice the partition and step
         // down.
-        _ = world.advance(for: Self.patience) { false }
+        _ = world.advance(for: Self.timeout) { false }
         let before = world.report.elections
-        _ = world.advance(for: Self.patience) { false }
+        _ = world.advance(for: Self.timeout) { false }
         let leads = world.leader(of: 0)?.server.core.readyToServe == true
         return (leads && world.violation == nil, world.report.elections - before)
     }

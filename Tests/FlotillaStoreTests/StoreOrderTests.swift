@@ -30,8 +30,8 @@ import Testing
             func start(_ number: Int) async throws -> StoreNode {
                 // Give the first node a short timeout. It cannot elect a leader alone, but its start must still
                 // succeed.
-                let patience = Duration.milliseconds(number == order[0] ? 500 : 20_000)
-                return try await startNode(number, in: directory, listen: addresses[number - 1], timeout: patience)
+                let timeout = Duration.milliseconds(number == order[0] ? 500 : 20_000)
+                return try await startNode(number, in: directory, listen: addresses[number - 1], timeout: timeout)
             }
             var nodes = [try await start(order[0])]
             #expect(await code { try await nodes[0].store.waitForLeader(timeout: .milliseconds(300)) } == .noLeader)

@@ -29,10 +29,10 @@ struct Holder: Service {
         }
     }
 
-    private func acquireRepeatedly(_ lock: String, waiting patience: Duration?, for time: Duration?) async throws {
+    private func acquireRepeatedly(_ lock: String, waiting timeout: Duration?, for time: Duration?) async throws {
         while true {
             do {
-                let token = try await locks.withLock(lock, waiting: patience) { token in
+                let token = try await locks.withLock(lock, waiting: timeout) { token in
                     await work(under: lock, token, for: time)
                     return token
                 }

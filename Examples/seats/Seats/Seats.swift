@@ -6,7 +6,7 @@ import NIOCore
 /// A held seat becomes free when the minute has passed, or when the holder's session is closed or expires.
 public struct Seats: StateMachine, WireCodable {
     /// How long a client can hold a seat without buying it.
-    static let patience = Duration.seconds(60)
+    static let timeout = Duration.seconds(60)
     /// The maximum total number of held and sold seats.
     static let seatsMax = 100_000
 
@@ -32,7 +32,7 @@ public struct Seats: StateMachine, WireCodable {
             // Limit the length of the seat's name, because it is also used as the name of a timer.
             guard name.utf8.count <= Limits.nameBytes else { return .refused }
             guard seats[name] == nil, seats.count < Self.seatsMax else { return .refused }
-            let end = context.machineVersion >= 1 ? context.time.advanced(by: Self.patience) : nil
+            let end = context.machineVersion >= 1 ? context.time.advanced(by: Self.timeout) : nil
             seats[name] = .held(session, until: end)
             watch(name, session, until: end, &effects)
         case .buy(let name):
@@ -52,7 +52,7 @@ public struct Seats: StateMachine, WireCodable {
     }
 
     private func watch(_ name: String, _ session: SessionID, until end: LeaderTime?, _ effects: inout Effects) {
-        if let end { effects.setTimer(name, at: end) } else { effects.setTimer(name, after: Self.patience) }
+        if let end { effects.setTimer(name, at: end) } else { effects.setTimer(name, after: Self.timeout) }
         effects.monitor(session)
     }
 

@@ -78,19 +78,19 @@ extension RaftServer {
         let appendBytes: Int
         let bytes: Int
         let entries: Int
-        let patienceNanoseconds: UInt64
+        let timeoutNanoseconds: UInt64
 
         init(_ settings: RaftSettings) {
             appendBytes = settings.appendBytes
             bytes = settings.followerWindowBytes
             entries = settings.followerWindowEntries
-            patienceNanoseconds = min(settings.electionTimeout.wholeNanoseconds, .max >> 4)
+            timeoutNanoseconds = min(settings.electionTimeout.wholeNanoseconds, .max >> 4)
         }
 
         /// Returns the deadline for a reply awaited since `instant`, with the timeout doubled `doublings` times.
         /// `doublings` must not exceed 4.
         func deadline(since instant: Instant, doublings: UInt8) -> Instant {
-            let (sum, overflow) = instant.nanoseconds.addingReportingOverflow(patienceNanoseconds &<< UInt64(doublings))
+            let (sum, overflow) = instant.nanoseconds.addingReportingOverflow(timeoutNanoseconds &<< UInt64(doublings))
             return Instant(nanoseconds: overflow ? .max : sum)
         }
     }

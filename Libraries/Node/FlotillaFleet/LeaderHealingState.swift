@@ -35,7 +35,7 @@ package struct LeaderHealingState {
         var share = Eligibility.Share.reserve
     }
 
-    /// How long no new member is placed on a node after a copy to that node has stalled, as a multiple of `patience`.
+    /// How long no new member is placed on a node after a copy to that node has stalled, as a multiple of `timeout`.
     private static let backOff = 10
 
     package let term: Term
@@ -43,7 +43,7 @@ package struct LeaderHealingState {
     private let since: Instant
     /// How long a copy to a new member may go without progress, and how long a new leader is exempt from leader
     /// balancing.
-    private let patience: Duration
+    private let timeout: Duration
     private var isChosen = false
     private var settled: (basis: Basis, until: Instant?)?
     private var copies: [ServerUID: Copy] = [:]
@@ -52,9 +52,9 @@ package struct LeaderHealingState {
     private var blockage: String?
     private var cancellation: (text: String, until: Instant)?
 
-    package init(term: Term, patience: Duration, now: Instant) {
+    package init(term: Term, timeout: Duration, now: Instant) {
         self.term = term
-        self.patience = patience
+        self.timeout = timeout
         since = now
     }
 
@@ -72,7 +72,7 @@ package struct LeaderHealingState {
         guard copies.isEmpty else { return }
         avoided = avoided.filter { now < $0.value.until }
         declined = declined.filter { now < $0.value.until }
-        settled = (basis, blockage == nil && avoided.isEmpty && declined.isEmpty ? nil : now + patience / 10)
+        settled = (basis, blockage == nil && avoided.isEmpty && declined.isEmpty ? nil : now + timeout / 10)
     }
 
     package mutating func note(_ decision: MemberReplacementPlanner.Decision) {
@@ -92,12 +92,12 @@ package struct LeaderHealingState {
 
     /// The time from which automatic balancing may transfer leadership away from this leader, or `nil` if an operator
     /// has chosen this leader.
-    package var balancingBegins: Instant? { isChosen ? nil : since + patience }
+    package var balancingBegins: Instant? { isChosen ? nil : since + timeout }
 
     /// Records whether a member has reported that it can become leader. If the member cannot, leader balancing skips
-    /// that member for the duration of `patience`.
+    /// that member for the duration of `timeout`.
     package mutating func note(_ member: ServerUID, canLead: Bool, appliesEntries: Bool = true, at now: Instant) {
-        declined[member] = canLead ? nil : (now + patience, appliesEntries)
+        declined[member] = canLead ? nil : (now + timeout, appliesEntries)
     }
 
     package func declining(at now: Instant) -> Set<ServerUID> { Set(declined.filter { now < $0.value.until }.keys) }
@@ -111,7 +111,7 @@ package struct LeaderHealingState {
 
     /// Records that this leader has added a member.
     package mutating func beginCopy(to member: ServerUID, share: Eligibility.Share, at now: Instant) {
-        copies[member] = Copy(deadline: now + patience, share: share)
+        copies[member] = Copy(deadline: now + timeout, share: share)
         (cancellation, blockage) = (nil, nil)
     }
 
@@ -123,12 +123,12 @@ package struct LeaderHealingState {
     package mutating func observe(_ newcomers: [(member: Member, progress: Progress)], at now: Instant) {
         let earlier = exchange(&copies, with: [:])
         for (member, progress) in newcomers {
-            var copy = earlier[member.uid] ?? Copy(deadline: now + patience)
+            var copy = earlier[member.uid] ?? Copy(deadline: now + timeout)
             switch progress {
             case .reached(let position) where position > copy.furthest:
-                (copy.furthest, copy.deadline, copy.isRefused, copy.hasBegun) = (position, now + patience, false, true)
+                (copy.furthest, copy.deadline, copy.isRefused, copy.hasBegun) = (position, now + timeout, false, true)
             case _ where copy.isRefused: break
-            case .waiting: copy.deadline = now + patience
+            case .waiting: copy.deadline = now + timeout
             case .reached: copy.trouble = "\(member.id) makes no progress"
             case .hindered(let reason): copy.trouble = reason
             }
@@ -153,14 +153,14 @@ package struct LeaderHealingState {
     package mutating func cancelCopy(to member: Member, isNodeUp: Bool, at now: Instant) {
         guard let copy = copies.removeValue(forKey: member.uid) else { return }
         let text = "the copy to \(member.id.node) was cancelled, because \(copy.trouble)"
-        cancellation = (text, now + patience)
-        if isNodeUp { avoided[member.nodeID] = (text, now + patience * (copy.hasBegun ? Self.backOff : 1)) }
+        cancellation = (text, now + timeout)
+        if isNodeUp { avoided[member.nodeID] = (text, now + timeout * (copy.hasBegun ? Self.backOff : 1)) }
     }
 
     /// Temporarily excludes a node as a target for new members, because a healing step on that node could not be
     /// started.
     package mutating func avoid(_ node: NodeID, reason: String, at now: Instant) {
-        avoided[node] = (reason, now + patience)
+        avoided[node] = (reason, now + timeout)
     }
 
     /// Returns the nodes that are temporarily excluded as targets for new members, with the reasons.

@@ -34,5 +34,5 @@ extension NodeAdmission {
 extension Roster {
     /// Whether no node in the roster has ever hosted a member. A node of a release before 0.3 reports neither this fact
     /// nor a zone, and is assumed to have hosted members.
-    var isUnused: Bool { nodes.allSatisfy { $0.id.isStandIn || !$0.isUsed && $0.zone != nil } }
+    var isUnused: Bool { nodes.allSatisfy { $0.id.isPlaceholder || !$0.isUsed && $0.zone != nil } }
 }

@@ -32,7 +32,7 @@ package struct Readiness {
 
     /// How long to wait for all nodes to report which clusters expect a member on this node, before asking them again.
     /// A request can be lost when its connection closes.
-    private static let roundPatience = Duration.seconds(10)
+    private static let roundTimeout = Duration.seconds(10)
     /// How much each reported cluster adds to the delay before this node asks all nodes again which clusters expect a
     /// member here.
     private static let pausePerDuty = Duration.milliseconds(1)
@@ -61,7 +61,7 @@ package struct Readiness {
     /// node. Starts a new round if one is due.
     package mutating func nodesToAsk(among up: [NodeID], at now: Instant) -> [NodeID] {
         if round?.deadline ?? nextRound <= now {
-            round = Round(deadline: now + Self.roundPatience)
+            round = Round(deadline: now + Self.roundTimeout)
             roundNumber += 1
         }
         return up.filter { round?.asked.insert($0).inserted == true }

@@ -6,7 +6,7 @@ import FlotillaWire
 /// Many leaders choose target nodes at the same time from the same measurements. Without reservations, members that
 /// each fit individually could together exceed a node's capacity.
 package struct Reservations {
-    private let patience: Duration
+    private let timeout: Duration
     private var promises: [ServerUID: (size: MemberSize, until: Instant)] = [:]
     /// The part of the reserved sizes that has not been copied yet, and is therefore missing from the node's measured
     /// usage.
@@ -14,12 +14,12 @@ package struct Reservations {
 
     /// Creates an empty set of reservations.
     ///
-    /// - Parameter patience: How long a member without a leader keeps its reservation.
-    package init(patience: Duration) { self.patience = patience }
+    /// - Parameter timeout: How long a member without a leader keeps its reservation.
+    package init(timeout: Duration) { self.timeout = timeout }
 
     package mutating func add(_ size: MemberSize, for member: ServerUID, at now: Instant) {
         guard size != .zero else { return }
-        promises[member] = (size, now + patience)
+        promises[member] = (size, now + timeout)
         outstanding = outstanding + size
     }
 
@@ -34,7 +34,7 @@ package struct Reservations {
                 promises[member] = nil
                 continue
             }
-            if hasLeader { promises[member]?.until = now + patience }
+            if hasLeader { promises[member]?.until = now + timeout }
             outstanding = outstanding + (promise.size - size)
         }
     }

@@ -2,7 +2,7 @@ import FlotillaWire
 
 extension NodeAdmission.Side {
     /// The roster's entries for real nodes, excluding placeholders.
-    fileprivate var nodes: [Roster.Node] { roster.nodes.filter { !$0.id.isStandIn } }
+    fileprivate var nodes: [Roster.Node] { roster.nodes.filter { !$0.id.isPlaceholder } }
 
     /// Whether this node has no data and may join the other node's fleet. A node with configured `peers` joins only
     /// through a connection that it has opened itself, and not through an incoming connection.

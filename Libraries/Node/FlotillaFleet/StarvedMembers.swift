@@ -32,7 +32,7 @@ package struct StarvedMembers: Sendable {
     }
 
     /// How long a member must have applied no entries before it may be replaced.
-    private static let patience = Duration.seconds(10)
+    private static let timeout = Duration.seconds(10)
     /// How long a node may need to free the disk space of replaced members.
     private static let freeingTime = Duration.seconds(60)
     /// The minimum time before a replacement member is itself replaced, unless the cluster's data has shrunk by a
@@ -52,7 +52,7 @@ package struct StarvedMembers: Sendable {
         let fits = leader.size - report.capacity == .zero
         stall.fitsSince = fits ? stall.fitsSince ?? leader.applied : nil
         stalls[node] = report.applied < leader.applied ? stall : nil
-        guard let index = stall.fitsSince, now - stall.since >= Self.patience else { return .wait }
+        guard let index = stall.fitsSince, now - stall.since >= Self.timeout else { return .wait }
         // Make the leader take a new snapshot before it replaces the member. An older snapshot, or the whole log, would
         // still contain data that has since been deleted, and might not fit on the member's node.
         guard leader.snapshot >= index else { return .takeSnapshot }

@@ -122,7 +122,7 @@ public final class Kernel {
     /// The name of this node.
     package var name: NodeName { identity.name }
     /// The time limit for opening a connection to another node, including the TLS handshake.
-    package var dialPatience: Duration { min(max(configuration.helloPatience, .seconds(5)), .seconds(600)) }
+    package var dialTimeout: Duration { min(max(configuration.helloPatience, .seconds(5)), .seconds(600)) }
     /// Additional metrics that the kernel's owner supplies for the node's overview.
     package var hostValues: [NamedValue] = []
 

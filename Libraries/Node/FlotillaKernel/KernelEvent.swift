@@ -14,7 +14,7 @@ public enum KernelEvent: Sendable, Equatable {
     case peerHasForgotten(NodeName, sign: String)
     /// The listed nodes restarted with empty data directories, and the clusters on this node are missing `members`
     /// members as a result. An empty list means that the problem is resolved. If only one node is listed, its members
-    /// are replaced after `patience`.
+    /// are replaced after `timeout`.
     case nodesAreEmpty([NodeName], members: Int, patience: Duration?)
     /// The members of a node that restarted with an empty data directory are not being rebuilt. The node has connected
     /// to this node, but cannot be reached at its advertised address.

@@ -48,8 +48,8 @@ extension FlotillaNode {
         _ = try await address()
         let deadline = ContinuousClock.now + timeout
         while true {
-            let patience = max(.zero, deadline - .now)
-            let result = try await queryState(of: cluster, consistency, patience: patience) { hosted, context in
+            let timeLeft = max(.zero, deadline - .now)
+            let result = try await queryState(of: cluster, consistency, timeout: timeLeft) { hosted, context in
                 guard let host = hosted as? MachineHost<Machine> else {
                     throw FlotillaError(
                         .invalidArgument, "the state machine of \(cluster) is not of type \(Machine.self)")
@@ -71,12 +71,12 @@ extension FlotillaNode {
     /// - Returns: The result of `body`, or the error with which the kernel rejected the query.
     /// - Throws: Any error that `body` throws, or the reason why the node is not running.
     private func queryState<Answer: Sendable>(
-        of cluster: ClusterName, _ consistency: QueryConsistency, patience: Duration,
+        of cluster: ClusterName, _ consistency: QueryConsistency, timeout: Duration,
         _ body: @escaping @Sendable (HostedMachine, QueryContext) throws -> Answer
     ) async throws -> Result<Answer, FlotillaError> {
         try await withCheckedThrowingContinuation { continuation in
             let refusal = handle.execute { runtime in
-                runtime.queryState(of: cluster, consistency, patience: patience) { shown in
+                runtime.queryState(of: cluster, consistency, timeout: timeout) { shown in
                     switch shown {
                     case .failure(let refusal): continuation.resume(returning: .failure(refusal))
                     case .success(let (machine, context)):

@@ -11,7 +11,7 @@ struct LeadershipReports {
     private static let interval = Duration.seconds(1)
     /// How long a cluster may be without a leader before a warning is logged. A normal election or node startup
     /// finishes within this time.
-    private static let patience = Duration.seconds(3)
+    private static let timeout = Duration.seconds(3)
     private static let reminderInterval = Duration.seconds(60)
     /// The maximum number of new leaders that are logged individually. A larger number is summarised in one line.
     private static let singleLinesMax = 5
@@ -44,7 +44,7 @@ struct LeadershipReports {
     mutating func report(leaderless: [ClusterName: Bool], at now: Instant) -> [Line] {
         nextReport = leaderless.isEmpty ? nil : now + Self.interval
         leaderlessSince = leaderless.keys.reduce(into: [:]) { $0[$1] = leaderlessSince[$1] ?? now }
-        let lasting = leaderless.filter { now - (leaderlessSince[$0.key] ?? now) >= Self.patience }
+        let lasting = leaderless.filter { now - (leaderlessSince[$0.key] ?? now) >= Self.timeout }
         // Between reminders, warn only about new outages and newly lost quorums. A restored quorum needs no warning,
         // because an election follows.
         let news =

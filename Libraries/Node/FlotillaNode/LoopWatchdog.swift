@@ -14,9 +14,9 @@ final class LoopWatchdog {
 
     /// Starts watching `loop`.
     ///
-    /// - Parameter stuck: Called once, on another thread, when the loop has been blocked for `patience`.
-    static func watch(_ loop: any EventLoop, patience: TimeAmount, stuck: @escaping @Sendable () -> Void) {
-        LoopWatchdog(loop, pause: .nanoseconds(patience.nanoseconds / pauses), stuck).beat()
+    /// - Parameter stuck: Called once, on another thread, when the loop has been blocked for `timeout`.
+    static func watch(_ loop: any EventLoop, timeout: TimeAmount, stuck: @escaping @Sendable () -> Void) {
+        LoopWatchdog(loop, pause: .nanoseconds(timeout.nanoseconds / pauses), stuck).beat()
     }
 
     private init(_ loop: any EventLoop, pause: TimeAmount, _ stuck: @escaping @Sendable () -> Void) {

@@ -79,7 +79,7 @@ extension NodeRuntime {
                 the other: flotilla cluster delete \(own.name) --id ID
                 """)
         case .firstElectionWaits(let server, let reason): logger.warning("\(server) elects no first leader: \(reason)")
-        case .nodesAreEmpty(let nodes, let members, let patience): log(empty: nodes, members: members, patience)
+        case .nodesAreEmpty(let nodes, let members, let timeout): log(empty: nodes, members: members, timeout)
         case .emptyNodeIsOutOfReach(let name, let address):
             logger.error(
                 """
@@ -168,7 +168,7 @@ extension NodeRuntime {
     }
 
     /// Logs instructions for the operator about nodes that have restarted with empty data directories.
-    private func log(empty nodes: [NodeName], members: Int, _ patience: Duration?) {
+    private func log(empty nodes: [NodeName], members: Int, _ timeout: Duration?) {
         let names = nodes.map(\.description).joined(separator: ", ")
         guard let node = nodes.first else {
             return logger.notice("no node with an empty data directory misses members any more")
@@ -181,7 +181,7 @@ extension NodeRuntime {
                 whose disk is gone: flotilla node rebuild NODE
                 """)
         }
-        let wait = patience.map { "are replaced after \($0.inSeconds), and" } ?? "are replaced only"
+        let wait = timeout.map { "are replaced after \($0.inSeconds), and" } ?? "are replaced only"
         logger.error(
             """
             node \(node) came back with an empty or a replaced data directory; clusters that miss a member there: \(members). If its disk is \

@@ -178,10 +178,10 @@ final class NodeRuntime {
 
     /// Passes the state machine of a cluster's local member to `look`, as soon as the state satisfies `consistency`.
     func queryState(
-        of cluster: ClusterName, _ consistency: QueryConsistency, patience: Duration, _ look: @escaping StateLook
+        of cluster: ClusterName, _ consistency: QueryConsistency, timeout: Duration, _ look: @escaping StateLook
     ) {
         updateClock()
-        kernel.look(at: cluster, consistency, patience: patience, look)
+        kernel.look(at: cluster, consistency, timeout: timeout, look)
         scheduleTurn()
     }
 
@@ -317,13 +317,13 @@ final class NodeRuntime {
     /// - Parameter settings: The TLS settings, or `nil` for an unencrypted connection.
     private func connect(_ dial: Kernel.Dial, _ settings: TLSSettings?) {
         let bound = NIOLoopBound(self, eventLoop: loop)
-        let patience = kernel.dialPatience
+        let timeout = kernel.dialTimeout
         ClientBootstrap(group: loop)
-            .connectTimeout(TimeAmount(patience * 2 / 5))
+            .connectTimeout(TimeAmount(timeout * 2 / 5))
             .peerOptions()
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
-                    let boundary = try settings?.secure(channel, to: dial.address, within: TimeAmount(patience))
+                    let boundary = try settings?.secure(channel, to: dial.address, within: TimeAmount(timeout))
                     let handler = ConnectionHandler(runtime: bound.value, dial: dial, boundary: boundary)
                     try channel.pipeline.syncOperations.addHandler(handler)
                 }

@@ -6,7 +6,7 @@ import FlotillaWire
 /// A lost connection and a node's return are logged immediately, and do not go through this type.
 struct OutageReports {
     /// The delay before the first report, because nodes that are started together do not come up at the same moment.
-    static let patience = Duration.seconds(5)
+    static let timeout = Duration.seconds(5)
     static let interval = Duration.seconds(60)
 
     private struct Outage {
@@ -25,7 +25,7 @@ struct OutageReports {
     mutating func connectFailed(to name: NodeName, at now: ContinuousClock.Instant) -> Duration? {
         guard !up.contains(name) else { return nil }
         guard var outage = outages[name] else {
-            outages[name] = Outage(since: now, nextReport: now + Self.patience)
+            outages[name] = Outage(since: now, nextReport: now + Self.timeout)
             return nil
         }
         guard now >= outage.nextReport else { return nil }

@@ -16,7 +16,7 @@ import NIOCore
 /// can deadlock on those locks. After the first trap, a watchdog therefore exits the process if the event loop is
 /// blocked.
 final class SpareThread {
-    private static let patienceSeconds: Int64 = 10
+    private static let timeoutSeconds: Int64 = 10
 
     /// The number of traps after which code runs on the caller's thread, where a trap terminates the process.
     ///
@@ -75,7 +75,7 @@ final class SpareThread {
         spare = nil
         traps += 1
         if traps == 1 {
-            LoopWatchdog.watch(loop, patience: .seconds(Self.patienceSeconds)) { Self.endProcess(after: reason) }
+            LoopWatchdog.watch(loop, timeout: .seconds(Self.timeoutSeconds)) { Self.endProcess(after: reason) }
         }
         logger.error("a state machine has trapped: \(reason)")
     }
@@ -84,7 +84,7 @@ final class SpareThread {
     /// because they may need a lock that the trapped thread still holds.
     private static func endProcess(after reason: String) -> Never {
         let line = """
-            flotilla: the process ends, because its node has stood still for \(patienceSeconds) seconds. It probably waits for a \
+            flotilla: the process ends, because its node has stood still for \(timeoutSeconds) seconds. It probably waits for a \
             lock or a `static let` that a trapped query still holds. The first trap: \(reason)\n
             """
         _ = write(STDERR_FILENO, line, line.utf8.count)

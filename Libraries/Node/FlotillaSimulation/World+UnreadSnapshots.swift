@@ -10,7 +10,7 @@ import FlotillaWire
 /// healthy and deletes the member. The leader then replaces it with an empty member.
 extension World {
     /// How long a snapshot may be unreadable before the simulated operator deletes its member.
-    private static let patience = Duration.seconds(5)
+    private static let timeout = Duration.seconds(5)
 
     /// Runs the simulation until all members of each cluster have applied their leader's whole log. Members whose
     /// snapshots stay unreadable are deleted and replaced.
@@ -29,7 +29,7 @@ extension World {
     /// deletion was attempted.
     private func deleteServerWithoutReadableSnapshot() -> Bool {
         for computer in computers {
-            for server in computer.serving?.kernel?.serversWithoutReadableSnapshot(for: Self.patience) ?? []
+            for server in computer.serving?.kernel?.serversWithoutReadableSnapshot(for: Self.timeout) ?? []
             where canDoWithout(server) {
                 note("\(server.creation.id) is deleted, because its snapshot can't be read")
                 checker.departures.permit(server.uid)

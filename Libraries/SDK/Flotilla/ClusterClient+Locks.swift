@@ -28,7 +28,7 @@ extension ClusterClient where Machine == Locks {
     ///   - lock: The lock's name, 1 to 255 bytes long. You do not need to create the lock.
     ///   - holder: The name that `holder(of:)` reports, 1 to 128 bytes long. The default is the client's home node, or
     ///     `host:pid`.
-    ///   - patience: How long to wait for other holders. `nil` waits indefinitely, and zero tries once.
+    ///   - timeout: How long to wait for other holders. `nil` waits indefinitely, and zero tries once.
     ///   - work: The closure, which runs on the caller's actor and receives the fencing token.
     /// - Returns: The closure's result.
     /// - Throws: The closure's error, or ``LockLost``. If the lock is not acquired, `FlotillaError`, whose code is
@@ -36,19 +36,19 @@ extension ClusterClient where Machine == Locks {
     ///   wait.
     @discardableResult
     nonisolated(nonsending) public func withLock<Value: Sendable>(
-        _ lock: String, as holder: String? = nil, waiting patience: Duration? = nil,
+        _ lock: String, as holder: String? = nil, waiting timeout: Duration? = nil,
         @_inheritActorContext(always) _ work: nonisolated(nonsending) (_ token: FencingToken) async throws -> Value
     ) async throws -> Value {
-        try await lending(work, on: #isolation) { try await claim(lock, holder, patience).acquire().run($0) }
+        try await lending(work, on: #isolation) { try await claim(lock, holder, timeout).acquire().run($0) }
     }
 
     /// An overload of `withLock` that takes a `@Sendable` closure, for source compatibility with earlier releases.
     @discardableResult @_disfavoredOverload @_documentation(visibility: internal)
     public func withLock<Value: Sendable>(
-        _ lock: String, as holder: String? = nil, waiting patience: Duration? = nil,
+        _ lock: String, as holder: String? = nil, waiting timeout: Duration? = nil,
         _ work: @escaping @Sendable (_ token: LogIndex) async throws -> Value
     ) async throws -> Value {
-        try await claim(lock, holder, patience).acquire().run(work)
+        try await claim(lock, holder, timeout).acquire().run(work)
     }
 
     /// Runs a closure whenever this process is the elected leader among all processes that use the same name.
@@ -112,12 +112,12 @@ extension ClusterClient where Machine == Locks {
         return LockHolder(token: token, waiting: waiting, name: name.isEmpty ? nil : name)
     }
 
-    private func claim(_ lock: String, _ holder: String?, _ patience: Duration?) throws -> LockClaim {
+    private func claim(_ lock: String, _ holder: String?, _ timeout: Duration?) throws -> LockClaim {
         try Task.checkCancellation()
         let name = try holder.map { try checked($0, "the name of a holder", Locks.holderBytes) }
         return LockClaim(
             try checked(lock, "the name of a lock", Limits.nameBytes), of: self,
-            as: name ?? client.configuration.home?.description ?? LockHolder.thisProcess, patience: patience)
+            as: name ?? client.configuration.home?.description ?? LockHolder.thisProcess, timeout: timeout)
     }
 
     /// Returns `name`, or throws if it is empty or longer than `limit` bytes. A longer name would be truncated, and

@@ -7,7 +7,7 @@ import NIOCore
 /// lock.
 struct HeldLock: Sendable {
     /// How long a cancelled task waits for the cluster to confirm the release of the lock.
-    private static let patienceAfterCancellation = Duration.seconds(1)
+    private static let timeoutAfterCancellation = Duration.seconds(1)
 
     let claim: LockClaim
     let token: LogIndex
@@ -35,7 +35,7 @@ struct HeldLock: Sendable {
             if case .lost(let cause)? = outcome { throw LockLost(lock: claim.lock, token: token, cause: cause) }
             throw FlotillaError.clientWasShutDown
         }
-        let reply = await claim.withdraw(timeout: Task.isCancelled ? Self.patienceAfterCancellation : nil).value
+        let reply = await claim.withdraw(timeout: Task.isCancelled ? Self.timeoutAfterCancellation : nil).value
         // The session may have expired without the client noticing, because the client's clock stops while its host is
         // suspended.
         guard reply != .notHeld else { throw LockLost(lock: claim.lock, token: token) }

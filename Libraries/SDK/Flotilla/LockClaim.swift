@@ -23,13 +23,13 @@ struct LockClaim: Sendable {
     ///
     /// - Parameters:
     ///   - holder: The name that `holder(of:)` reports while this claim holds the lock.
-    ///   - patience: How long to wait for other holders, or `nil` to wait indefinitely.
-    init(_ lock: String, of locks: ClusterClient<Locks>, as holder: String, patience: Duration?) {
+    ///   - timeout: How long to wait for other holders, or `nil` to wait indefinitely.
+    init(_ lock: String, of locks: ClusterClient<Locks>, as holder: String, timeout: Duration?) {
         self.locks = locks
         self.lock = lock
         self.holder = holder
         desk = locks.client.companion("locks \(locks.name)") { LockDesk() }
-        deadline = patience.map { .now() + $0.timeAmount }
+        deadline = timeout.map { .now() + $0.timeAmount }
         (number, news) = desk.enter(lock)
     }
 

@@ -128,7 +128,7 @@ struct StoreFounder: Sendable {
     private func ask(_ address: NodeAddress) async -> Answer {
         do {
             // Use a short timeout, because an unreachable node is asked again in the next attempt.
-            let found = try await withStore(at: address, patience: .seconds(2)) { store in
+            let found = try await withStore(at: address, timeout: .seconds(2)) { store in
                 do {
                     _ = try await store.locallyKnownMembers()
                     return (node: store.node, mayHaveStore: true)
@@ -148,10 +148,10 @@ struct StoreFounder: Sendable {
     /// Runs `body` with a temporary client of the node at `address`. A separate client is used, so that what it learns
     /// about the other node's store does not affect the service's own client.
     private func withStore<Value: Sendable>(
-        at address: NodeAddress, patience: Duration = .seconds(5), _ body: (Store) async throws -> Value
+        at address: NodeAddress, timeout: Duration = .seconds(5), _ body: (Store) async throws -> Value
     ) async throws -> Value {
         var configuration = ClientConfiguration()
-        configuration.timeout = patience
+        configuration.timeout = timeout
         configuration.certsDirectory = client.configuration.certsDirectory
         configuration.takesPlainNodes = client.configuration.takesPlainNodes
         let store = try await Store.connect(to: address, id: id, configuration: configuration)

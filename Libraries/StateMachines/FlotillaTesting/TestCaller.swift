@@ -19,7 +19,7 @@ final class TestCaller: ClientConnectionOwner {
     // `try!` cannot fail, because the literal is a valid cluster name.
     static let clusterName = try! ClusterName("test")
     /// The timeout of a call, in nanoseconds of virtual time.
-    private static let patience: UInt64 = 20_000_000_000
+    private static let timeout: UInt64 = 20_000_000_000
 
     private unowned let world: World
     private let rules: RuleCheck
@@ -96,7 +96,7 @@ final class TestCaller: ClientConnectionOwner {
     func wait(_ what: String, until holds: () -> Bool) throws(FlotillaError) {
         // Wait in ten steps, and send keep-alives between the steps so that the sessions do not expire.
         for _ in 0..<10 where world.violation == nil {
-            let isDone = world.advance(for: Self.patience / 10, until: holds)
+            let isDone = world.advance(for: Self.timeout / 10, until: holds)
             try rules.throwIfBroken()
             if isDone { return }
             keepSessions()
@@ -152,7 +152,7 @@ final class TestCaller: ClientConnectionOwner {
 
     func transferLeadership(to member: Int) throws(FlotillaError) {
         let name = world.computers[member - 1].name
-        let end = world.scheduler.now + Self.patience
+        let end = world.scheduler.now + Self.timeout
         while case .error(let error) = try ask({ .transferLeadership($0, to: name, timeoutMilliseconds: 5_000) }),
             error.code != .alreadyLeader
         {
@@ -174,7 +174,7 @@ final class TestCaller: ClientConnectionOwner {
         to member: Int? = nil, _ type: FrameType, needsMajority: Bool = true,
         _ write: (ServerUID, UInt64, inout ByteBuffer) -> Void
     ) throws(FlotillaError) -> Answer {
-        let end = world.scheduler.now + Self.patience
+        let end = world.scheduler.now + Self.timeout
         var last = FlotillaError(.noLeader, "the cluster has no leader")
         while world.scheduler.now < end {
             let asked: Int

@@ -144,14 +144,14 @@ static bool write_pages(const siginfo_t *cause, const struct flotilla_blame *bla
     bool writes = false;
     pid_t process = getpid();
     // In milliseconds. Whoever holds the handlers may wait for a disk that never answers, or be this very thread.
-    int patience = 1000;
+    int timeout = 1000;
     for (struct page *page = atomic_load(&pages); page != NULL; page = atomic_load(&page->next)) {
         bool is_blamed = blame != NULL && blame->memory == page->memory;
         if (page->process != process || !(is_blamed || (cause != NULL && concerns(page, cause)))) continue;
         if (is_blamed) store_blame(page, blame);
         if (!writes) atomic_fetch_add(&traps, 1);
         writes = true;
-        for (; patience > 0 && atomic_load(&holding) > 0; patience--) poll(NULL, 0, 1);
+        for (; timeout > 0 && atomic_load(&holding) > 0; timeout--) poll(NULL, 0, 1);
         write_blamed_page(page);
     }
     if (writes) atomic_fetch_add(&traps, 1);

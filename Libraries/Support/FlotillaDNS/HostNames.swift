@@ -45,18 +45,18 @@ package final class HostNames: Sendable {
     private static let knownMax = 4_096
 
     private let state = Mutex(State())
-    private let patience: TimeAmount
+    private let timeout: TimeAmount
     private let lookUp: @Sendable (Place) -> Answer
 
     /// Creates a resolver with an empty cache.
     ///
     /// - Parameters:
-    ///   - patience: How long to wait for a lookup if no earlier result is cached.
+    ///   - timeout: How long to wait for a lookup if no earlier result is cached.
     ///   - lookUp: Resolves a host name. The closure may block.
     init(
-        patience: TimeAmount = .milliseconds(1_500), lookUp: @escaping @Sendable (Place) -> Answer = HostNames.askSystem
+        timeout: TimeAmount = .milliseconds(1_500), lookUp: @escaping @Sendable (Place) -> Answer = HostNames.askSystem
     ) {
-        self.patience = patience
+        self.timeout = timeout
         self.lookUp = lookUp
     }
 
@@ -82,11 +82,11 @@ package final class HostNames: Sendable {
         }
         // If cached addresses exist, wait only briefly for the lookup, because those addresses are probably still
         // correct.
-        let timeout = loop.scheduleTask(in: isKnown ? min(patience, .milliseconds(100)) : patience) {}
-        // The timeout also completes, with an error, if the event loop shuts down first.
-        timeout.futureResult.whenComplete { _ in
+        let timer = loop.scheduleTask(in: isKnown ? min(timeout, .milliseconds(100)) : timeout) {}
+        // The timer also completes, with an error, if the event loop shuts down first.
+        timer.futureResult.whenComplete { _ in
             self.giveUp(
-                promise, place, "no name server has responded within \(self.patience.nanoseconds / 1_000_000) ms")
+                promise, place, "no name server has responded within \(self.timeout.nanoseconds / 1_000_000) ms")
         }
         return promise.futureResult
     }

@@ -5,12 +5,12 @@ import FlotillaWire
 /// space.
 struct Retrying {
     /// How long to keep retrying. A node may need this long to load a large snapshot, or to be repaired and restarted.
-    var patience = Duration.seconds(1_800)
+    var timeout = Duration.seconds(1_800)
     /// The time before the first "waiting for …" message, and between such messages.
     var silence = Duration.seconds(10)
     let report: (String) -> Void
 
-    /// Runs `body` until it succeeds, fails with a permanent error, or `patience` runs out.
+    /// Runs `body` until it succeeds, fails with a permanent error, or `timeout` runs out.
     ///
     /// - Parameter what: a description of the awaited event, for the message "waiting for …".
     func run<Value>(_ what: @autoclosure () -> String, _ body: () async throws -> Value) async throws -> Value {
@@ -19,7 +19,7 @@ struct Retrying {
         var pause = Duration.milliseconds(50)
         while true {
             do { return try await body() } catch let error as FlotillaError
-                where error.isOutage && ContinuousClock.now - began < patience
+                where error.isOutage && ContinuousClock.now - began < timeout
             {
                 if ContinuousClock.now - told >= silence {
                     report("waiting for \(what()): \(error)")

@@ -6,7 +6,7 @@ import Foundation
 /// gets the cached view, and the next view is built in the background.
 actor FleetViews {
     /// If the last view took longer than this to build, requests get the cached view instead of waiting for a new view.
-    private let patience: Duration
+    private let timeout: Duration
     /// The maximum age of a cached view that is still served. A view gets this old only if no browser has had the page
     /// open.
     private static let oldest = Duration.seconds(60)
@@ -20,13 +20,13 @@ actor FleetViews {
     private var latest: (made: Made, at: ContinuousClock.Instant, took: Duration)?
     private var making: Task<Made, Never>?
 
-    init(patience: Duration = .milliseconds(500), look: @escaping @Sendable () async -> Fleet) {
-        self.patience = patience
+    init(timeout: Duration = .milliseconds(500), look: @escaping @Sendable () async -> Fleet) {
+        self.timeout = timeout
         self.look = look
     }
 
     func current() async -> Made {
-        guard let latest, latest.took > patience, .now - latest.at < Self.oldest else { return await make().value }
+        guard let latest, latest.took > timeout, .now - latest.at < Self.oldest else { return await make().value }
         // Wait as long as the last refresh took before starting the next, so that the nodes are queried at most half of
         // the time.
         if .now - latest.at >= latest.took { _ = make() }

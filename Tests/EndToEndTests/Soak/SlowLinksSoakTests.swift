@@ -93,7 +93,7 @@ import Testing
 
     /// Increments the lightly loaded counter cluster, and checks that the command succeeds and is applied exactly once.
     private func count(with counter: ClusterClient<Counter>, on stage: SoakStage) async throws {
-        let value = try await counter.add(1, timeout: SoakJournal.patience)
+        let value = try await counter.add(1, timeout: SoakJournal.timeout)
         stage.journal.count("quiet command")
         let expected = stage.journal.successes(of: "quiet command")
         guard value == expected else { throw SoakFailure("the counter is \(value), not \(expected)", about: "quiet") }

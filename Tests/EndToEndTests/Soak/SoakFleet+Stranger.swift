@@ -37,7 +37,7 @@ extension SoakFleet {
         try await stranger.start()
         _ = try await stranger.client.startCluster(
             ClusterName(Self.strangersCluster), machine: "kv", nodes: [NodeName(node.name)],
-            timeout: SoakJournal.patience)
+            timeout: SoakJournal.timeout)
         journal.note("fault: a node of another fleet takes the name and the address of \(node.name)")
         try await node.stop()
         stage.network.divert(node.ports.relay, to: stranger.ports.own)

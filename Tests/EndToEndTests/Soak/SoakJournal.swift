@@ -16,7 +16,7 @@ struct SoakFailure: Error, CustomStringConvertible {
 /// The log of a soak test's actions, with success counts for each kind of action and helpers for waiting.
 @MainActor final class SoakJournal {
     /// The timeout of every wait. It is long, because faults continue during the wait and the test host may be busy.
-    nonisolated static let patience = Duration.seconds(180)
+    nonisolated static let timeout = Duration.seconds(180)
 
     private(set) var lines: [String] = []
     private var counts: [String: (tried: Int, succeeded: Int)] = [:]
@@ -59,7 +59,7 @@ struct SoakFailure: Error, CustomStringConvertible {
         _ what: String, about subject: String, every pause: Duration = .milliseconds(100),
         _ look: @MainActor () async throws -> Value?
     ) async throws -> Value {
-        let deadline = ContinuousClock.now + Self.patience
+        let deadline = ContinuousClock.now + Self.timeout
         var lastError = ""
         while ContinuousClock.now < deadline {
             try check()
@@ -68,7 +68,7 @@ struct SoakFailure: Error, CustomStringConvertible {
             }
             try await Task.sleep(for: pause)
         }
-        throw SoakFailure("this has not happened within \(Self.patience): \(what)\(lastError)", about: subject)
+        throw SoakFailure("this has not happened within \(Self.timeout): \(what)\(lastError)", about: subject)
     }
 
     /// Waits until a condition holds, and fails at the deadline.

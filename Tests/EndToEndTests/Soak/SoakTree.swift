@@ -118,12 +118,12 @@ import Foundation
     }
 
     private func project() async throws {
-        try await trees[0].withProjection(of: "/bank/accounts/*", as: Int.self, timeout: SoakJournal.patience) {
+        try await trees[0].withProjection(of: "/bank/accounts/*", as: Int.self, timeout: SoakJournal.timeout) {
             accounts -> Void in
             while true {
                 let values = accounts.values
                 try Self.require(values.values.reduce(0, +) == 0, "a projection shows \(values)")
-                try await accounts.waitFor(accounts.revision + 1, timeout: SoakJournal.patience)
+                try await accounts.waitFor(accounts.revision + 1, timeout: SoakJournal.timeout)
             }
         }
     }

@@ -96,7 +96,7 @@ struct CatalogueValuesTests {
                 change: .claim(try row(1)),
                 question: .init(name: try ClusterName("c"), purpose: 7, deadline: start + .seconds(9))))
         registrar.add(.init(change: .release(cluster(2))))
-        let expired = [0, 1].map { registrar.removeExpired(at: start + .seconds($0), patience: .seconds(1)).count }
+        let expired = [0, 1].map { registrar.removeExpired(at: start + .seconds($0), timeout: .seconds(1)).count }
         let left = registrar.beginBatch(of: 10, deletionsEnd: 0).items.map(\.change)
         #expect(expired == [0, 1] && left == [.release(cluster(2))])
     }

@@ -21,7 +21,7 @@ import Testing
                 return Member(
                     id: ServerID(cluster: name, node: node.name),
                     uid: ServerUID(high: UInt64(attempt + 1), low: UInt64(index)),
-                    nodeID: isUnmet ? NodeID(standInFor: node.name) : node.id, address: node.address)
+                    nodeID: isUnmet ? NodeID(placeholderFor: node.name) : node.id, address: node.address)
             }
             let request = PeerMessage.StartServer(
                 cluster: ClusterID(high: 1, low: 1), name: name, machine: "counter",

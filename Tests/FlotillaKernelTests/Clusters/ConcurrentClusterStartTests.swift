@@ -10,7 +10,7 @@ import Testing
     /// Node 2 answers node 1 late, and nodes 1 and 3 can't reach each other. The client asks node 1 first, loses its
     /// connection and asks node 3.
     @Test(arguments: [UInt32(2_450), 2_550, 2_650, 2_750, 2_850])
-    func `an abandoned attempt does not delete a cluster that has a leader`(patience: UInt32) throws {
+    func `an abandoned attempt does not delete a cluster that has a leader`(timeout: UInt32) throws {
         let fleet = try KernelFleet(3)
         fleet.run(milliseconds: 200)
         fleet.cut(fleet[1], fleet[3])
@@ -26,7 +26,7 @@ import Testing
                 machineConfiguration: ByteBuffer(), nodes: fleet.nodes.map(\.name), timeoutMilliseconds: milliseconds)
             return (client, client.ask(.startCluster(request)))
         }
-        _ = try ask(1, patience)
+        _ = try ask(1, timeout)
         fleet.run(milliseconds: 1_200)
         let second = try ask(3, 4_000)
         fleet.run(milliseconds: 3_000)

@@ -215,7 +215,7 @@ import Testing
         let fleet = try fleetWithoutThird()
         let started = try #require(try fleet.tryStart(id: 1, on: [1, 2, 3], .named)?.started)
         #expect(try started.notStarted == [ServerID("c@n3")] && started.silent == [fleet[3].name])
-        #expect(fleet.marks(of: NodeID(standInFor: fleet[3].name)) == [.replaced])
+        #expect(fleet.marks(of: NodeID(placeholderFor: fleet[3].name)) == [.replaced])
         #expect(try fleet.add(4, at: 1) == 4)
         for number in 1...3 { try fleet.restart(number) }
         #expect(fleet.run { fleet.isWhole(on: [1, 2, 3]) })

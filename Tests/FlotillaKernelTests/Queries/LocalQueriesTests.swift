@@ -38,7 +38,7 @@ import Testing
         _ consistency: QueryConsistency, on number: Int, at cluster: ClusterName? = nil, settling: Bool = true
     ) -> Shown {
         let shown = Shown()
-        fleet[number].kernel.look(at: cluster ?? name, consistency, patience: .seconds(3)) { result in
+        fleet[number].kernel.look(at: cluster ?? name, consistency, timeout: .seconds(3)) { result in
             switch result {
             case .success(let (machine, context)):
                 let counter = (machine as? MachineHost<Counter>)?.state

@@ -82,7 +82,7 @@ import Testing
         let live = Sample.live(Array(1...70_000))
         // The writer calls `isCancelled` six times: before each of two blocks of live indexes, before each of three
         // blocks of state, and before the end.
-        for patience in 0..<6 {
+        for timeout in 0..<6 {
             let disk = try await start()
             let asked = Mutex(0)
             var rest = pieces[...]
@@ -92,14 +92,14 @@ import Testing
                     isCancelled: {
                         asked.withLock {
                             $0 += 1
-                            return $0 > patience
+                            return $0 > timeout
                         }
                     }
                 ) { rest.popFirst() }
             }
-            #expect(asked.withLock { $0 } == patience + 1)
-            #expect(rest.count == 3 - max(0, patience - 2))
-            try await expectUnchanged(disk, "cancelled at \(patience)")
+            #expect(asked.withLock { $0 } == timeout + 1)
+            #expect(rest.count == 3 - max(0, timeout - 2))
+            try await expectUnchanged(disk, "cancelled at \(timeout)")
         }
     }
 

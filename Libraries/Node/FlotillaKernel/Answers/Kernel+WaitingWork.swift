@@ -11,7 +11,7 @@ extension Kernel {
     private static let flowsWokenPerTurn = 32
     /// How long a queued client request may wait before it is rejected. By then the client may have timed out and
     /// retried, and obsolete responses would fill the connection.
-    private static let workPatience = Duration.seconds(4)
+    private static let workTimeout = Duration.seconds(4)
 
     /// Returns whether work for a client can run immediately: the event loop has time, the memory for `need` is
     /// available, and no queued work would be overtaken.
@@ -34,7 +34,7 @@ extension Kernel {
             return refuse(FlotillaError(.busy, "too many requests are waiting on \(identity.name)"))
         }
         answerBudget.chargeRequest(of: bytes, flow: flow)
-        let item = WaitingWork.Item(bytes: bytes, deadline: now + Self.workPatience, run: run, refuse: refuse)
+        let item = WaitingWork.Item(bytes: bytes, deadline: now + Self.workTimeout, run: run, refuse: refuse)
         waitingWork.add(item, needing: need, to: flow, on: link)
         wakeOrBlock(flow)
     }

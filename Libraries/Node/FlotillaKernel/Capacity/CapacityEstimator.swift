@@ -17,8 +17,8 @@ package struct SystemReading {
 /// Estimates how much memory and disk space the clusters on this node may still use.
 struct CapacityEstimator {
     /// How long a memory shortage is considered temporary while the node is freeing memory.
-    private static let memoryPatience = Duration.seconds(30)
-    private static let diskPatience = Duration.seconds(10)
+    private static let memoryTimeout = Duration.seconds(30)
+    private static let diskTimeout = Duration.seconds(10)
 
     let plan: MemoryPlan?
     /// The disk space that the write-ahead log and one compaction need as working space.
@@ -126,7 +126,7 @@ struct CapacityEstimator {
         }
         memoryShortSince = space.freeBytes < plan.states / 32 ? memoryShortSince ?? now : nil
         space.isFreeing =
-            (space.historyBytes > 0 || free > space.freeBytes) && now - (memoryShortSince ?? now) < Self.memoryPatience
+            (space.historyBytes > 0 || free > space.freeBytes) && now - (memoryShortSince ?? now) < Self.memoryTimeout
         return space
     }
 
@@ -138,11 +138,11 @@ struct CapacityEstimator {
         space.usedBytes = states.storedBytes
         isDiskTight = space.freeBytes < (isDiskTight ? diskReserve : diskReserve / 2)
         diskShortSince = space.freeBytes < diskReserve / 16 ? diskShortSince ?? now : nil
-        lacksDisk = diskShortSince.map { lacksDisk || now - $0 >= Self.diskPatience } ?? false
+        lacksDisk = diskShortSince.map { lacksDisk || now - $0 >= Self.diskTimeout } ?? false
         if diskShortSince != nil { space.limitHistory(of: states, to: diskReserve / 16, isUsedUp: true) }
         // If most of the disk reserve is used, expect the disk space to be freed again. Growing clusters never use that
         // much of the reserve, so the cause is a compaction or another process.
-        space.isFreeing = diskShortSince.map { now - $0 < Self.diskPatience || free < diskReserve / 4 } ?? false
+        space.isFreeing = diskShortSince.map { now - $0 < Self.diskTimeout || free < diskReserve / 4 } ?? false
         return space
     }
 }

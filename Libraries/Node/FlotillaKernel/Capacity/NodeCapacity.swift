@@ -20,7 +20,7 @@ struct NodeCapacity {
 
     init(_ configuration: KernelConfiguration) {
         estimator = CapacityEstimator(configuration)
-        reservations = Reservations(patience: configuration.stableAfter)
+        reservations = Reservations(timeout: configuration.stableAfter)
         restores = estimator.plan.map { RestoreBudget(smallBytes: $0.smallState) }
     }
 }

@@ -5,7 +5,7 @@ import FlotillaWire
 struct SpaceFailures {
     /// How long a member's jobs must keep failing before the failure is considered persistent. Other jobs may free disk
     /// space within this time.
-    private static let patience = Duration.seconds(20)
+    private static let timeout = Duration.seconds(20)
     /// How long a failure is remembered. A failed job is retried after a second, but a large job can run much longer
     /// before it fails again.
     private static let lifetime = Duration.seconds(30)
@@ -19,6 +19,6 @@ struct SpaceFailures {
     }
 
     func isPersistent(for server: ServerUID) -> Bool {
-        failures[server].map { $0.last - $0.first >= Self.patience } ?? false
+        failures[server].map { $0.last - $0.first >= Self.timeout } ?? false
     }
 }

@@ -13,7 +13,7 @@ import NIOCore
 extension Kernel {
     /// How long a census, which collects the cluster names from all nodes for a new catalogue, may make no progress
     /// before it fails.
-    private static let patience = Duration.seconds(30)
+    private static let timeout = Duration.seconds(30)
 
     func checkCensus() {
         answerCensus()
@@ -24,7 +24,7 @@ extension Kernel {
         // Postpone the census while some node cannot take part. When all nodes are available again, an existing
         // catalogue gets time to elect a leader before a census replaces it.
         guard obstacleToCensus == nil else {
-            return nextCensus = now + (rosterBook.summary.catalogue == nil ? .zero : cataloguePatience * 2)
+            return nextCensus = now + (rosterBook.summary.catalogue == nil ? .zero : catalogueTimeout * 2)
         }
         guard nextCensus <= now else { return }
         let standing = rosterBook.summary
@@ -40,7 +40,7 @@ extension Kernel {
     private var reasonForCensus: String? {
         guard FormatRules(ownRow.level).allowsCensus else { return nil }
         if rosterBook.summary.catalogue != nil {
-            return registrar.timeWithoutLeader(at: now) >= cataloguePatience * 3 ? "the catalogue has no leader" : nil
+            return registrar.timeWithoutLeader(at: now) >= catalogueTimeout * 3 ? "the catalogue has no leader" : nil
         }
         if founding.usesCatalogue { return "two fleets have met, or the last census was interrupted" }
         // A single node that hosts only a private store (a single-node cluster whose name need not be unique) does not
@@ -86,7 +86,7 @@ extension Kernel {
         guard standing.electorate == census.electorate, standing.fleets == census.fleets,
             standing.latest <= census.ballot
         else { return fail(census, "the fleet has changed") }
-        guard now < census.lastProgress + Self.patience else { return fail(census, "it makes no progress") }
+        guard now < census.lastProgress + Self.timeout else { return fail(census, "it makes no progress") }
         let server = servers[census.ballot.catalogue]
         switch census.progress {
         case .waiting: break
@@ -156,7 +156,7 @@ extension Kernel {
 
     private func fail(_ failed: Census, _ reason: String) {
         census = nil
-        nextCensus = now + cataloguePatience
+        nextCensus = now + catalogueTimeout
         output.healing.append(.censusFailed(failed.ballot, reason: reason))
         // Delete the new catalogue. It never became the current catalogue, so it contains no name that is not stored
         // elsewhere.

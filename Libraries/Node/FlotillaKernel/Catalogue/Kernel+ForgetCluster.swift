@@ -25,7 +25,7 @@ extension Kernel {
     /// name.
     func forgetCluster(_ name: ClusterName, isForced: Bool, _ ticket: RequestTicket) {
         guard founding.usesCatalogue else { return forget([], named: name, isForced: isForced, ticket) }
-        askCatalogue(about: name, for: .forget(isForced: isForced, ticket), patience: ticket.deadline - now)
+        askCatalogue(about: name, for: .forget(isForced: isForced, ticket), timeout: ticket.deadline - now)
     }
 
     /// Continues `cluster forget` by asking all nodes whether they host a member with the name. Only the `clusters`
@@ -54,6 +54,6 @@ extension Kernel {
             )
         }
         for cluster in clusters { registrar.add(.init(change: .release(cluster))) }
-        askCatalogue(about: name, for: .forgotten(clusters, ticket), patience: ticket.deadline - now)
+        askCatalogue(about: name, for: .forgotten(clusters, ticket), timeout: ticket.deadline - now)
     }
 }

@@ -19,16 +19,16 @@ enum CataloguePurpose {
 /// leader it hosts, and releases the names of clusters whose deletion it has stored.
 extension Kernel {
     /// How long a lookup waits while the catalogue has no leader. The time is long enough for an election.
-    var cataloguePatience: Duration { configuration.raft.electionTimeout * 2 }
+    var catalogueTimeout: Duration { configuration.raft.electionTimeout * 2 }
 
     /// How many changes fit into one command, even with the longest names.
     var catalogueBatchSize: Int { min(max(2, configuration.commandBytes / 320), 200) }
 
     func askCatalogue(
         about name: ClusterName, after change: CatalogueBatch.Change? = nil, for purpose: CataloguePurpose,
-        patience: Duration
+        timeout: Duration
     ) {
-        registrar.add(.init(change: change, question: .init(name: name, purpose: purpose, deadline: now + patience)))
+        registrar.add(.init(change: change, question: .init(name: name, purpose: purpose, deadline: now + timeout)))
     }
 
     /// Registers the cluster of the leader `server`, once per catalogue. The registration may be missing because the
@@ -48,7 +48,7 @@ extension Kernel {
     func checkRegistrar() {
         guard founding.usesCatalogue else { return registrar.expectLeader(at: now) }
         aimRegistrar()
-        for question in registrar.removeExpired(at: now, patience: cataloguePatience) { answer(question, nil) }
+        for question in registrar.removeExpired(at: now, timeout: catalogueTimeout) { answer(question, nil) }
     }
 
     private func aimRegistrar() {

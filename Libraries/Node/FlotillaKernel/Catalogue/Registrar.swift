@@ -120,9 +120,9 @@ struct Registrar<Purpose> {
     }
 
     /// Removes and returns the lookups whose deadline has passed, or all lookups if no catalogue leader has been known
-    /// for `patience`.
-    mutating func removeExpired(at now: Instant, patience: Duration) -> [Question] {
-        let isHopeless = timeWithoutLeader(at: now) >= patience
+    /// for `timeout`.
+    mutating func removeExpired(at now: Instant, timeout: Duration) -> [Question] {
+        let isHopeless = timeWithoutLeader(at: now) >= timeout
         func isOver(_ item: Item) -> Bool { item.question.map { isHopeless || $0.deadline <= now } ?? false }
         let sent = flight?.items ?? []
         let expired = (sent.filter(isOver) + queue.filter(isOver)).compactMap(\.question)

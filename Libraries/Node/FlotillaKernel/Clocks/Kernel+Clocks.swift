@@ -5,7 +5,7 @@ import FlotillaWire
 /// Tracks the wall clocks of this node and its peers, and computes the timestamps that leaders write into log entries.
 extension Kernel {
     /// This node's wall-clock time, in nanoseconds since 1970. A jump of the system clock normally takes effect only
-    /// after it has persisted for `WallClock.patience`.
+    /// after it has persisted for `WallClock.timeout`.
     var wallClock: UInt64 { ownClock.time(at: now) }
 
     /// Records a reading of the system's wall clock, and logs an event if the clock has jumped.

@@ -1,10 +1,10 @@
 import FlotillaConsensus
 
 /// This node's wall clock, with short-lived jumps filtered out. After the system clock jumps, the previous time is
-/// extrapolated until the new time has persisted for `patience`.
+/// extrapolated until the new time has persisted for `timeout`.
 struct WallClock {
     /// How long the system clock must keep its new time after a jump before the new time is accepted.
-    static let patience = Duration.seconds(10)
+    static let timeout = Duration.seconds(10)
     /// The start of 2026 in nanoseconds since 1970. Any earlier time must be wrong, because this code was written
     /// later.
     private static let earliest: UInt64 = 1_767_225_600_000_000_000
@@ -44,7 +44,7 @@ struct WallClock {
         let last = doubted?.reading ?? believed
         let hasJumped = !last.agrees(with: seen.time, at: now)
         let since = hasJumped ? now : doubted?.since ?? now
-        if isSet(by: seen) || believed.agrees(with: seen.time, at: now) || now - since >= Self.patience {
+        if isSet(by: seen) || believed.agrees(with: seen.time, at: now) || now - since >= Self.timeout {
             believed = seen
             doubted = nil
         } else {
@@ -65,7 +65,7 @@ struct WallClock {
     /// immediately.
     private func isSet(by seen: ClockReading) -> Bool {
         let time = believed.expected(at: seen.instant)
-        if seen.time < time { return seen.instant - start < Self.patience }
+        if seen.time < time { return seen.instant - start < Self.timeout }
         return [Self.earliest, past].contains { time < $0 && $0 <= seen.time }
     }
 }

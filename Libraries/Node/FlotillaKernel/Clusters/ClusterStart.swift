@@ -43,7 +43,7 @@ struct ClusterStart {
     var mayElectLeader: Bool {
         guard isResumed else { return hasMajority }
         let refusal = Self.refusalForOtherAttempt(at: request.cluster)
-        return members.count { !$0.nodeID.isStandIn && refusals[$0.nodeID] != refusal } > members.count / 2
+        return members.count { !$0.nodeID.isPlaceholder && refusals[$0.nodeID] != refusal } > members.count / 2
     }
 
     /// Returns the error that a node sends if it hosts a member of another attempt to create the cluster. Nodes of

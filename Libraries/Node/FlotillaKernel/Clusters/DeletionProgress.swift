@@ -5,7 +5,7 @@ import FlotillaWire
 /// are identified by their sequence numbers in `Tombstones`.
 struct DeletionProgress {
     /// How long to wait for the peer's acknowledgement before a deletion is resent.
-    private static let patience = Duration.seconds(30)
+    private static let timeout = Duration.seconds(30)
     /// The maximum number of unacknowledged deletions per peer.
     private static let openMax = 8 * Limits.clustersPerPage
 
@@ -37,7 +37,7 @@ struct DeletionProgress {
         for cluster in due {
             // Stop waiting for an acknowledgement if this node has discarded the deletion's tombstone in the meantime.
             if tombstones.end(of: cluster) != nil {
-                open[cluster]?.again = now + Self.patience
+                open[cluster]?.again = now + Self.timeout
             } else {
                 open[cluster] = nil
             }

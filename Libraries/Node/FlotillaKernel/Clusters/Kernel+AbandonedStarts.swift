@@ -26,7 +26,7 @@ extension Kernel {
             // Look up a stand-in (a placeholder node ID) by name, because the real node may host a member of another
             // attempt.
             let peer =
-                member.nodeID.isStandIn
+                member.nodeID.isPlaceholder
                 ? peers.first { $0.name == member.id.node && $0.isUp } : peersByID[member.nodeID]
             if let peer { send(.deleteServer(cluster), to: peer) }
         }

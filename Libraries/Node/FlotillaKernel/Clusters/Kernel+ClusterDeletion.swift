@@ -72,7 +72,7 @@ extension Kernel {
     ///
     /// A follower is deleted as soon as it has applied and durably stored the `endOfLife` entry, because it has then
     /// acknowledged the entry. The leader is deleted last, so that the followers learn that the entry is committed, and
-    /// so that the name is free when the client gets its response. The leader waits at most `deletionPatience` for the
+    /// so that the name is free when the client gets its response. The leader waits at most `deletionTimeout` for the
     /// other nodes.
     ///
     /// - Returns: whether the member was deleted.
@@ -99,7 +99,7 @@ extension Kernel {
     }
 
     /// How long the leader of a deleted cluster waits for the other nodes to delete their members.
-    private static let deletionPatience = Duration.seconds(2)
+    private static let deletionTimeout = Duration.seconds(2)
     /// How often the leader resends the deletion. A node acknowledges a deletion only when it receives the deletion
     /// again after storing it.
     private static let noticeInterval = Duration.milliseconds(40)
@@ -107,9 +107,9 @@ extension Kernel {
     /// Sends the cluster's deletion to all nodes that do not receive it through log replication. Any such node may host
     /// a stopped or removed member, which would block a new cluster with the same name on that node.
     ///
-    /// - Returns: whether all running nodes have acknowledged the deletion, or `deletionPatience` has elapsed.
+    /// - Returns: whether all running nodes have acknowledged the deletion, or `deletionTimeout` has elapsed.
     private func hasWaitedForOthers(_ server: HostedServer, _ end: PeerMessage.DeletedCluster) -> Bool {
-        guard let ending = server.ending, now < ending.since + Self.deletionPatience else { return true }
+        guard let ending = server.ending, now < ending.since + Self.deletionTimeout else { return true }
         let following = server.members.filter { server.core.isUp($0.uid) }
         let others = peers.filter { peer in
             peer.isUp && peer.features.confirmsDeletions && peer.id.map(ending.heardBy.contains) == false

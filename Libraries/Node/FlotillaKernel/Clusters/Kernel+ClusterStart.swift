@@ -21,13 +21,13 @@ extension Kernel {
     }
 
     private func awaitNodes(of request: ClientRequest.StartCluster, _ ticket: RequestTicket) {
-        let patience = min(Self.patienceWithNewNodes, (ticket.deadline - now) / 2)
-        startOrWait(WaitingStart(request: request, ticket: ticket, limit: now + patience))
+        let timeout = min(Self.timeoutWithNewNodes, (ticket.deadline - now) / 2)
+        startOrWait(WaitingStart(request: request, ticket: ticket, limit: now + timeout))
     }
 
     /// How long a cluster start waits for a node that has never connected, or that is about to upgrade to the fleet's
     /// format level.
-    private static let patienceWithNewNodes = Duration.seconds(2)
+    private static let timeoutWithNewNodes = Duration.seconds(2)
 
     /// Proceeds with the delayed cluster starts whose nodes are now ready, or that have waited long enough.
     func retryWaitingStarts() {
@@ -135,13 +135,14 @@ extension Kernel {
         if mode != .private { try checkDisks(of: request) }
         var nodes: [(name: NodeName, id: NodeID, address: NodeAddress)] = []
         for name in request.nodes {
-            let (id, address) = try findNode(name, orStandIn: true)
+            let (id, address) = try findNode(name, orPlaceholder: true)
             nodes.append((name, id, address))
         }
-        if 2 * nodes.count(where: \.id.isStandIn) >= nodes.count, let unmet = nodes.first(where: \.id.isStandIn) {
+        if 2 * nodes.count(where: \.id.isPlaceholder) >= nodes.count, let unmet = nodes.first(where: \.id.isPlaceholder)
+        {
             throw neverMet(unmet.name)
         }
-        for node in nodes where !node.id.isStandIn {
+        for node in nodes where !node.id.isPlaceholder {
             try Eligibility(for: .addition).check(facts(about: node.id, named: node.name))
         }
         let members = nodes.map { node in
@@ -220,13 +221,13 @@ extension Kernel {
 
     /// How long the coordinator waits for a node's reply before resending the start request. The node's disk may be
     /// busy creating a thousand other members.
-    private static let startPatience = Duration.milliseconds(200)
+    private static let startTimeout = Duration.milliseconds(200)
 
     /// Asks a member's node to start the member. Does nothing if the node is not connected or was asked recently;
     /// `checkStarts` retries later.
     private func ask(_ member: Member, to request: PeerMessage.StartServer) {
         guard let peer = peersByID[member.nodeID], peer.isUp else { return }
-        if let last = starts[request.cluster]?.askedAt[member.nodeID], now < last + Self.startPatience { return }
+        if let last = starts[request.cluster]?.askedAt[member.nodeID], now < last + Self.startTimeout { return }
         starts[request.cluster]?.askedAt[member.nodeID] = now
         send(.startServer(request), to: peer)
     }

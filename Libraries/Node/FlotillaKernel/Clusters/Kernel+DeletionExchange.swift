@@ -159,7 +159,7 @@ extension Kernel {
     /// Discards the tombstones of deletions that all nodes have acknowledged, both in memory and in the write-ahead
     /// log.
     func forgetDeletions() {
-        let progress = peers.filter { $0.id?.isStandIn == false }.map(\.deletions)
+        let progress = peers.filter { $0.id?.isPlaceholder == false }.map(\.deletions)
         let heard = progress.map(\.heard).min() ?? deletions.nextNumber
         let told = progress.map(\.next).min() ?? deletions.nextNumber
         // Keep each tombstone until the catalogue has released the cluster's name. If the limit forces a tombstone out
@@ -194,7 +194,7 @@ extension Kernel {
     private func warnOfManyDeletions(heard: UInt64) {
         guard deletions.claimWarning() else { return }
         let nodes = peers.filter {
-            $0.id?.isStandIn == false && $0.deletions.heard == heard && !($0.isUp && $0.features.confirmsDeletions)
+            $0.id?.isPlaceholder == false && $0.deletions.heard == heard && !($0.isUp && $0.features.confirmsDeletions)
         }
         .map(\.name).sorted()
         output.events.append(.manyDeletions(deletions.endCount, limit: configuration.deletionsMax, unheardBy: nodes))

@@ -16,7 +16,7 @@ import NIOCore
 extension Kernel {
     /// How long a comparison waits for the remaining checksums after the first checksum arrives. The limit for states
     /// is longer, because a large state takes time to checksum.
-    private static let patience = (replies: Duration.seconds(10), state: Duration.seconds(600))
+    private static let timeout = (replies: Duration.seconds(10), state: Duration.seconds(600))
     /// How many ranges of entries in advance a leader schedules a state comparison, so that no member has applied the
     /// chosen entry when it learns of the choice.
     private static let rangesAhead = 8
@@ -210,8 +210,8 @@ extension Kernel {
         for server in trackedServers where !server.isObsolete && !server.comparison.open.isEmpty {
             for position in server.comparison.open.indices.reversed() {
                 let range = server.comparison.open[position]
-                let patience = range.subject == .state ? Self.patience.state : Self.patience.replies
-                if range.since + patience <= now { judge(position, of: server, isOver: true) }
+                let timeout = range.subject == .state ? Self.timeout.state : Self.timeout.replies
+                if range.since + timeout <= now { judge(position, of: server, isOver: true) }
             }
         }
     }

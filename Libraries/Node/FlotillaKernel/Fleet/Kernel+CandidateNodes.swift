@@ -19,18 +19,18 @@ extension Kernel {
 
     /// Resolves a node name to the ID of its current data directory and to its address.
     ///
-    /// - Parameter orStandIn: whether to return a placeholder ID for a configured node that has never connected. The
+    /// - Parameter orPlaceholder: whether to return a placeholder ID for a configured node that has never connected. The
     ///   roster marks the placeholder as replaced, so the real node receives the member when it connects.
-    func findNode(_ name: NodeName, orStandIn: Bool = false) throws(FlotillaError) -> (NodeID, NodeAddress) {
+    func findNode(_ name: NodeName, orPlaceholder: Bool = false) throws(FlotillaError) -> (NodeID, NodeAddress) {
         if name == identity.name { return (identity.id, identity.address) }
         let peer =
             founding.tracksDiskGenerations
             ? roster.currentDisk(of: name).flatMap { peersByID[$0.id] } : try guessPeer(named: name)
         if let peer, let id = peer.id { return (id, peer.address) }
-        guard orStandIn, unmetPeers.contains(name), let peer = peers.first(where: { $0.name == name }) else {
+        guard orPlaceholder, unmetPeers.contains(name), let peer = peers.first(where: { $0.name == name }) else {
             throw neverMet(name)
         }
-        return (NodeID(standInFor: name), peer.address)
+        return (NodeID(placeholderFor: name), peer.address)
     }
 
     /// Resolves a node name like `findNode`, but prefers a running node whose data directory the fleet has not accepted

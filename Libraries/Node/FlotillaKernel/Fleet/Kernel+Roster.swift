@@ -49,7 +49,7 @@ extension Kernel {
         let before = mark(of: row.id)
         guard let changed = rosterBook.merge(row) else { return }
         addPeer(for: changed)
-        guard changed.mark != before, !changed.id.isStandIn else { return }
+        guard changed.mark != before, !changed.id.isPlaceholder else { return }
         output.events.append(.nodeMarked(changed.name, changed.id, changed.mark))
         switch (changed.mark, changed.id == identity.id) {
         case (.forgotten, true): stopServing()
@@ -80,7 +80,7 @@ extension Kernel {
         guard roster[member.nodeID] == nil else { return }
         var row = Roster.Node(id: member.nodeID, name: member.id.node, address: member.address)
         row.isUsed = true
-        if member.nodeID.isStandIn { row.mark = .replaced }
+        if member.nodeID.isPlaceholder { row.mark = .replaced }
         updateRoster(with: row)
     }
 

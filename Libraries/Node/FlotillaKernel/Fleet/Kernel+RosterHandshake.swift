@@ -113,5 +113,5 @@ extension Kernel {
     var unmetPeers: [NodeName] { configuredPeers.filter { !wasMet($0) } }
 
     /// Returns whether a node with this name has ever connected to some node of the fleet, according to the roster.
-    func wasMet(_ name: NodeName) -> Bool { roster.nodes.contains { $0.name == name && !$0.id.isStandIn } }
+    func wasMet(_ name: NodeName) -> Bool { roster.nodes.contains { $0.name == name && !$0.id.isPlaceholder } }
 }

@@ -196,6 +196,6 @@ extension Kernel {
     /// Creates the healing state that a leader keeps for the duration of `term`, unless that state already exists.
     func beginHealingState(of server: HostedServer, in term: Term) {
         guard server.healingState?.term != term else { return }
-        server.healingState = LeaderHealingState(term: term, patience: configuration.stableAfter, now: now)
+        server.healingState = LeaderHealingState(term: term, timeout: configuration.stableAfter, now: now)
     }
 }

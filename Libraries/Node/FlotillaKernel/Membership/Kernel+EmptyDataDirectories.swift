@@ -31,7 +31,7 @@ extension Kernel {
         for node in found where node.old.missedSince == nil { node.old.missedSince = now }
         // Include empty nodes that are down at present, because an operator may have stopped them to mount the correct
         // data directory.
-        let missed = peers.filter { !$0.isUp && $0.missedSince != nil && $0.id?.isStandIn == false }
+        let missed = peers.filter { !$0.isUp && $0.missedSince != nil && $0.id?.isPlaceholder == false }
         let names = reportEmptyNodes(missed.filter(\.hasServers))
         // Restart the waiting time while several nodes are empty, because an operator mounts their data directories one
         // after the other.
@@ -98,7 +98,7 @@ extension Kernel {
         let isUnused = node.old.id.flatMap { roster[$0] }.map { !$0.isUsed && $0.zone != nil } ?? false
         guard mark(of: node.old.id).mayHaveServers, isSuccessor(node.new) || isUnused,
             let since = node.old.missedSince,
-            let patience = configuration.rebuildAfter, now >= since + patience
+            let timeout = configuration.rebuildAfter, now >= since + timeout
         else { return false }
         // If no cluster on this node had a member in the old data directory, leave the decision to the nodes whose
         // clusters are missing members. However, once a rebuild of the node has begun, an old directory that never
@@ -126,7 +126,7 @@ extension Kernel {
     func rebuild(_ name: NodeName) -> ClientResponse {
         let old = roster.nodes.filter { row in
             guard row.name == name, row.id != identity.id, peersByID[row.id]?.isUp != true else { return false }
-            return row.mark.mayHaveServers || row.mark == .replaced && !row.id.isStandIn
+            return row.mark.mayHaveServers || row.mark == .replaced && !row.id.isPlaceholder
         }
         if let new = diskUp(of: name), !old.isEmpty || new.mark == .replaced {
             replace(old, by: new)

@@ -11,7 +11,7 @@ struct WaitingChange {
     var ticket: RequestTicket
     /// The time limit for each of the request's two waits: first until the leader may change the membership, and then
     /// until the remaining voters have stored the probe entry.
-    var patience: Duration
+    var timeout: Duration
     /// The deadline for the wait until the leader may change the membership.
     var permittedBy: Instant
     /// The no-op entry that a majority of the remaining voters must make durable before a voter is removed or demoted.
@@ -37,7 +37,7 @@ extension Kernel {
     /// The maximum time that a change waits until the leader may change the membership, and again until the voters have
     /// stored the probe entry. A probe also expires after this time, because an old write does not prove that a voter
     /// is still working.
-    private static let patience = Duration.seconds(5)
+    private static let timeout = Duration.seconds(5)
 
     /// Makes a membership change as soon as the change is possible and safe.
     ///
@@ -47,9 +47,9 @@ extension Kernel {
     func changeMembers(of server: HostedServer, _ change: MemberChange, waits: Bool, _ ticket: RequestTicket) {
         // Limit each of the two waits to a third of the request's timeout, so that the client receives the reason for a
         // failure before it times out.
-        let patience = min(Self.patience, (ticket.deadline - now) / 3)
+        let timeout = min(Self.timeout, (ticket.deadline - now) / 3)
         let asked = WaitingChange(
-            change: change, waits: waits, ticket: ticket, patience: patience, permittedBy: now + patience)
+            change: change, waits: waits, ticket: ticket, timeout: timeout, permittedBy: now + timeout)
         let hasToQueue = waits && !server.waitingChanges.isEmpty
         if let waiting = hasToQueue ? asked : makeIfPossible(asked, of: server) {
             server.waitingChanges.append(waiting)
@@ -96,11 +96,11 @@ extension Kernel {
         if isMinority(silent, of: server, besides: voter) {
             // Append a new probe entry if the probe has expired, because this node may have been suspended since the
             // voters stored it.
-            guard now < probe.askedAt + Self.patience else {
+            guard now < probe.askedAt + Self.timeout else {
                 return beginProbe(for: asked, without: voter, in: server)
             }
             makeChange(asked.change, of: server, waits: asked.waits, asked.ticket)
-        } else if probe.askedAt + asked.patience <= now {
+        } else if probe.askedAt + asked.timeout <= now {
             respond(.error(noMajority(of: server, without: voter, silent: silent)), to: asked.ticket)
         } else {
             return asked
@@ -115,7 +115,7 @@ extension Kernel {
         for asked: WaitingChange, without voter: Member, in server: HostedServer
     ) -> WaitingChange? {
         do throws(FlotillaError) {
-            guard now < asked.permittedBy + asked.patience else {
+            guard now < asked.permittedBy + asked.timeout else {
                 throw FlotillaError(
                     .clusterChangeNotPermitted,
                     "the leader or the members of \(server.creation.clusterName) changed while this waited; try again")
@@ -150,7 +150,7 @@ extension Kernel {
     /// - Parameter successor: A voter that must be among the voters that have stored the probe.
     private func canDoWithout(_ voter: Member, in server: HostedServer, with successor: ServerUID?) -> Bool {
         guard let probe = server.replacementProbe, probe.term == server.core.term,
-            now < probe.askedAt + Self.patience
+            now < probe.askedAt + Self.timeout
         else {
             server.replacementProbe = appendProbe(to: server)
             return false

@@ -99,8 +99,8 @@ extension Kernel {
         starts[server.clusterID]?.silent = Set(silent.map(\.name) + unmetPeers).sorted()
         guard !founding.usesCatalogue else {
             let claim = Registration(name: name, cluster: server.clusterID, claimant: identity.id)
-            let patience = check.mode == .chosen ? configuration.readPatience : cataloguePatience
-            return askCatalogue(about: name, after: .claim(claim), for: .claim(attempt), patience: patience)
+            let timeout = check.mode == .chosen ? configuration.readPatience : catalogueTimeout
+            return askCatalogue(about: name, after: .claim(claim), for: .claim(attempt), timeout: timeout)
         }
         let size = server.creation.initial.members.count
         let unknown =

@@ -131,7 +131,7 @@ extension Kernel {
             search.obstacle = search.proposal.isEmpty ? "all nodes are leaving" : obstacleToFounding ?? doubt ?? ""
         }
         guard holders.isEmpty, founding.usesCatalogue else { return endSearch(search, ticket) }
-        askCatalogue(about: name, for: .search(search, ticket), patience: configuration.suspicionCeiling)
+        askCatalogue(about: name, for: .search(search, ticket), timeout: configuration.suspicionCeiling)
     }
 
     /// Chooses the nodes for a new cluster. Nodes that are down or lack capacity are chosen last, and their members are

@@ -15,7 +15,7 @@ extension Kernel {
 
     /// Returns the known IDs of the node `name` that are not up, or an error if there is no such ID.
     func identitiesToForget(of name: NodeName) -> ClientResponse {
-        let known = peers.filter { $0.name == name && $0.id?.isStandIn == false }
+        let known = peers.filter { $0.name == name && $0.id?.isPlaceholder == false }
         let gone = known.filter { !$0.isUp }.compactMap(\.id)
         if known.isEmpty, name != identity.name, wasMet(name) {
             return .error(FlotillaError(.invalidArgument, "node \(name) was already removed from the fleet"))
@@ -81,8 +81,8 @@ extension Kernel {
 
     /// Removes the peers with placeholder IDs whose real node has since connected, once no local member's configuration
     /// refers to the placeholder. An operator cannot remove placeholder IDs with `node forget`.
-    func dropNeedlessStandIns() {
-        for peer in peers where peer.id?.isStandIn == true && !peer.hasServers && wasMet(peer.name) { remove(peer) }
+    func dropNeedlessPlaceholders() {
+        for peer in peers where peer.id?.isPlaceholder == true && !peer.hasServers && wasMet(peer.name) { remove(peer) }
     }
 
     private func remove(_ peer: Peer) {

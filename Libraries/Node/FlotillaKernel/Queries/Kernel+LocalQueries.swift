@@ -13,9 +13,9 @@ extension Kernel {
     /// Calls `look` with the state machine of this node's member of `cluster`, as soon as the state is recent enough
     /// for `consistency`.
     ///
-    /// - Parameter patience: The maximum time to wait for a sufficiently recent state.
+    /// - Parameter timeout: The maximum time to wait for a sufficiently recent state.
     package func look(
-        at cluster: ClusterName, _ consistency: QueryConsistency, patience: Duration, _ look: @escaping StateLook
+        at cluster: ClusterName, _ consistency: QueryConsistency, timeout: Duration, _ look: @escaping StateLook
     ) {
         guard let server = servers[cluster] else {
             return look(
@@ -23,7 +23,7 @@ extension Kernel {
         }
         server.counters.queries += 1
         var ticket = WaitingReads.Ticket(
-            link: .none, body: ByteBuffer(), deadline: now + patience, isForLeader: consistency == .leader)
+            link: .none, body: ByteBuffer(), deadline: now + timeout, isForLeader: consistency == .leader)
         ticket.look = { [gate, uid = server.uid] state in
             let isOutermost = gate.enter(.query, of: uid)
             look(state)

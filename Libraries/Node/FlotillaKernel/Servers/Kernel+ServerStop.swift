@@ -172,10 +172,10 @@ extension Kernel {
                 ? (server.core.lastIndex, server.core.logEpoch, server.core.durableIndex) : nil,
             hardState: server.core.isHardStateDurable ? nil : server.core.hardState)
         let sharingPeers = server.sharingPeers
-        let standIn = replaceByStandIn(server)
+        let placeholder = replaceByPlaceholder(server)
 
         if pendingWrites.isEmpty {
-            shrinkIsFinal(of: standIn)
+            shrinkIsFinal(of: placeholder)
         } else {
             stops.pendingWrites[server.uid] = pendingWrites
         }
@@ -192,23 +192,23 @@ extension Kernel {
 
     /// Replaces a running member with an inactive placeholder in the same slot, and returns the placeholder. The
     /// placeholder keeps the member's Raft log and files.
-    private func replaceByStandIn(_ server: HostedServer) -> HostedServer {
+    private func replaceByPlaceholder(_ server: HostedServer) -> HostedServer {
         let error = FlotillaError(.unknownServer, "\(server.creation.id) was stopped")
         cancelJobs(of: server, error)
         refuseWaiters(of: server, error)
         if server.monitors.leads { releaseSessions(of: server) }
         removeFromLists(server)
-        let standIn = HostedServer(
+        let placeholder = HostedServer(
             slot: server.slot, creation: server.creation, core: recoveredCore(of: server),
             machine: AbsentMachine(), log: ServerLog(succeeding: server.log, isStarting: false),
             restart: restartPoint(of: server), answerBudget: answerBudget)
-        SurvivingState(of: server).pass(to: standIn)
-        (standIn.applied, standIn.appliedTerm) = (server.applied, server.appliedTerm)
-        standIn.machineVersion = server.machineVersion
-        servers.stop(server, leaving: standIn)
+        SurvivingState(of: server).pass(to: placeholder)
+        (placeholder.applied, placeholder.appliedTerm) = (server.applied, server.appliedTerm)
+        placeholder.machineVersion = server.machineVersion
+        servers.stop(server, leaving: placeholder)
         sweep.markActive(server.slot)
-        updateTracking(of: standIn)
-        return standIn
+        updateTracking(of: placeholder)
+        return placeholder
     }
 
     /// Returns the `RestartPoint` of a member that stops while its node keeps running. The value tells the member, when
@@ -255,7 +255,7 @@ extension Kernel {
         guard stops.pendingWrites[uid]?.isEmpty == true else { return }
         stops.pendingWrites[uid] = nil
         // Finalize a pending shrink. After a shrink the member is the only voter, so its durable entries are committed.
-        if let standIn = servers[stopped: uid] { shrinkIsFinal(of: standIn) }
+        if let placeholder = servers[stopped: uid] { shrinkIsFinal(of: placeholder) }
         respond(.done, to: stops.waiters.remove { $0.awaited == uid })
         retryStops()
     }
@@ -296,16 +296,16 @@ extension Kernel {
         return FlotillaError(.busy, "\(server.creation.id) has not stopped yet")
     }
 
-    /// Starts a stopped member from its placeholder `standIn`, in the same way as a restart of the node would.
-    private func resume(_ standIn: HostedServer) {
-        stops.remove(standIn.uid)
-        servers.remove(standIn)
-        capacity.states.remove(standIn.slot)
-        let (machine, failure) = makeMachineOrFail(for: standIn.creation, next: standIn.applied.next)
+    /// Starts a stopped member from its placeholder, in the same way as a restart of the node would.
+    private func resume(_ placeholder: HostedServer) {
+        stops.remove(placeholder.uid)
+        servers.remove(placeholder)
+        capacity.states.remove(placeholder.slot)
+        let (machine, failure) = makeMachineOrFail(for: placeholder.creation, next: placeholder.applied.next)
         let server = host(
-            standIn.creation, machine: machine, state: standIn.core.stateToRecover,
-            log: ServerLog(succeeding: standIn.log, isStarting: true), restart: standIn.restart)
-        SurvivingState(of: standIn).pass(to: server)
+            placeholder.creation, machine: machine, state: placeholder.core.stateToRecover,
+            log: ServerLog(succeeding: placeholder.log, isStarting: true), restart: placeholder.restart)
+        SurvivingState(of: placeholder).pass(to: server)
         if let failure { halt(server, failure, isLocal: true) }
         restoreFromSnapshot(server)
         for peer in server.sharingPeers where peer.isUp { exchangeLeaderships(with: peer) }

@@ -135,14 +135,15 @@ final class ServerTable: Sequence {
     }
 
     /// Replaces a running member with the placeholder of a stopped member in the same slot.
-    func stop(_ server: HostedServer, leaving standIn: HostedServer) {
-        precondition(standIn.uid == server.uid && standIn.slot == server.slot, "a placeholder of another member")
+    func stop(_ server: HostedServer, leaving placeholder: HostedServer) {
+        precondition(
+            placeholder.uid == server.uid && placeholder.slot == server.slot, "a placeholder of another member")
         precondition(!server.isStopped, "\(server.creation.id) is stopped twice")
         retire(server)
-        standIn.lifeCycle.isStopped = true
-        standIn.isPlain = false
-        slots[server.slot] = standIn
-        stoppedIndex.insert(standIn)
+        placeholder.lifeCycle.isStopped = true
+        placeholder.isPlain = false
+        slots[server.slot] = placeholder
+        stoppedIndex.insert(placeholder)
     }
 
     /// Removes a running member or a placeholder, and frees its slot. A stopped member is started again by removing its

@@ -78,7 +78,7 @@ extension Kernel {
             saveApprovals()
             checkRoster()
             checkEmptyNodes()
-            dropNeedlessStandIns()
+            dropNeedlessPlaceholders()
             checkNamesakes()
             checkDrain()
             dropCandidates()

@@ -33,7 +33,7 @@ extension Kernel {
     /// new clusters.
     func awaitFirstCensus(_ server: HostedServer) -> String? {
         guard ownRow.facts.promised > .zero, obstacleToCensus == nil else { return nil }
-        let deadline = server.nameCheck?.censusDeadline ?? now + cataloguePatience * 2
+        let deadline = server.nameCheck?.censusDeadline ?? now + catalogueTimeout * 2
         server.nameCheck?.censusDeadline = deadline
         return now < deadline ? "the fleet is creating its catalogue of names; try again" : nil
     }

@@ -34,7 +34,7 @@ final class ForeignClient: ClientConnectionOwner {
 
     static let host = SimulatedNetwork.clientsStart + 94
     /// How long the client waits for a response, in nanoseconds.
-    private static let patience: UInt64 = 6_000_000_000
+    private static let timeout: UInt64 = 6_000_000_000
 
     /// Starts sending requests, and continues until the fault phase ends.
     func start() {
@@ -63,7 +63,7 @@ final class ForeignClient: ClientConnectionOwner {
             default: command(server, world.plan.options.clusters[cluster].machine, number, &buffer)
             }
         }
-        world.scheduler.after(Self.patience) { [self] in
+        world.scheduler.after(Self.timeout) { [self] in
             connections[number]?.close()
             forget(number)
         }

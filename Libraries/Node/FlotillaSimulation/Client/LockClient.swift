@@ -59,7 +59,7 @@ final class LockClient: ClientConnectionOwner {
 
     static let host = SimulatedNetwork.clientsStart + 93
     private static let locks = ["a", "b"]
-    private static let patience: UInt64 = 1_000_000_000
+    private static let timeout: UInt64 = 1_000_000_000
     /// The longest pause, in nanoseconds. The client pauses only if twice its session lease fits in this limit, because
     /// a longer lease would not expire before the test scenario ends.
     private static let longestSleep: UInt64 = 6_000_000_000
@@ -141,7 +141,7 @@ final class LockClient: ClientConnectionOwner {
 
     /// Whether no request is outstanding, or the outstanding one has timed out.
     private func isLate(_ sent: Sent?) -> Bool {
-        sent.map { $0.time + Self.patience <= world.scheduler.now } ?? true
+        sent.map { $0.time + Self.timeout <= world.scheduler.now } ?? true
     }
 
     private func wantsToRelease() -> Bool {

@@ -30,7 +30,7 @@ final class QueueConsumer {
     private var held: [UInt64] = []
     private var isOver = false
 
-    private static let patience: UInt64 = 1_000_000_000
+    private static let timeout: UInt64 = 1_000_000_000
 
     init(_ cluster: ClusterID, _ truth: QueueTruth, seed: UInt64, world: World) {
         self.cluster = cluster
@@ -64,7 +64,7 @@ final class QueueConsumer {
         try receiveDeliveries(of: session)
         try receiveReply()
         guard let (host, server) = world.leader(of: cluster) else { return }
-        let isLate = sentAt + Self.patience <= world.scheduler.now
+        let isLate = sentAt + Self.timeout <= world.scheduler.now
         if open == nil, let command = nextCommand(isIdle: isLate, at: server.machineVersion) {
             serial += 1
             open = OpenCommand(command: command)
@@ -94,7 +94,7 @@ final class QueueConsumer {
     private func openSession() {
         if case .sessionOpened(let opened)? = opening.flatMap(trialClient.response) {
             session = opened.id
-        } else if sentAt + Self.patience <= world.scheduler.now, let (host, server) = world.leader(of: cluster) {
+        } else if sentAt + Self.timeout <= world.scheduler.now, let (host, server) = world.leader(of: cluster) {
             sentAt = world.scheduler.now
             opening = trialClient.ask(.openSession(server.uid, home: nil, timeoutMilliseconds: 1_000), of: host)
         }

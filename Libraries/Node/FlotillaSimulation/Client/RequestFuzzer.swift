@@ -57,7 +57,7 @@ final class RequestFuzzer: ClientConnectionOwner {
 
     // MARK: Requests
 
-    private var patience: UInt32 { UInt32(random.number(0...2_000)) }
+    private var timeout: UInt32 { UInt32(random.number(0...2_000)) }
 
     /// Returns a random index and term for the member's cluster. The entry may be committed already, may be committed
     /// later, or may never exist.
@@ -73,14 +73,14 @@ final class RequestFuzzer: ClientConnectionOwner {
         let (uid, name) = (server.uid, server.creation.clusterName)
         let entry = drawEntry(of: server)
         return switch random.number(0...8) {
-        case 0: .locate(cluster: name, waits: random.chance(perMille: 500), timeoutMilliseconds: patience)
+        case 0: .locate(cluster: name, waits: random.chance(perMille: 500), timeoutMilliseconds: timeout)
         case 1: .listClusters(after: random.pick([name, nil]))
         case 2: .members(uid)
         case 3: .overview(after: random.pick([server.creation.id, nil]), limit: UInt32(random.number(0...3)))
-        case 4: .awaitApplied(uid, entry, timeoutMilliseconds: patience)
-        case 5: .readEntry(uid, entry.index, timeoutMilliseconds: patience)
-        case 6: .archive(.watch(after: UInt64(random.number(0...2)), timeoutMilliseconds: patience))
-        case 7: .archive(.readLog(uid, from: entry.index, timeoutMilliseconds: patience))
+        case 4: .awaitApplied(uid, entry, timeoutMilliseconds: timeout)
+        case 5: .readEntry(uid, entry.index, timeoutMilliseconds: timeout)
+        case 6: .archive(.watch(after: UInt64(random.number(0...2)), timeoutMilliseconds: timeout))
+        case 7: .archive(.readLog(uid, from: entry.index, timeoutMilliseconds: timeout))
         default: .archive(.readSnapshot(uid, drawSnapshot(of: server), drawPosition(below: entry.index)))
         }
     }
@@ -101,16 +101,16 @@ final class RequestFuzzer: ClientConnectionOwner {
         let other = world.computers[random.number(0...(world.computers.count - 1))]
         let number = ByteBuffer(integer: UInt64(random.number(0...1_000)), endianness: .little)
         return switch random.number(0...13) {
-        case 0: .transferLeadership(uid, to: other.name, timeoutMilliseconds: patience)
+        case 0: .transferLeadership(uid, to: other.name, timeoutMilliseconds: timeout)
         case 1: .triggerElection(uid)
-        case 2: .takeSnapshot(uid, timeoutMilliseconds: patience)
-        case 3, 4: .openSession(uid, home: random.pick([other.name, nil]), timeoutMilliseconds: patience)
+        case 2: .takeSnapshot(uid, timeoutMilliseconds: timeout)
+        case 3, 4: .openSession(uid, home: random.pick([other.name, nil]), timeoutMilliseconds: timeout)
         case 5: .keepSessions(uid, sessions[uid] ?? [1])
         case 6: .endSessions(uid, sessions.removeValue(forKey: uid) ?? [1])
-        case 7: .meetNode(other.name, other.address, timeoutMilliseconds: patience)
+        case 7: .meetNode(other.name, other.address, timeoutMilliseconds: timeout)
         case 8:
             .controlServer(
-                server.creation.clusterName, random.pick([.start, .restart, .retryApply]), timeoutMilliseconds: patience
+                server.creation.clusterName, random.pick([.start, .restart, .retryApply]), timeoutMilliseconds: timeout
             )
         case 9: .auxCommand(uid, number, .tell)
         case 10: .auxCommand(uid, number, .ask)

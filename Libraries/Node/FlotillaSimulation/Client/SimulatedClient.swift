@@ -87,7 +87,7 @@ final class SimulatedClient: ClientConnectionOwner {
         }
         for attempt in round { world.invoked(attempt) }
         let mine = roundNumber
-        world.scheduler.after(world.plan.options.patienceNanoseconds) { [self] in impatient(mine) }
+        world.scheduler.after(world.plan.options.timeoutNanoseconds) { [self] in impatient(mine) }
         sendAbandonedCommand()
         pursue()
         repeatSoon()

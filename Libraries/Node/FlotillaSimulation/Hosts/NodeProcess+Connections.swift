@@ -19,7 +19,7 @@ extension NodeProcess {
 
     func connect(_ dial: Kernel.Dial) {
         guard let target = world.computers.first(where: { $0.address == dial.address }) else {
-            return scheduler.after(SimulatedNetwork.patience) { [self] in
+            return scheduler.after(SimulatedNetwork.timeout) { [self] in
                 computer.whenAwake(self) { self.dialled(dial, nil) }
             }
         }

@@ -70,7 +70,7 @@ package final class SimulatedNetwork {
     // MARK: Connecting
 
     /// The timeout of a connection attempt, in nanoseconds.
-    static let patience: UInt64 = 2_000_000_000
+    static let timeout: UInt64 = 2_000_000_000
 
     /// Connects one host to another. Calls `done` with the dialler's end, or with `nil` on failure.
     package func dial(
@@ -79,7 +79,7 @@ package final class SimulatedNetwork {
         let there = latency(from: from, to: to)
         scheduler.after(there) { [self] in
             guard !isCut(from, to), !isCut(to, from), !darkHosts.contains(to) else {
-                return scheduler.after(Self.patience - min(Self.patience, there)) { done(nil) }
+                return scheduler.after(Self.timeout - min(Self.timeout, there)) { done(nil) }
             }
             let back = latency(from: to, to: from)
             connectionNumber += 1

@@ -53,7 +53,7 @@ package struct WorldOptions: Equatable, Sendable {
     /// The probability, per thousand, that a frame of commands has low priority.
     package var lowPerMille = 0
     /// The timeout after which a client abandons an operation.
-    package var patienceNanoseconds: UInt64 = 2_000_000_000
+    package var timeoutNanoseconds: UInt64 = 2_000_000_000
     /// How long the fault phase lasts.
     package var activeNanoseconds: UInt64 = 15_000_000_000
     /// Whether fault injection is delayed until the clusters have started.
@@ -239,7 +239,7 @@ extension WorldOptions {
         keys = random.pick([1, 2, 3, 5, 8])
         burst = random.pick([1, 1, 1, 4, 16])
         restNanoseconds = 500_000...(random.pick([5_000_000, 40_000_000, 200_000_000]))
-        patienceNanoseconds = random.pick([700_000_000, 2_000_000_000, 5_000_000_000])
+        timeoutNanoseconds = random.pick([700_000_000, 2_000_000_000, 5_000_000_000])
         activeNanoseconds = random.time(6_000_000_000...24_000_000_000)
         startsCalmly = random.chance(perMille: 750)
         drawNetwork(&random)

@@ -46,7 +46,7 @@ final class TreeCaller {
 
     private func wait(for number: UInt64?, since start: UInt64, _ then: @escaping (Tree.Reply?, LogIndex) -> Void) {
         later(milliseconds: 1...20) { [self] in
-            guard let number, .nanoseconds(now - start) < WatchPace.patience else { return then(nil, .zero) }
+            guard let number, .nanoseconds(now - start) < WatchPace.timeout else { return then(nil, .zero) }
             guard client.isOver(number) else { return wait(for: number, since: start, then) }
             do {
                 then(

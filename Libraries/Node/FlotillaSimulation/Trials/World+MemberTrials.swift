@@ -67,14 +67,14 @@ extension World {
             network.block(from: other, to: first)
             network.reset(first, other)
         }
-        let patience = UInt32(random.number(2_000...5_000))
+        let timeout = UInt32(random.number(2_000...5_000))
         let passed = UInt32(random.number(100...1_500))
-        var request = startRequest(&random, on: nodes, timeoutMilliseconds: patience)
+        var request = startRequest(&random, on: nodes, timeoutMilliseconds: timeout)
         let asked = trialClient.ask(.startCluster(request), of: first)
         wait(UInt64(passed) * 1_000_000)
-        request.timeoutMilliseconds = patience - passed
+        request.timeoutMilliseconds = timeout - passed
         let askedAgain = trialClient.ask(.startCluster(request), of: nodes[1 + others])
-        wait(UInt64(patience) * 1_000_000 + random.time(0...3_000_000_000))
+        wait(UInt64(timeout) * 1_000_000 + random.time(0...3_000_000_000))
         for other in cut {
             network.unblock(from: first, to: other)
             network.unblock(from: other, to: first)

@@ -8,7 +8,7 @@ import NIOCore
 extension World {
     private typealias Mistake = (request: ClientRequest, error: FlotillaError.Code)
 
-    private static var patience: UInt32 { 5_000 }
+    private static var timeout: UInt32 { 5_000 }
 
     /// Sends a series of invalid requests. Each must be rejected with the specific error code, and must leave the
     /// cluster unchanged.
@@ -54,7 +54,7 @@ extension World {
         let foreign = ClientRequest.StartServer.Member(node: request.nodes[1], uid: leader.uid)
         let restore = ArchiveRequest.RestoreServer(
             cluster: .none, name: noCluster, uid: .none, machine: "kv", machineConfiguration: ByteBuffer(),
-            timeoutMilliseconds: Self.patience)
+            timeoutMilliseconds: Self.timeout)
         return [
             (.startCluster(twice), .invalidArgument), (.startCluster(elsewhere), .unknownMember),
             (startServer(of: other, [own, own]), .invalidArgument), (startServer(of: other, [foreign]), .unknownMember),
@@ -68,20 +68,20 @@ extension World {
         .startServer(
             ClientRequest.StartServer(
                 cluster: cluster.cluster, name: cluster.name, machine: cluster.machine,
-                machineConfiguration: ByteBuffer(), members: members, timeoutMilliseconds: Self.patience))
+                machineConfiguration: ByteBuffer(), members: members, timeoutMilliseconds: Self.timeout))
     }
 
     private func mistakes(with server: HostedServer) -> [Mistake] {
-        let (uid, patience) = (server.uid, Self.patience)
+        let (uid, timeout) = (server.uid, Self.timeout)
         let snapshot = SnapshotName(index: LogIndex(1), term: Term(1))
         return [
             (.archive(.restorePart(uid, snapshot, .file(offset: 0), .gone)), .clusterExists),
-            (.archive(.restoreEntries(uid, ByteBuffer(), timeoutMilliseconds: patience)), .clusterExists),
+            (.archive(.restoreEntries(uid, ByteBuffer(), timeoutMilliseconds: timeout)), .clusterExists),
             (.auxCommand(uid, ByteBuffer(), .ask), .malformed),
-            (.controlServer(noCluster, .stop, timeoutMilliseconds: patience), .unknownServer),
-            (.controlServer(noCluster, .start, timeoutMilliseconds: patience), .unknownServer),
-            (.controlServer(noCluster, .shrink, timeoutMilliseconds: patience), .unknownCluster),
-            (.forgetNode(noNode, [], isTrial: true, timeoutMilliseconds: patience), .invalidArgument),
+            (.controlServer(noCluster, .stop, timeoutMilliseconds: timeout), .unknownServer),
+            (.controlServer(noCluster, .start, timeoutMilliseconds: timeout), .unknownServer),
+            (.controlServer(noCluster, .shrink, timeoutMilliseconds: timeout), .unknownCluster),
+            (.forgetNode(noNode, [], isTrial: true, timeoutMilliseconds: timeout), .invalidArgument),
             (.rebuildNode(noNode), .invalidArgument),
         ]
     }
@@ -95,7 +95,7 @@ extension World {
             return reached("have a member on n\(host + 1)", false)
         }
         let asked = [ServerControl.restart, .stop].map { control in
-            trialClient.ask(.controlServer(request.name, control, timeoutMilliseconds: Self.patience), of: host)
+            trialClient.ask(.controlServer(request.name, control, timeoutMilliseconds: Self.timeout), of: host)
         }
         let isAnswered = advance(for: Self.healLimit) { asked.allSatisfy { trialClient.response($0) != nil } }
         guard reached("restart and stop a server", isAnswered) else { return false }
@@ -106,7 +106,7 @@ extension World {
         let own = ClientRequest.StartServer.Member(node: computers[host].name, uid: server.uid)
         let mistakes: [Mistake] = [
             (.startCluster(request), .clusterExists), (startServer(of: request, [own]), .notNew),
-            (.controlServer(request.name, .shrink, timeoutMilliseconds: Self.patience), .unknownServer),
+            (.controlServer(request.name, .shrink, timeoutMilliseconds: Self.timeout), .unknownServer),
         ]
         for mistake in mistakes { expect(mistake.error, from: mistake.request, at: host, trialClient) }
         return done(.start, on: host, trialClient)

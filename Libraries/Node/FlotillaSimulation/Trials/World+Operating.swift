@@ -37,7 +37,7 @@ extension World {
     /// forms a fleet of its own until an operator introduces it.
     func introduceUsedNewcomers(among nodes: [Int], _ trialClient: TrialClient) {
         for host in nodes where computers[host].wasWiped {
-            let rows = computers[host].serving?.kernel?.roster.nodes.filter { !$0.id.isStandIn } ?? []
+            let rows = computers[host].serving?.kernel?.roster.nodes.filter { !$0.id.isPlaceholder } ?? []
             guard rows.count == 1, rows[0].isUsed, let other = nodes.first(where: { $0 != host }) else { continue }
             report.count("used nodes that an operator introduces")
             let meeting = ClientRequest.meetNode(

@@ -140,14 +140,16 @@ public struct Roster: Equatable, Sendable {
 }
 
 extension NodeID {
-    private static let standInHigh: UInt64 = 0x6e69_2d64_6e61_7473
+    private static let placeholderHigh: UInt64 = 0x6e69_2d64_6e61_7473
 
     /// Creates the placeholder ID that a new cluster uses for a node that has never connected. The ID is derived from
     /// the node's name, so all nodes compute the same ID.
-    package init(standInFor name: NodeName) { self.init(high: Self.standInHigh, low: Placement.hash("\(name)")) }
+    package init(placeholderFor name: NodeName) {
+        self.init(high: Self.placeholderHigh, low: Placement.hash("\(name)"))
+    }
 
     /// Whether the ID is a placeholder rather than the ID of a real node.
-    package var isStandIn: Bool { high == Self.standInHigh }
+    package var isPlaceholder: Bool { high == Self.placeholderHigh }
 }
 
 extension Roster: WireCodable {

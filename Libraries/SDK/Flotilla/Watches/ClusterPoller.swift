@@ -28,7 +28,7 @@ struct ClusterPoller<Machine: StateMachine>: Sendable {
         do {
             let sent = ContinuousClock.now
             let result = try await cluster.ask(
-                query, consistency: step.consistency, after: step.after, timeout: WatchPace.patience)
+                query, consistency: step.consistency, after: step.after, timeout: WatchPace.timeout)
             cluster = try await cluster.pinned()
             lastIndex = result.index
             confirmedAt = step.consistency == .consistent ? sent : nil

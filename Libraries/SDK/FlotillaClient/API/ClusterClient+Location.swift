@@ -112,10 +112,10 @@ extension ClusterClient {
     ) async -> [LocationAnswer] {
         // Let the nodes wait only briefly. The task group waits for every response, and a node whose member was removed
         // may never learn the leader.
-        let patience = waiting ? min(deadline, .now() + .milliseconds(250)) : deadline
+        let waitEnd = waiting ? min(deadline, .now() + .milliseconds(250)) : deadline
         let request = ClientRequest.locate(
-            cluster: name, waits: waiting, timeoutMilliseconds: patience.millisecondsLeft)
-        let deadline = min(deadline, waiting ? patience + .seconds(1) : .now() + .seconds(2))
+            cluster: name, waits: waiting, timeoutMilliseconds: waitEnd.millisecondsLeft)
+        let deadline = min(deadline, waiting ? waitEnd + .seconds(1) : .now() + .seconds(2))
         return await withTaskGroup(of: LocationAnswer.self) { group in
             for (address, node) in nodes {
                 group.addTask {

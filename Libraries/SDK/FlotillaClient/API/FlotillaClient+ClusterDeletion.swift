@@ -136,8 +136,8 @@ extension FlotillaClient {
         do throws(FlotillaError) {
             if attempt.mayHappen, let found = attempt.found, await isDeleted(found, attempt) { return true }
             // Limit the wait if the cluster may already be deleted, because a deleted cluster never elects a leader.
-            let patience = attempt.mayHappen ? min(deadline, .now() + Self.searchTime) : deadline
-            let located = try await cluster(attempt.name, of: Counter.self).locateForChange(patience)
+            let searchEnd = attempt.mayHappen ? min(deadline, .now() + Self.searchTime) : deadline
+            let located = try await cluster(attempt.name, of: Counter.self).locateForChange(searchEnd)
             // Check that the name still refers to the same cluster ID once a leader may have accepted the deletion. A
             // different ID then belongs to a new cluster that must not be deleted. Before that point, the ID may
             // change, because the client may have cached an earlier cluster with the same name.

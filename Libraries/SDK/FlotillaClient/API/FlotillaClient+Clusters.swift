@@ -160,8 +160,8 @@ extension FlotillaClient {
                 group.addTask {
                     // Allow only half of the remaining time, so that an unresponsive node leaves time for the caller's
                     // next step.
-                    let patience = self.timeLeft(until: deadline) / 2
-                    do { try await self.startServer(server, timeout: patience) } catch let error as FlotillaError {
+                    let startTimeout = self.timeLeft(until: deadline) / 2
+                    do { try await self.startServer(server, timeout: startTimeout) } catch let error as FlotillaError {
                         return (server, error.code == .alreadyStarted ? nil : error)
                     } catch { return (server, FlotillaError(.outcomeUnknown, "\(error)")) }
                     return (server, nil)

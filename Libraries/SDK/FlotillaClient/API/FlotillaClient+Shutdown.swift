@@ -4,7 +4,7 @@ import Synchronization
 
 extension FlotillaClient {
     /// How long a shutdown waits for queues to confirm the removal of the client's consumers.
-    private static let patienceWithQueues = Duration.seconds(1)
+    private static let timeoutWithQueues = Duration.seconds(1)
 
     /// Closes the client's sessions and connections.
     ///
@@ -53,7 +53,7 @@ extension FlotillaClient {
             // Errors can be ignored, because a queue also removes a consumer when its session ends.
             for subscription in subscriptions { try? await subscription.waitUntilSent() }
         }
-        let limit = eventLoop.scheduleTask(in: Self.patienceWithQueues.timeAmount) { leaving.cancel() }
+        let limit = eventLoop.scheduleTask(in: Self.timeoutWithQueues.timeAmount) { leaving.cancel() }
         await leaving.value
         limit.cancel()
     }

@@ -163,7 +163,7 @@ public final class FlotillaClient: Sendable {
 
     /// How long a cancelled task continues to wait for a result. The delay lets the task complete cleanup requests, and
     /// learn the outcome of a request that is about to finish.
-    private static let patienceAfterCancellation = TimeAmount.milliseconds(200)
+    private static let timeoutAfterCancellation = TimeAmount.milliseconds(200)
 
     /// Runs `body` on the event loop, and suspends until `body` calls its completion handler. `body` must call the
     /// handler exactly once.
@@ -181,7 +181,7 @@ public final class FlotillaClient: Sendable {
                 promise.futureResult.whenSuccess { continuation.resume(returning: $0) }
             }
         } onCancel: {
-            eventLoop.scheduleTask(in: Self.patienceAfterCancellation) {
+            eventLoop.scheduleTask(in: Self.timeoutAfterCancellation) {
                 promise.succeed(.failure(FlotillaError(.timeout, "the task was cancelled")))
             }
         }

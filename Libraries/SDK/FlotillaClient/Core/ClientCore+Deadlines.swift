@@ -18,11 +18,11 @@ extension ClientCore {
         expireOperations(now)
         expireWaiters { $0.deadline <= now }
         admitWaitersOfSmallRoutes()
-        let patience = configuration.suspicionTimeout.timeAmount
+        let timeout = configuration.suspicionTimeout.timeAmount
         for cluster in clusters {
             if !cluster.leaderWaiters.isEmpty { expireLeaderWaiters(cluster, now) }
             if !cluster.sessionWaiters.isEmpty { expireSessionWaiters(cluster, now) }
-            if let since = cluster.silentSince, since + patience <= now { suspectSilentLeader(of: cluster, now) }
+            if let since = cluster.silentSince, since + timeout <= now { suspectSilentLeader(of: cluster, now) }
         }
         for link in links { expireRequests(link, now) }
         endTurn()

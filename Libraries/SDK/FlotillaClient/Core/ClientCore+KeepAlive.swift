@@ -28,9 +28,9 @@ extension ClientCore {
         let sent = NIODeadline.now()
         if cluster.silentSince == nil { cluster.silentSince = sent }
         // Do not time out before the next keep-alive is due, because a resent request would only queue behind this one.
-        let patience = max(Self.openingTime, .nanoseconds(cluster.session.lease.nanoseconds / 3))
+        let timeout = max(Self.openingTime, .nanoseconds(cluster.session.lease.nanoseconds / 3))
         connection.send(
-            PendingRequest(request: .keepSessions(leader.uid, [id]), deadline: sent + patience) { result in
+            PendingRequest(request: .keepSessions(leader.uid, [id]), deadline: sent + timeout) { result in
                 guard cluster.session.isCurrent(number) else { return }
                 cluster.session.isSendingKeepAlive = false
                 switch result {

@@ -21,14 +21,14 @@ extension ClusterClient {
         _ deadline: NIODeadline, once: Bool = false, isQuick: Bool = false,
         _ request: @Sendable (ServerUID) -> NodeRequest
     ) async throws -> ClientResponse {
-        var patience = client.configuration.suspicionTimeout.timeAmount
+        var timeout = client.configuration.suspicionTimeout.timeAmount
         while true {
             let located: Located
             do { located = try await waitForLeader(deadline) } catch { throw error.orCancellation }
             guard let leader = located.leader, let member = located.configuration.member(leader) else {
                 throw FlotillaError(.noLeader, "the leader of \(name) is not a member of it")
             }
-            let limit = isQuick ? min(deadline, .now() + patience) : deadline
+            let limit = isQuick ? min(deadline, .now() + timeout) : deadline
             do {
                 return try await client.send(request(leader), to: member.address, limit)
             } catch {
@@ -42,7 +42,7 @@ extension ClusterClient {
                 guard error.isWorthRetrying || isQuick && isLate, deadline > .now() else { throw error }
                 if isLate {
                     // Double the time limit of the next attempt, because the leader may only be slow.
-                    patience = .nanoseconds(2 * patience.nanoseconds)
+                    timeout = .nanoseconds(2 * timeout.nanoseconds)
                 } else {
                     forget(leader, hint: error.leader)
                 }

@@ -5,11 +5,11 @@ import GRDB
 enum DirectoryLock {
     /// Waits for the lock, and runs `body` while holding the lock.
     ///
-    /// - Parameter patience: how long to wait for the lock; `nil` for no limit.
+    /// - Parameter timeout: how long to wait for the lock; `nil` for no limit.
     /// - Throws: any error from `body`, `ArchiveError` if the directory can't be opened, and `SQLITE_BUSY` on a
     ///   timeout.
     static func hold<Value>(
-        _ directory: String, patience: Duration? = nil, _ body: () throws -> Value
+        _ directory: String, timeout: Duration? = nil, _ body: () throws -> Value
     ) throws -> Value {
         let descriptor = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         guard descriptor >= 0 else {
@@ -18,7 +18,7 @@ enum DirectoryLock {
         defer { close(descriptor) }
         // If the file system does not support `flock`, run `body` without the lock. Such a file system is unsuitable
         // for SQLite anyway.
-        let end = patience.map { ContinuousClock.now + $0 }
+        let end = timeout.map { ContinuousClock.now + $0 }
         while flock(descriptor, end == nil ? LOCK_EX : LOCK_EX | LOCK_NB) != 0 {
             if errno == EINTR { continue }
             guard errno == EWOULDBLOCK, let end else { break }

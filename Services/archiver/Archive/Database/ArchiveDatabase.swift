@@ -283,7 +283,7 @@ package struct ArchiveDatabase: Sendable {
     /// Runs `body` in a write transaction, while holding the lock that excludes writers in other processes.
     ///
     /// - Parameter bytes: an estimate of how many bytes the transaction adds.
-    /// - Throws: `ArchiveError` with `full`, and any error from `alone(patience:_:)`.
+    /// - Throws: `ArchiveError` with `full`, and any error from `alone(timeout:_:)`.
     func writeAlone<Value>(adding bytes: Int, _ body: (Database) throws -> Value) throws -> Value {
         try alone {
             if keepsReserve { try claimDiskSpace(for: bytes) }
@@ -304,9 +304,9 @@ package struct ArchiveDatabase: Sendable {
     ///
     /// SQLite 3.7.0 to 3.51.2 can corrupt a database if one process restarts the write-ahead log while another writes.
     /// Without the lock, two archivers, or an archiver and `prune`, could do that.
-    func alone<Value>(patience: Duration = Self.busyTimeout, _ body: () throws -> Value) throws -> Value {
+    func alone<Value>(timeout: Duration = Self.busyTimeout, _ body: () throws -> Value) throws -> Value {
         try checkFiles()
-        return try DirectoryLock.hold(Self.directory(of: pool.path), patience: patience, body)
+        return try DirectoryLock.hold(Self.directory(of: pool.path), timeout: timeout, body)
     }
 
     /// Checkpoints and truncates SQLite's write-ahead log, which otherwise stays as large as the largest snapshot.
@@ -315,7 +315,7 @@ package struct ArchiveDatabase: Sendable {
     /// later call then truncates the log.
     func emptyWriteAheadLog() throws {
         do {
-            try alone(patience: .zero) { try checkpoint() }
+            try alone(timeout: .zero) { try checkpoint() }
         } catch let error as DatabaseError where error.resultCode == .SQLITE_BUSY {
             // Another process is writing, so leave the checkpoint to a later call.
         }
@@ -338,10 +338,10 @@ package struct ArchiveDatabase: Sendable {
         if !pool.configuration.readonly {
             // Deletions may have released the reserve file, so refill it. If that fails, the next
             // `DiskReserve.claim(for:)` reports the cause.
-            defer { try? alone(patience: .seconds(1)) { try reserve.refill() } }
+            defer { try? alone(timeout: .seconds(1)) { try reserve.refill() } }
             // No data is lost if the checkpoint fails: SQLite's write-ahead log is durable, and is read when the
             // archive is next opened.
-            _ = try? alone(patience: .seconds(1)) {
+            _ = try? alone(timeout: .seconds(1)) {
                 try pool.barrierWriteWithoutTransaction { db in
                     try db.execute(sql: "PRAGMA busy_timeout = 1000")
                     try db.checkpoint(.truncate)

@@ -5,7 +5,7 @@ import Logging
 /// entries.
 struct LogProgress {
     /// How long to wait for unreachable members if the reachable members have compacted the next entries.
-    static let patience = Duration.seconds(60)
+    static let timeout = Duration.seconds(60)
 
     private var skipped = LogIndex.zero
     private var missingSince: ContinuousClock.Instant?
@@ -26,13 +26,13 @@ struct LogProgress {
 
     /// Records that `count` members have compacted the next entries, and that no other member has sent them.
     ///
-    /// - Returns: whether to accept a gap in the archived log, because all members lack the entries or `patience` has
+    /// - Returns: whether to accept a gap in the archived log, because all members lack the entries or `timeout` has
     ///   elapsed.
     mutating func isGone(at count: Int, of members: Int, now: ContinuousClock.Instant = .now) -> Bool {
         guard count < members else { return true }
         let since = missingSince ?? now
         missingSince = since
-        return now - since >= Self.patience
+        return now - since >= Self.timeout
     }
 }
 

@@ -8,9 +8,9 @@ import Logging
 extension ClusterFollower {
     /// The lower and upper bounds of the timeout for a member to write a snapshot. After the timeout, the next member
     /// is asked.
-    private static let patience = Duration.seconds(10)...Duration.seconds(60)
+    private static let timeout = Duration.seconds(10)...Duration.seconds(60)
     /// How long a snapshot is delayed while the reading of the log makes no progress.
-    private static let logPatience = Duration.seconds(15)
+    private static let logWaitTimeout = Duration.seconds(15)
 
     /// The member that supplied the last snapshot, and how long it took to write it.
     private typealias Source = (server: ServerPlace, duration: Duration)
@@ -57,7 +57,7 @@ extension ClusterFollower {
         }
         // Without a confirmed leader, the archiver cannot tell whether a snapshot is up to date, so wait for the
         // election to finish.
-        let isElecting = view.mark == nil && -cluster.freshness.log.timeIntervalSinceNow < FollowedFleet.leaderPatience
+        let isElecting = view.mark == nil && -cluster.freshness.log.timeIntervalSinceNow < FollowedFleet.leaderTimeout
         if isElecting, newest != nil { return Self.pauseMax }
         let isNeeded = newest.map { $0.index < cluster.neededSnapshot ?? .zero } ?? true
         let wait = schedule.wait(isNeeded: isNeeded)
@@ -103,7 +103,7 @@ extension ClusterFollower {
     /// requested, because a member may compact its log when it takes a snapshot.
     private func waitForLog(through index: LogIndex) async throws {
         var progress = (last: cluster.reading.last, at: ContinuousClock.now)
-        while progress.last ?? .zero < index, !cluster.reading.isStuck, .now - progress.at < Self.logPatience {
+        while progress.last ?? .zero < index, !cluster.reading.isStuck, .now - progress.at < Self.logWaitTimeout {
             // Usually the log has been read that far already, so polling is rare.
             try await Task.sleep(for: .milliseconds(100))
             if cluster.reading.last != progress.last { progress = (cluster.reading.last, .now) }
@@ -119,18 +119,18 @@ extension ClusterFollower {
         // Try the member that supplied the previous snapshot first. Otherwise, a member that cannot write snapshots
         // would cause a timeout each time.
         let proven = view.sources.filter { $0 == last?.server && !view.isBehind($0) }
-        let patience = min(max(Self.patience.lowerBound, (last?.duration ?? .zero) * 2), Self.patience.upperBound)
+        let timeout = min(max(Self.timeout.lowerBound, (last?.duration ?? .zero) * 2), Self.timeout.upperBound)
         var reasons: [String] = []
         for server in proven + view.sources.filter({ !proven.contains($0) }) {
             do {
                 return try await cluster.use(server, until: { $0.isSilent(server) }) {
-                    let duration = try await takeSnapshot(at: server, patience: patience)
+                    let duration = try await takeSnapshot(at: server, timeout: timeout)
                     do { try await pull(from: server, including: goal) } catch let error as ArchiveError
                         where error.isFaultOfMember
                     {
                         // Tell the member, which checks its snapshot before confirming it, and replaces a corrupted
                         // file.
-                        _ = try await takeSnapshot(at: server, patience: patience)
+                        _ = try await takeSnapshot(at: server, timeout: timeout)
                         throw error
                     }
                     return (server, duration)
@@ -156,12 +156,12 @@ extension ClusterFollower {
         }
     }
 
-    /// Asks a member to write a snapshot, and waits for up to `patience`. A timeout is not an error.
+    /// Asks a member to write a snapshot, and waits for up to `timeout`. A timeout is not an error.
     ///
     /// - Returns: the time spent waiting.
-    private func takeSnapshot(at server: ServerPlace, patience: Duration) async throws -> Duration {
+    private func takeSnapshot(at server: ServerPlace, timeout: Duration) async throws -> Duration {
         let began = ContinuousClock.now
-        do { try await client.takeSnapshot(of: server, timeout: patience) } catch let error as FlotillaError
+        do { try await client.takeSnapshot(of: server, timeout: timeout) } catch let error as FlotillaError
             where error.code == .timeout
         {
             // Ignore the timeout. The member continues to write the snapshot, and a snapshot that an earlier attempt

@@ -8,7 +8,7 @@ import Logging
 struct FollowedFleet {
     /// How many seconds a cluster may lack a confirmed leader before a failure is counted. A normal election takes less
     /// time.
-    static let leaderPatience: TimeInterval = 60
+    static let leaderTimeout: TimeInterval = 60
 
     private let wanted: Set<ClusterName>?
     private let database: ArchiveDatabase
@@ -147,7 +147,7 @@ struct FollowedFleet {
     private func publish(_ survey: FleetSurvey, now: Date) -> [String] {
         let present = present
         let missing = (wanted ?? []).subtracting(present.map(\.name)).sorted()
-        let leaderless = present.filter { now.timeIntervalSince(confirmed[$0.id] ?? now) > Self.leaderPatience }
+        let leaderless = present.filter { now.timeIntervalSince(confirmed[$0.id] ?? now) > Self.leaderTimeout }
         counters.update {
             $0.clusters = present
             $0.missingClusters = missing.count

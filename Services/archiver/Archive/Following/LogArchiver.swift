@@ -7,7 +7,7 @@ import NIOCore
 struct LogArchiver {
     /// The maximum time for which entries are buffered before they are written to the archive.
     private static let gathering = Duration.seconds(2)
-    private static let patience = Duration.seconds(20)
+    private static let timeout = Duration.seconds(20)
     /// The maximum number of bytes of log entries that are buffered for all clusters together.
     private static let gatheredBytes = 32 << 20
 
@@ -81,10 +81,10 @@ struct LogArchiver {
             let last = gathered.last
             gathered.isChecked = try await checkHistory(at: server) { if $0 == last { readAlready = $1 } }
         }
-        let patience = stage == .level ? gathered.patience : .zero
+        let timeout = stage == .level ? gathered.timeout : .zero
         let read =
             if let readAlready { readAlready } else {
-                try await client.readLog(from: gathered.last.next, of: server, patience: patience)
+                try await client.readLog(from: gathered.last.next, of: server, patience: timeout)
             }
         let readAt = ContinuousClock.now
         guard read.first <= gathered.last.next else { return .ended(.gap(before: read.first)) }
@@ -166,8 +166,8 @@ struct LogArchiver {
 
         /// How long the next read may wait for new entries. If entries are buffered, the wait ends when they are due to
         /// be written.
-        var patience: Duration {
-            bytes.readableBytes == 0 ? LogArchiver.patience : max(.zero, began + LogArchiver.gathering - .now)
+        var timeout: Duration {
+            bytes.readableBytes == 0 ? LogArchiver.timeout : max(.zero, began + LogArchiver.gathering - .now)
         }
 
         func isDue(limit: Int) -> Bool {

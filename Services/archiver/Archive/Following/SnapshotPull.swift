@@ -9,7 +9,7 @@ import NIOCore
 /// parts are in memory at a time, regardless of the snapshot's size.
 struct SnapshotPull {
     /// How long to retry the download of one part before giving up on the member.
-    private static let patience = Duration.seconds(30)
+    private static let timeout = Duration.seconds(30)
 
     let client: FlotillaClient
     let server: ServerPlace
@@ -122,7 +122,7 @@ struct SnapshotPull {
     /// Reads one part of the snapshot. Retries after temporary errors, for example while the client reconnects or the
     /// node restarts.
     private func part(_ name: SnapshotName?, at position: SnapshotPosition) async throws -> SnapshotRead {
-        let giveUp = ContinuousClock.now + Self.patience
+        let giveUp = ContinuousClock.now + Self.timeout
         while true {
             do {
                 return try await client.readSnapshot(name, at: position, of: server, timeout: .seconds(10))

@@ -11,7 +11,7 @@ struct FirstMember {
     /// The number of bytes of the snapshot file or of the log to send in one request.
     private static let partBytes = 1 << 20
     /// The timeout of a single request to a node.
-    private static let patience = Duration.seconds(60)
+    private static let timeout = Duration.seconds(60)
 
     let client: FlotillaClient
     let source: any RestoreSource
@@ -82,7 +82,7 @@ struct FirstMember {
             try await append(rewriter.noop(), through: rewriter.last.index, to: place)
             let size = MemberSize(of: try await status(of: place))
             try await retrying.run("\(place.id) to be deleted") {
-                try await client.deleteServer(place.id, uid: place.uid, timeout: Self.patience)
+                try await client.deleteServer(place.id, uid: place.uid, timeout: Self.timeout)
             }
             return size
         } catch {
@@ -198,7 +198,7 @@ struct FirstMember {
             // and the member rejects duplicates.
             if isRepeated, try await has(last, place) { return }
             isRepeated = true
-            try await client.restoreEntries(entries, to: place, timeout: Self.patience)
+            try await client.restoreEntries(entries, to: place, timeout: Self.timeout)
         }
     }
 
@@ -206,7 +206,7 @@ struct FirstMember {
     ///
     /// - Throws: `FlotillaError` with `busy` if the member has the entry but has not applied it yet.
     private func has(_ index: LogIndex, _ place: ServerPlace) async throws -> Bool {
-        let member = try await client.status(of: place, timeout: Self.patience)
+        let member = try await client.status(of: place, timeout: Self.timeout)
         func value(_ name: String) -> UInt64 { member?[name] ?? 0 }
         guard value("last_index") >= index.rawValue else { return false }
         guard value("applied_index") >= index.rawValue else {
@@ -221,7 +221,7 @@ struct FirstMember {
         voter.role = .voter
         try await append(rewriter.ending(with: voter, intent: intent), through: rewriter.last.index.next, to: place)
         try await retrying.run("\(place.id) to lead") {
-            _ = try await client.cluster(name, of: Counter.self).location(waiting: true, timeout: Self.patience)
+            _ = try await client.cluster(name, of: Counter.self).location(waiting: true, timeout: Self.timeout)
         }
     }
 
@@ -256,7 +256,7 @@ struct FirstMember {
         // Retrying a part is safe, because the member responds with the position that it expects next. The member
         // responds to the last part only after it has loaded its state machine.
         let next = try await retrying.run("\(place.id) to take in the snapshot") {
-            try await client.restorePart(part.content, at: part.position, of: name, to: place, timeout: Self.patience)
+            try await client.restorePart(part.content, at: part.position, of: name, to: place, timeout: Self.timeout)
         }
         guard next == part.next || next == nil else {
             throw FlotillaError(
@@ -280,7 +280,7 @@ struct FirstMember {
         step("comparing \(place.id) with \(source.label)")
         // If the request times out, the member continues to write the snapshot, and the request is retried.
         try await retrying.run("a snapshot of \(place.id)") {
-            try await client.takeSnapshot(of: place, timeout: Self.patience)
+            try await client.takeSnapshot(of: place, timeout: Self.timeout)
         }
         let found = try await SnapshotDigest(client: client, server: place, retrying: retrying).run()
         guard found != expected else { return }
@@ -291,7 +291,7 @@ struct FirstMember {
 
     private func status(of place: ServerPlace) async throws -> NodeOverview.Server? {
         try await retrying.run("the status of \(place.id)") {
-            try await client.status(of: place, timeout: Self.patience)
+            try await client.status(of: place, timeout: Self.timeout)
         }
     }
 }

@@ -11,7 +11,7 @@ import FlotillaWire
 struct FleetRestoration: Sendable {
     /// The maximum number of clusters that are restored concurrently. Each restore holds a few MiB of memory.
     private static let atOnce = 16
-    private static let patience = Duration.seconds(60)
+    private static let timeout = Duration.seconds(60)
 
     /// The result of the restore for one cluster name.
     struct Outcome: Encodable, Sendable {
@@ -75,7 +75,7 @@ struct FleetRestoration: Sendable {
         let all =
             try names?.sorted() ?? (snapshots.keys + backups.namesWithoutSnapshot()).map(ClusterName.init).sorted()
         guard !all.isEmpty else { throw ArchiveError(.notFound, "there is no snapshot of any cluster") }
-        let list = try await client.clusterList(timeout: Self.patience)
+        let list = try await client.clusterList(timeout: Self.timeout)
         let nodes = if let nodes { nodes } else { try await activeNodes(in: list) }
         let site = try await RestoreSite(client, nodes: nodes, leaders: nodes, raisesRevision: raisesRevision)
         let capabilities = replaces || isDryRun ? try await NodeCapabilities(client, nodes: nodes) : nil
@@ -121,7 +121,7 @@ struct FleetRestoration: Sendable {
                 nothing was restored: no response from \(silent). Start all nodes, or name those to use with --members
                 """)
         }
-        let roster = try await client.roster(timeout: Self.patience)
+        let roster = try await client.roster(timeout: Self.timeout)
         let active = list.nodes.filter { roster?.currentDisk(of: $0)?.mark ?? .active == .active }.sorted()
         guard !active.isEmpty else { throw FlotillaError(.refused, "nothing was restored: all nodes are leaving") }
         return active
@@ -244,9 +244,9 @@ struct FleetRestoration: Sendable {
         _ name: ClusterName, from id: ClusterID, as holder: ClusterID, _ site: RestoreSite, _ outcome: inout Outcome
     ) async throws {
         let cluster = client.cluster(name, of: Counter.self)
-        let found = try await cluster.location(waiting: true, timeout: Self.patience).cluster
+        let found = try await cluster.location(waiting: true, timeout: Self.timeout).cluster
         guard found == holder else { throw FlotillaError(.clusterExists, "another cluster has this name (\(found))") }
-        let configuration = try await cluster.members(timeout: Self.patience).configuration
+        let configuration = try await cluster.members(timeout: Self.timeout).configuration
         let voters = configuration.voters.map(\.id.node)
         outcome.members = voters.map(\.description).sorted()
         // Marking the cluster as managed is the last step of a restore. If that step is done, healing adds any missing
@@ -265,7 +265,7 @@ struct FleetRestoration: Sendable {
             if site.has(member.id.node) {
                 present.append(member.id.node)
             } else {
-                try await cluster.removeMember(member.id, timeout: Self.patience)
+                try await cluster.removeMember(member.id, timeout: Self.timeout)
             }
         }
         let nodes = site.voters(of: name, as: old, present: present)
@@ -280,8 +280,8 @@ struct FleetRestoration: Sendable {
         let tree = client.cluster(name, of: Tree.self)
         // `--raise` sets the revision to the time of the restore in microseconds, so a revision below the snapshot's
         // timestamp has not been advanced yet.
-        guard try await tree.query(.revision, timeout: Self.patience).revision < last.time / 1_000 else { return }
-        let raised = try await tree.process(.raiseRevision(Int64(clamping: FirstMember.floor)), timeout: Self.patience)
+        guard try await tree.query(.revision, timeout: Self.timeout).revision < last.time / 1_000 else { return }
+        let raised = try await tree.process(.raiseRevision(Int64(clamping: FirstMember.floor)), timeout: Self.timeout)
         if case .refused(let refusal) = raised.reply.outcome { throw FlotillaError(refusal) }
         outcome.add(note: "its revision is raised now")
     }
@@ -301,7 +301,7 @@ struct FleetRestoration: Sendable {
         if old.isManaged, site.hasFloors {
             let cluster = client.cluster(name, of: Counter.self)
             try await Retrying(report: report).run("the size of \(name) to be stored") {
-                try await cluster.resize(to: max(old.wantedVoters, nodes.count), timeout: Self.patience)
+                try await cluster.resize(to: max(old.wantedVoters, nodes.count), timeout: Self.timeout)
             }
         }
         let nonVoters = old.members.count { $0.role == .nonVoter }

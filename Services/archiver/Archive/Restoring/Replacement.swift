@@ -4,7 +4,7 @@ import FlotillaWire
 
 /// Implements `--replace`: deletes the existing cluster that has the restored cluster's name.
 struct Replacement {
-    private static let patience = Duration.seconds(60)
+    private static let timeout = Duration.seconds(60)
 
     let client: FlotillaClient
     let name: ClusterName
@@ -51,7 +51,7 @@ struct Replacement {
     func freeName() async throws {
         if let unfinished { return try await Self.delete(unfinished: unfinished, client: client, report: report) }
         try await check()
-        try await client.deleteCluster(name, timeout: Self.patience)
+        try await client.deleteCluster(name, timeout: Self.timeout)
         report("deleted \(name) (\(holders[0])) in order to replace it")
         for member in members { try await waitForDeletion(of: member) }
     }
@@ -64,7 +64,7 @@ struct Replacement {
             guard [.stopped, .removed].contains(current.state) else {
                 throw FlotillaError(.busy, "the member has not learned of the deletion yet")
             }
-            try await client.deleteServer(member.id, uid: member.uid, timeout: Self.patience)
+            try await client.deleteServer(member.id, uid: member.uid, timeout: Self.timeout)
         }
     }
 
@@ -78,12 +78,12 @@ struct Replacement {
             guard current.awaitsRestore else {
                 throw FlotillaError(.clusterExists, "another restore has finished \(member.id) meanwhile")
             }
-            try await client.deleteServer(member.id, uid: member.uid, timeout: patience)
+            try await client.deleteServer(member.id, uid: member.uid, timeout: timeout)
         }
     }
 
     private static func current(_ member: ServerSummary, _ client: FlotillaClient) async throws -> ServerSummary? {
-        try await client.servers(named: member.id, timeout: patience)?.first { $0.uid == member.uid }
+        try await client.servers(named: member.id, timeout: timeout)?.first { $0.uid == member.uid }
     }
 }
 

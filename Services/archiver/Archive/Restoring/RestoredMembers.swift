@@ -5,7 +5,7 @@ import FlotillaWire
 
 /// Adds the remaining members to a restored cluster, one at a time.
 struct RestoredMembers {
-    private static let patience = Duration.seconds(60)
+    private static let timeout = Duration.seconds(60)
     /// How long to wait for a node to free the memory and disk space of a deleted cluster.
     static let freeingTime = Duration.seconds(120)
 
@@ -55,9 +55,9 @@ struct RestoredMembers {
     /// Returns the nodes of the cluster's voters. If there are fewer than `count` and a member is being moved, waits
     /// for the move to finish, so that the vacated node can be used again.
     private func voters(of cluster: ClusterClient<Counter>, expecting count: Int) async throws -> [NodeName] {
-        let giveUp = ContinuousClock.now + Self.patience
+        let giveUp = ContinuousClock.now + Self.timeout
         while true {
-            let members = try await cluster.members(timeout: Self.patience).configuration
+            let members = try await cluster.members(timeout: Self.timeout).configuration
             let voters = members.voters.filter { $0.uid != members.move?.new }.map(\.id.node)
             if voters.count >= count || members.move == nil { return voters }
             guard ContinuousClock.now < giveUp else {
@@ -92,11 +92,11 @@ struct RestoredMembers {
     }
 
     private func add(_ node: NodeName, to cluster: ClusterClient<Counter>) async throws -> ServerUID {
-        let giveUp = ContinuousClock.now + Self.patience
+        let giveUp = ContinuousClock.now + Self.timeout
         while true {
             do {
                 return try await Self.awaitingCapacity(on: node, report: report) {
-                    try await cluster.addMember(on: node, timeout: Self.patience).member
+                    try await cluster.addMember(on: node, timeout: Self.timeout).member
                 }
             } catch let error
                 as FlotillaError where error.code == .clusterChangeNotPermitted && ContinuousClock.now < giveUp
@@ -107,7 +107,7 @@ struct RestoredMembers {
             } catch let error as FlotillaError where error.code == .alreadyMember {
                 // The node already has a member: an interrupted restore added it, an embedded node joined its store, or
                 // a member is being moved there. Use the existing member.
-                let members = try await cluster.members(timeout: Self.patience).configuration.members
+                let members = try await cluster.members(timeout: Self.timeout).configuration.members
                 guard let member = members.first(where: { $0.id.node == node }) else { throw error }
                 return member.uid
             }

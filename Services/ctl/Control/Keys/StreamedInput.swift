@@ -7,7 +7,7 @@ import SystemPackage
 /// Standard input or a named pipe, whose records are read as they arrive. It may never end.
 struct StreamedInput: RecordSource {
     /// How long to wait for input before passing on an empty batch.
-    private static let patienceMilliseconds: Int32 = 100
+    private static let timeoutMilliseconds: Int32 = 100
 
     let name: String
     private let source: FileDescriptor
@@ -56,7 +56,7 @@ struct StreamedInput: RecordSource {
     /// Returns the next bytes, which are empty at the end of the input; `nil` if none have arrived for a while.
     private func next() throws -> [UInt8]? {
         var place = pollfd(fd: source.rawValue, events: Int16(POLLIN), revents: 0)
-        guard poll(&place, 1, Self.patienceMilliseconds) != 0 else { return nil }
+        guard poll(&place, 1, Self.timeoutMilliseconds) != 0 else { return nil }
         return try InputFile.next(of: source, name)
     }
 }

@@ -173,10 +173,10 @@ extension FlotillaClient {
             owners: Dictionary(owners) { first, _ in first })
     }
 
-    /// Like `fleetState()`, but waits up to `patience` until the node responds and none of its members is in an
+    /// Like `fleetState()`, but waits up to `timeout` until the node responds and none of its members is in an
     /// election. Use this for a node that may have just been started.
-    func fleetState(awaiting name: NodeName, for patience: Duration) async throws -> FleetState {
-        let end = ContinuousClock.now + patience
+    func fleetState(awaiting name: NodeName, for timeout: Duration) async throws -> FleetState {
+        let end = ContinuousClock.now + timeout
         while true {
             let state = try await fleetState()
             if let node = state.overview(of: name), !node.servers.contains(where: \.isCampaigning) { return state }

@@ -50,7 +50,7 @@ extension MemberMover {
 
     /// Waits until a new member has its final role, and has applied the configuration entry that added it.
     private func awaitCatchUp(of added: MemberChanged) async throws {
-        var watch = NewMemberWatch(client: client, patience: Self.patience)
+        var watch = NewMemberWatch(client: client, timeout: Self.timeout)
         while true {
             let list = try await cluster.members()
             guard let new = list.configuration.member(added.member) else {
@@ -73,15 +73,15 @@ extension MemberMover {
 struct NewMemberWatch {
     let client: FlotillaClient
     /// The interval at which the status of the new member is checked.
-    let patience: Duration
+    let timeout: Duration
     private var member: ServerUID?
     private var nextCheck = ContinuousClock.now
     /// How many checks have found the member to be a caught-up voter while the move was still open.
     private var checksWithVote = 0
 
-    init(client: FlotillaClient, patience: Duration) {
+    init(client: FlotillaClient, timeout: Duration) {
         self.client = client
-        self.patience = patience
+        self.timeout = timeout
     }
 
     /// Returns the new member's status from its node; `nil` if the member does not exist there or is `lost`.
@@ -95,9 +95,9 @@ struct NewMemberWatch {
 
     /// Returns why the move is stuck; `nil` while it may still finish.
     mutating func trouble(of new: Member, in list: MemberList) async throws -> String? {
-        if member != new.uid { (member, nextCheck, checksWithVote) = (new.uid, .now + patience, 0) }
+        if member != new.uid { (member, nextCheck, checksWithVote) = (new.uid, .now + timeout, 0) }
         guard nextCheck <= .now else { return nil }
-        nextCheck = .now + patience
+        nextCheck = .now + timeout
         let node = new.id.node
         let overview: NodeOverview
         do { overview = try await client.overview(of: node) } catch let error as FlotillaError {

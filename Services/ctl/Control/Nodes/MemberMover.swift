@@ -15,7 +15,7 @@ struct MemberMove: Equatable, Sendable, CustomStringConvertible {
 /// move therefore continues, and this type can wait for a move that another operator has started.
 struct MemberMover: Sendable {
     /// How long to retry a membership change that the leader rejects, and how long a new member may take to start.
-    static let patience = Duration.seconds(10)
+    static let timeout = Duration.seconds(10)
 
     /// Returns the error message for a member that no node can accept. `refusals` contains the reasons why individual
     /// nodes rejected the member.
@@ -44,7 +44,7 @@ struct MemberMover: Sendable {
         var old: ServerUID?
         var new: Member?
         var refusals: [NodeName: String] = [:]
-        var limit = ContinuousClock.now + Self.patience
+        var limit = ContinuousClock.now + Self.timeout
         while true {
             let members = try await cluster.members().configuration
             do {
@@ -58,7 +58,7 @@ struct MemberMover: Sendable {
                         new = try await begin(member, members, &refusals)
                     }
                     new = try await awaitOpenMove(of: member.uid) ?? new
-                    limit = .now + Self.patience
+                    limit = .now + Self.timeout
                 } else if try await deleteRemains(of: old, members) {
                     // Report no move unless the new member is in the cluster, because another operator may have removed
                     // the old member and thereby ended the move.
@@ -112,7 +112,7 @@ struct MemberMover: Sendable {
     ///
     /// - Returns: the new member, if the move was that of `old`.
     private func awaitOpenMove(of old: ServerUID) async throws -> Member? {
-        var watch = NewMemberWatch(client: client, patience: Self.patience)
+        var watch = NewMemberWatch(client: client, timeout: Self.timeout)
         var found: Member?
         while true {
             let list = try await cluster.members()

@@ -44,7 +44,8 @@ extension NodeCommand {
             let targets = try await global.nodes(to, of: "--to", context)
             try await global.withClient(context, forMembersOn: name) { client in
                 let state = try await client.fleetState()
-                if let roster = state.roster, !roster.nodes.contains(where: { $0.name == name && !$0.id.isStandIn }),
+                if let roster = state.roster,
+                    !roster.nodes.contains(where: { $0.name == name && !$0.id.isPlaceholder }),
                     state.silent.contains(where: { $0.name == name }),
                     !state.clusters.contains(where: { $0.hasMember(on: name) })
                 {
@@ -159,7 +160,7 @@ extension NodeCommand {
                         + "\(naming.joined(separator: " "))")
             }
             guard let node = state.currentDisk(of: name) else {
-                if state.row(of: name) == nil, state.roster?[NodeID(standInFor: name)] != nil {
+                if state.row(of: name) == nil, state.roster?[NodeID(placeholderFor: name)] != nil {
                     throw ControlFailure(ControlFailure.incomplete, Self.neverMet(name))
                 }
                 if state.overview(of: name) != nil {

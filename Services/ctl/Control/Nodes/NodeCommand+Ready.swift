@@ -27,7 +27,7 @@ extension NodeCommand {
         @OptionGroup var global: GlobalOptions
 
         /// The timeout of a single request to the node.
-        private static let patience = Duration.seconds(3)
+        private static let timeout = Duration.seconds(3)
         /// The default timeout of `--wait`. It exceeds the ten minutes that the fleet waits by default before it
         /// rebuilds a node with an empty data directory.
         private static let longestWait = Duration.seconds(900)
@@ -65,7 +65,7 @@ extension NodeCommand {
         private func check(
             _ name: NodeName?, until end: ContinuousClock.Instant, _ context: ControlContext
         ) async throws -> String? {
-            let time = wait ? min(Self.patience, global.duration) : global.givenDuration ?? Self.patience
+            let time = wait ? min(Self.timeout, global.duration) : global.givenDuration ?? Self.timeout
             let mustWork = try working || Self.isWorkingRequired(by: context)
             do {
                 return try await global.withClient(context, { $0.timeout = time }) { client in

@@ -48,7 +48,7 @@ final class CallHead: Sendable {
     /// as `canceled`.
     func counted(_ error: EtcdError) -> EtcdError {
         guard error.code == .canceled || error.code == .deadlineExceeded else { return error }
-        let patience = min(TimeAmount.seconds(1), TimeAmount.nanoseconds((deadline - start).nanoseconds / 4 * 3))
-        return !method.mayWait && NIODeadline.now() - start >= patience ? .deadlineExceeded : .canceled
+        let shortestTimeout = min(TimeAmount.seconds(1), TimeAmount.nanoseconds((deadline - start).nanoseconds / 4 * 3))
+        return !method.mayWait && NIODeadline.now() - start >= shortestTimeout ? .deadlineExceeded : .canceled
     }
 }

@@ -14,7 +14,7 @@ package struct WatchPace: Sendable {
     }
 
     /// The timeout of each query, and the interval between consistent queries.
-    package static let patience = Duration.seconds(5)
+    package static let timeout = Duration.seconds(5)
     private static let longestPause = Duration.milliseconds(50)
 
     /// The highest log index at which a query has been answered. Decreases only if recovery from quorum loss truncated
@@ -39,7 +39,7 @@ package struct WatchPace: Sendable {
     ///   - hasMore: Whether more results are available without waiting for another entry.
     ///   - now: The time elapsed since an arbitrary fixed instant.
     package mutating func answered(at answered: LogIndex, hasNews: Bool, hasMore: Bool, now: Duration) {
-        if step.consistency == .consistent { nextCheck = now + Self.patience }
+        if step.consistency == .consistent { nextCheck = now + Self.timeout }
         hasFoundLag = hasFailed && answered > index
         let isBusy = !hasNews && !hasMore && !hasFailed && now - lastAnswer < step.pause + Self.longestPause * 2
         let pause = isBusy ? min(Self.longestPause, max(.milliseconds(1), step.pause * 2)) : .zero
