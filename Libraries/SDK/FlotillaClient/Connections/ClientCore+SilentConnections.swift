@@ -80,7 +80,7 @@ extension ClientCore {
             cluster.laggingMember = nil
             suspectLeader(of: cluster)
         }
-        let locals = sent(over: connection).filter { table[$0].kind == .localQuery && !table[$0].isHeld }
+        let locals = excludingHeld(sent(over: connection).filter { table[$0].kind == .localQuery })
         resend(locals.filter { route(table[$0].route).0.node == nil })
         drain()
     }

@@ -76,6 +76,7 @@ extension ClientCore {
     /// others.
     func retryOrFailOperations(of connection: NodeConnection, _ error: FlotillaError) {
         let lost = sent(over: connection)
+        extendHolds(to: lost)
         resendUncertain(lost.filter { table[$0].isSafeToResend })
         for number in lost where table[number].isSent {
             let error = table[number].isSlow ? slowQueryError(error.code, error.message, at: nil) : error
@@ -92,9 +93,9 @@ extension ClientCore {
                 .compactMap { $0.connection?.number })
         let stray = table.open(ofRoutes: cluster.routeNumbers) { slot in
             guard case .sent(let connection) = slot.state, !connections.contains(connection) else { return false }
-            return slot.kind.isForLeader && slot.isSafeToResend && !slot.isHeld
+            return slot.kind.isForLeader && slot.isSafeToResend
         }
-        resendUncertain(stray)
+        resendUncertain(excludingHeld(stray))
     }
 
     /// Called when the leader has not responded for `suspicionTimeout`. Asks the nodes for the current leader if an

@@ -24,6 +24,33 @@ extension ClientCore {
         }
     }
 
+    /// Returns the sent operations that may be resent.
+    func excludingHeld(_ numbers: [Int]) -> [Int] {
+        extendHolds(to: numbers)
+        return numbers.filter { !table[$0].isHeld }
+    }
+
+    /// Holds the queries that were sent after a notice, together with the queries that were waiting at the notice.
+    func extendHolds(to numbers: [Int]) {
+        guard !numbers.isEmpty else { return }
+        var holds: [HeldQueries: NIODeadline] = [:]
+        for number in table.open(where: \.isHeld) { holds[heldQueries(with: number)] = table[number].heldUntil }
+        guard !holds.isEmpty else { return }
+        for number in numbers where table[number].kind.isQuery && !table[number].isHeld {
+            table[number].heldUntil = holds[heldQueries(with: number)] ?? .distantPast
+        }
+    }
+
+    private struct HeldQueries: Hashable {
+        var cluster: ClusterName
+        var connection: Int?
+    }
+
+    private func heldQueries(with number: Int) -> HeldQueries {
+        let connection: Int? = if case .sent(let connection) = table[number].state { connection } else { nil }
+        return HeldQueries(cluster: route(table[number].route).0.name, connection: connection)
+    }
+
     /// Returns the error for a slow query whose result has not arrived.
     func slowQueryError(_ code: FlotillaError.Code, _ reason: String, at server: ServerID?) -> FlotillaError {
         FlotillaError(
