@@ -9,7 +9,8 @@ import Testing
 /// Tests a leader that reports a slow query and then falls silent, while another node becomes the leader.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct SlowQueryTests {
     /// The number of query frames that each node has received.
-    private let (first, second) = (Counted(0), Counted(0))
+    private let first = Counted(0)
+    private let second = Counted(0)
 
     private func withBlockedLeader(
         isFinal: Bool, replacedAfter count: Int, _ body: (Bench) async throws -> Void
@@ -51,8 +52,8 @@ import Testing
 
     @Test func `a query fails over if its node falls silent before the final notice`() async throws {
         try await withBlockedLeader(isFinal: false, replacedAfter: 1) { bench in
-            #expect(try await bench.adder.query(Nothing(), timeout: .seconds(50)) == 0)
-            #expect(second.value == 1)
+            let sum = try await bench.adder.query(Nothing(), timeout: .seconds(50))
+            #expect(sum == 0 && second.value == 1)
         }
     }
 }
