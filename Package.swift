@@ -204,6 +204,8 @@ let services: [Target] = [
     part(
         "FlotillaCommandLine", in: "Services/common/CommandLine",
         ["CSupervisor", "FlotillaSecurity", "FlotillaText", "FlotillaWire", arguments]),
+    // The snapshot file of etcd, which the archiver reads and the gateway writes.
+    part("EtcdFile", in: "Services/common/EtcdFile", [nioCore, crypto], settings: hot),
     part(
         "FlotillaNodeService", in: "Services/node/Service",
         [
@@ -228,7 +230,7 @@ let services: [Target] = [
         [
             "FlotillaClient", "FlotillaText", "FlotillaMachine", "FlotillaMachines", "FlotillaStorage", "FlotillaWire",
             "FlotillaServing", "FlotillaCommandLine", "CZlib", grdb, hummingbird, arguments, lifecycle, logging,
-            "FlotillaFleet", nioCore, nioPosix,
+            "FlotillaFleet", "EtcdFile", nioCore, nioPosix,
         ]),
     program("FlotillaArchiverCommand", in: "Services/archiver/Main", ["FlotillaArchive", "CSQLiteSetup"]),
     part(
@@ -245,9 +247,9 @@ let services: [Target] = [
         [
             "EtcdMessages", "Flotilla", "FlotillaAccess", "FlotillaSecurity", "FlotillaServing", "FlotillaText",
             "FlotillaMemory", "CFlotilla", protobuf, nioHPACK, hummingbird, hummingbirdCore, arguments, lifecycle,
-            logging, nioCore, nioPosix, crypto, deque,
+            logging, nioCore, nioPosix, crypto, deque, "EtcdFile", "FlotillaCommandLine",
         ], settings: hot),
-    program("FlotillaEtcdCommand", in: "Services/etcd/Main", ["FlotillaEtcd", "FlotillaServing"]),
+    program("FlotillaEtcdCommand", in: "Services/etcd/Main", ["FlotillaEtcd", "FlotillaServing", "CFlotilla"]),
 ]
 
 let shop: [Target.Dependency] = [
@@ -382,7 +384,7 @@ let testTargets: [Target] = [
         ]),
     tests(
         "FlotillaEtcdTests",
-        ["FlotillaEtcd", "EtcdMessages", "Flotilla", "FlotillaServing", protobuf, arguments, nioPosix]),
+        ["FlotillaEtcd", "EtcdFile", "EtcdMessages", "Flotilla", "FlotillaServing", protobuf, arguments, nioPosix]),
     tests(
         "EndToEndTests",
         [

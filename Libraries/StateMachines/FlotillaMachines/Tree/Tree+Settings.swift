@@ -53,7 +53,26 @@ extension Tree {
             try check()
         }
 
-        func check() throws(WireError) {
+        /// Changes one setting from a text such as `max-bytes=1000`. The value's range is not checked.
+        package mutating func assign(_ text: String) throws(WireError) {
+            let parts = text.split(separator: "=", maxSplits: 1)
+            guard parts.count == 2, let number = Int(parts[1]) else {
+                throw WireError(.malformed, "'\(text)' must have the form name=number")
+            }
+            switch parts[0] {
+            case "max-bytes": maxBytes = number
+            case "history-seconds": historySeconds = number
+            case "history-bytes": historyBytes = number
+            case "first-revision": firstRevision = Int64(number)
+            default:
+                throw WireError(
+                    .malformed,
+                    "'\(text)': the settings of a tree are max-bytes, history-seconds, history-bytes and first-revision"
+                )
+            }
+        }
+
+        package func check() throws(WireError) {
             func check(_ name: String, _ number: Int, _ range: ClosedRange<Int>) throws(WireError) {
                 if range.contains(number) { return }
                 throw WireError(.limit, "\(name) must be \(range.lowerBound) to \(range.upperBound), not \(number)")

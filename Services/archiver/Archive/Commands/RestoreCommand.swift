@@ -22,6 +22,9 @@ struct RestoreCommand: ControlCommand {
             With --all, every cluster that was not deleted is restored with its original name and size, to its latest \
             state or to its state at --to-time. If the command is interrupted or some clusters fail, run it again. To correct a \
             restore to the wrong point, run it again with --replace.
+
+            With --etcd-snapshot, the keys and leases of etcd are imported. Without --members, the fleet chooses the \
+            nodes, and the cluster heals.
             """)
 
     @Option(help: "The nodes to connect to, separated by commas (default 127.0.0.1:7401).") var endpoints: String?
@@ -63,6 +66,7 @@ struct RestoreCommand: ControlCommand {
             """)
     var replace = false
     @Flag(help: "Verify the backup, check the nodes with estimated sizes, and change nothing.") var dryRun = false
+    @OptionGroup(title: "Importing from etcd") var etcd: EtcdOptions
     @OptionGroup var archive: ArchiveOptions
 
     private struct View: Encodable {
@@ -90,7 +94,13 @@ struct RestoreCommand: ControlCommand {
             throw ValidationError("--copies can't be used with --database or --discarded")
         }
         do {
-            if all { try validateAll() } else { try validateOne() }
+            if etcd.etcdSnapshot != nil {
+                try validateImport()
+            } else if all {
+                try validateAll()
+            } else {
+                try validateOne()
+            }
             let nodes = try nodes()
             guard members == nil || !nodes.isEmpty, Set(nodes).count == nodes.count,
                 all || nodes.count <= Limits.members
@@ -114,7 +124,7 @@ struct RestoreCommand: ControlCommand {
         _ = try newName()
     }
 
-    private func newName() throws -> ClusterName {
+    func newName() throws -> ClusterName {
         guard let cluster else { throw ValidationError("--cluster is needed") }
         return try ClusterName(cluster)
     }
@@ -137,6 +147,7 @@ struct RestoreCommand: ControlCommand {
     }
 
     func execute(_ context: ControlContext) async throws {
+        if let path = etcd.etcdSnapshot { return try await importSnapshot(at: path, context) }
         if let discarded {
             if archive.database != nil { context.errors.line("note: --database is not used with --discarded") }
             let path = URL(fileURLWithPath: discarded).standardizedFileURL.path
@@ -175,15 +186,15 @@ struct RestoreCommand: ControlCommand {
                 client: client, source: source, name: try newName(), nodes: try nodes(), raisesRevision: raise,
                 replaces: replace, report: { context.errors.line($0) })
             guard dryRun else { return try show(try await restoration.run(), of: source, snapshot: snapshot, context) }
-            try show(try await restoration.dryRun().needs, context)
+            try show(try await restoration.dryRun().needs, on: try nodes(), context)
         }
     }
 
     static let dryRunNote =
         "nothing was changed. The sizes are estimates, and a state often needs more memory than its snapshot"
 
-    private func show(_ needs: RestoreNeeds, _ context: ControlContext) throws {
-        let (cluster, members) = (try newName().description, try nodes().map(\.description))
+    func show(_ needs: RestoreNeeds, on nodes: [NodeName], _ context: ControlContext) throws {
+        let (cluster, members) = (try newName().description, nodes.map(\.description))
         switch archive.output {
         case .json:
             try context.json(

@@ -146,7 +146,7 @@ struct FirstMember {
     /// because the original cluster may have issued more tokens after the backup. The minimum is the current time in
     /// microseconds, which increases faster than tokens do.
     private func settings() -> ByteBuffer {
-        if source.machine == Tree.registryName, !raisesRevision {
+        if source.machine == Tree.registryName, !raisesRevision, source.importedStateBytes == nil {
             step(
                 "the tree goes on at its archived revision; `restore --raise` or `flotilla history --raise` keeps revisions from being used twice"
             )

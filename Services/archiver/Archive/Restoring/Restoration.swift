@@ -15,12 +15,16 @@ struct Restoration {
     var raisesRevision = false
     /// Whether `run` deletes a cluster that already has the name.
     var replaces = false
+    /// The size of a managed cluster, or `nil` to pin the cluster to `nodes`.
+    var managedSize: Int?
     var point = RestorePoint.chosenSingly
     /// Whether to report every step. If `false`, only long waits and warnings are reported.
     var reportsSteps = true
     let report: (String) -> Void
 
-    private var members: RestoredMembers { RestoredMembers(client: client, name: name, step: step, report: report) }
+    private var members: RestoredMembers {
+        RestoredMembers(client: client, name: name, step: step, report: report)
+    }
 
     func step(_ text: String) { if reportsSteps { report(text) } }
 
@@ -46,6 +50,7 @@ struct Restoration {
     ///   what remains on the nodes.
     func run() async throws -> Outcome {
         let end = try await startFirstMember(in: try await examine(isDryRun: false))
+        guard managedSize == nil else { return (end, try await members.awaitHealing(to: nodes.count)) }
         return (end, try await members.add(on: nodes))
     }
 
@@ -124,8 +129,9 @@ struct Restoration {
             exemptSize: setting.admission.sparesOthers && !isReplacing ? .zero : nil)
         do {
             return try await first.start(
-                as: setting.site.hasFloors ? Intent(voters: nodes.count, isManaged: false) : nil,
-                nextSteps: members.advice(toAdd: nodes.dropFirst())
+                as: setting.site.hasFloors
+                    ? Intent(voters: managedSize ?? nodes.count, isManaged: managedSize != nil) : nil,
+                nextSteps: members.advice(toAdd: managedSize == nil ? nodes.dropFirst() : [])
             ) { size in if !isReplacing { try await reserve(size, setting.admission) } }
         } catch let failure as RestoreFailure where isReplacing {
             throw RestoreFailure(

@@ -93,6 +93,12 @@ struct RestoreSite: Sendable {
         return node
     }
 
+    /// Chooses up to `size` nodes for a cluster that has had no members.
+    func voters(of name: ClusterName, size: Int) -> [NodeName] {
+        var placement = placement
+        return placement.place(name, size: size)
+    }
+
     /// Chooses the nodes for a cluster's voters. Prefers the cluster's original nodes, and spreads any other voters
     /// over the zones. Returns fewer nodes than the cluster's configured size if not enough nodes are available.
     ///

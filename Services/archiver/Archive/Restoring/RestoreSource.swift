@@ -17,6 +17,8 @@ protocol RestoreSource {
     var snapshot: SnapshotName? { get }
     /// The point up to which the log is restored.
     var target: RestoreTarget { get }
+    /// The memory that the state needs if the state was converted from another system, or `nil` for a backup.
+    var importedStateBytes: Int? { get }
 
     /// Verifies each part of the snapshot and passes it to `body`. Finally verifies the snapshot as a whole.
     ///
@@ -28,6 +30,10 @@ protocol RestoreSource {
     /// Passes batches of verified log entries after the snapshot to `body`, in order, until `body` returns `false`.
     /// Batches may overlap.
     func readLog(_ body: (ByteBuffer) async throws -> Bool) async throws
+}
+
+extension RestoreSource {
+    var importedStateBytes: Int? { nil }
 }
 
 /// A restore source that consists of an archived snapshot and the log chunks after the snapshot.

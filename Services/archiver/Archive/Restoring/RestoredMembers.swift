@@ -52,6 +52,35 @@ struct RestoredMembers {
         }
     }
 
+    /// Waits up to ten minutes until the fleet has given a managed cluster `count` voters, and returns their nodes.
+    ///
+    /// - Throws: `RestoreFailure`.
+    func awaitHealing(to count: Int) async throws -> [NodeName] {
+        let cluster = client.cluster(name, of: Counter.self)
+        let giveUp = ContinuousClock.now + .seconds(600)
+        var nextReport = ContinuousClock.now
+        do {
+            while true {
+                let voters = try await Retrying(report: report).run("the members of \(name)") {
+                    try await self.voters(of: cluster, expecting: count)
+                }
+                if voters.count >= count { return voters }
+                let progress = "\(name) has \(voters.count) of \(count) voters"
+                guard .now < giveUp else { throw FlotillaError(.outcomeUnknown, progress) }
+                if nextReport <= .now {
+                    report("waiting for the fleet to add members: \(progress)")
+                    nextReport = .now + .seconds(10)
+                }
+                // Poll, because the protocol has no request that waits for a new member.
+                try await Task.sleep(for: .milliseconds(100))
+            }
+        } catch {
+            throw RestoreFailure(
+                cause: error,
+                advice: "\(name) was kept, and has all data. `flotilla cluster list` shows why it lacks voters.")
+        }
+    }
+
     /// Returns the nodes of the cluster's voters. If there are fewer than `count` and a member is being moved, waits
     /// for the move to finish, so that the vacated node can be used again.
     private func voters(of cluster: ClusterClient<Counter>, expecting count: Int) async throws -> [NodeName] {
@@ -121,7 +150,7 @@ struct RestoredMembers {
         let giveUp = ContinuousClock.now + .seconds(600)
         while true {
             do { return try await cluster.waitForVote(of: member, timeout: .seconds(10)) } catch let error
-                as FlotillaError where error.code == .notUpToDate && ContinuousClock.now < giveUp
+                as FlotillaError where [.notUpToDate, .timeout].contains(error.code) && ContinuousClock.now < giveUp
             { report("waiting for \(name)@\(node) to get the log") }
         }
     }

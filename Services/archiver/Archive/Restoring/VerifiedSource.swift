@@ -32,6 +32,7 @@ struct VerifiedSource {
         configuration = trial.configuration ?? snapshot?.metadata.configuration
         needs = RestoreNeeds(
             machine: source.machine, version: trial.version,
-            size: MemberSize(memoryBytes: fileBytes, diskBytes: fileBytes + entryBytes), logBytes: logBytes)
+            size: MemberSize(memoryBytes: source.importedStateBytes ?? fileBytes, diskBytes: fileBytes + entryBytes),
+            logBytes: logBytes)
     }
 }

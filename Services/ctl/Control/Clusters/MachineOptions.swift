@@ -47,20 +47,7 @@ struct MachineOptions: ParsableArguments {
     }
 
     private static func apply(_ setting: String, _ tree: inout Tree.Settings) throws {
-        let parts = setting.split(separator: "=", maxSplits: 1)
-        guard parts.count == 2, let number = Int(parts[1]) else {
-            throw ValidationError("--set '\(setting)' must have the form name=number")
-        }
-        switch parts[0] {
-        case "max-bytes": tree.maxBytes = number
-        case "history-seconds": tree.historySeconds = number
-        case "history-bytes": tree.historyBytes = number
-        case "first-revision": tree.firstRevision = Int64(number)
-        default:
-            throw ValidationError(
-                "--set '\(setting)': the settings of a tree are max-bytes, history-seconds, history-bytes and "
-                    + "first-revision")
-        }
+        do { try tree.assign(setting) } catch { throw ValidationError("--set \(error.message)") }
     }
 
     private static func apply(_ setting: String, _ queue: inout Queue.Settings) throws {
