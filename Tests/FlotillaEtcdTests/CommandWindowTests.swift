@@ -10,12 +10,14 @@ import Testing
 struct CommandWindowTests {
     private final class Command: WaitingCommand {
         let byteCount: Int
+        let returnsValues: Bool
         let isCancelled: Bool
         let complete = Mutex<StoreRequest.Complete?>(nil)
         let error = Mutex<(any Error)?>(nil)
 
-        init(in window: CommandWindow<Command>, bytes: Int = 1, isCancelled: Bool = false) {
-            (byteCount, self.isCancelled) = (bytes, isCancelled)
+        init(in window: CommandWindow<Command>, bytes: Int = 1, returnsValues: Bool = false, isCancelled: Bool = false)
+        {
+            (byteCount, self.returnsValues, self.isCancelled) = (bytes, returnsValues, isCancelled)
             window.add(self) { if case .failure(let error) = $0 { self.error.withLock { $0 = error } } }
         }
 
@@ -31,6 +33,8 @@ struct CommandWindowTests {
     @Test(arguments: [(1, 1_024), (8 << 10, 512), (200_000, 41), (1 << 20, 16)])
     func `commands wait in order while the command window is full`(bytes: Int, fitting: Int) {
         let window = CommandWindow<Command>(on: EmbeddedEventLoop()) { false }
+        // Let the window learn that the store is fast.
+        for command in (0..<4 * fitting).map({ _ in Command(in: window, bytes: bytes) }) { command.succeed() }
         let commands = (0..<fitting + 2).map { _ in Command(in: window, bytes: bytes) }
         #expect(commands.suffix(3).map(\.isOpen) == [true, false, false])
         commands[0].end()
@@ -65,6 +69,26 @@ struct CommandWindowTests {
         #expect(inFlight(after: 2, ofMilliseconds: 1) == 128)
         #expect(inFlight(after: 115, ofMilliseconds: 18) == 500)
         #expect(inFlight(after: 2, ofMilliseconds: 1) == 128)
+    }
+
+    @Test(arguments: [(100_000, false, 6, 15), (1, true, 32, 50)])
+    func `a burst starts small, and then keeps half a second of work in flight`(
+        bytes: Int, returnsValues: Bool, first: Int, later: Int
+    ) {
+        let loop = EmbeddedEventLoop()
+        let window = CommandWindow<Command>(on: loop) { false }
+        func burst() -> [Command] {
+            (0..<200).map { _ in Command(in: window, bytes: bytes, returnsValues: returnsValues) }
+        }
+        let commands = burst()
+        #expect(commands.count(where: \.isOpen) == first)
+        for (number, command) in commands.enumerated() {
+            if number == 120 { #expect(abs(commands.count(where: \.isOpen) - later) <= 1) }
+            loop.advanceTime(by: .microseconds(500_000 / Int64(later)))
+            command.succeed()
+        }
+        loop.advanceTime(by: .seconds(2))
+        #expect(burst().count(where: \.isOpen) == first)
     }
 
     @Test func `a waiting command that is cancelled or times out fails without being sent`() {

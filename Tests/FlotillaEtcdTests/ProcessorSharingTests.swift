@@ -22,4 +22,12 @@ import Testing
         sharing.recordRequest(to: quiet, at: .uptimeNanoseconds(100_000_000))
         #expect([yields(at: 101), yields(at: 299), yields(at: 300)] == [1, 1, 0])
     }
+
+    @Test func `a thread yields at most once in a millisecond`() {
+        let (busy, quiet) = (Store(), Store())
+        let sharing = ProcessorSharing { busy.yields.add(1, ordering: .relaxed) }
+        sharing.recordRequest(to: quiet, at: .uptimeNanoseconds(1))
+        for batch: UInt64 in 1...300 { sharing.endBatch(of: busy, at: .uptimeNanoseconds(batch * 10_000)) }
+        #expect(busy.yields.load(ordering: .relaxed) == 3)
+    }
 }

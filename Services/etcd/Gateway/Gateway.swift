@@ -98,7 +98,7 @@ final class Gateway: Service {
         boundary?.opened.whenFailure { connection.close(after: TLSFailure(unmetRequirementIn: $0) ?? $0) }
         let handler = ProtocolSwitch(on: connection) { [self] isHTTP2 in
             let caller = try admit(channel, named: boundary?.name, on: port)
-            guard isHTTP2 else { return JSONResponder.add(to: connection, for: caller, logger: logger) }
+            guard isHTTP2 else { return try JSONResponder.add(to: connection, for: caller, logger: logger) }
             try channel.pipeline.syncOperations.addHandler(GRPCConnection(connection, for: caller))
         }
         try channel.pipeline.syncOperations.addHandler(handler)

@@ -9,13 +9,11 @@ extension ClusterClient {
     ///   - consistency: The consistency of a query, or `nil` for a command.
     ///   - complete: Called exactly once, on the client's event loop, or synchronously if the client rejects the
     ///     submission. The callback must not block.
-    /// - Returns: A ticket that identifies the operation to `FlotillaClient.cancel`.
     package func send(
         _ item: ByteBuffer, consistency: QueryConsistency?, deadline: NIODeadline,
         _ complete: @escaping @Sendable (Result<RawResult, any Error>) -> Void
-    ) -> UInt64 {
+    ) {
         let ticket = client.submissions.nextNumber()
         submit(item, consistency.map { OperationKind($0) } ?? .command, ticket: ticket, deadline: deadline, complete)
-        return ticket
     }
 }

@@ -210,7 +210,7 @@ extension SubmissionQueue.Admission {
 
 extension FlotillaClient {
     /// Cancels the command or query with the given ticket.
-    package func cancel(_ ticket: UInt64) {
+    func cancel(_ ticket: UInt64) {
         eventLoop.execute { [core] in core.value.cancel(ticket) }
     }
 }

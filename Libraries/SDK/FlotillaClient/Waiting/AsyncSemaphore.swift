@@ -13,6 +13,8 @@ package final class AsyncSemaphore: Sendable {
         /// granted or skipped.
         var lastAsking = 0
         var lastServed = 0
+        /// The number of the latest permit from `seize`. These numbers are negative.
+        var lastSeized = 0
         var isTimerSet = false
     }
 
@@ -59,6 +61,17 @@ package final class AsyncSemaphore: Sendable {
         }
         return try await work()
     }
+
+    /// Takes a permit immediately, even if none is free, and returns the number to pass to `release`.
+    package func seize() -> Int {
+        state.withLock { state in
+            state.lastSeized -= 1
+            state.working[state.lastSeized] = loop.now
+            return state.lastSeized
+        }
+    }
+
+    package func release(_ permit: Int) { change { $0.working[permit] = nil } }
 
     /// Reclaims the permits that were held for longer than `longest`, and wakes the waiters whose timeout has passed.
     private func expire() {

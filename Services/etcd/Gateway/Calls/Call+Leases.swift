@@ -72,14 +72,23 @@ extension Call {
     }
 
     func leases(_: EmptyRequest) async throws -> LeaseListResponse {
-        var (response, first) = (LeaseListResponse(), Int64.min)
+        var response = LeaseListResponse()
+        try await visitLeases { states, revision in
+            try memory.add(states.count * MemoryLayout<LeaseID>.stride)
+            response.header = link.header(at: revision)
+            response.leases += states.map { state in .with { $0.id = state.lease.id } }
+        }
+        return response
+    }
+
+    /// Passes all leases to `body` in batches, each with the revision at which the batch was read.
+    func visitLeases(_ body: ([Tree.LeaseState], Int64) async throws -> Void) async throws {
+        var first = Int64.min
         while true {
             let reply = try await link.ask(.leases(from: Tree.Lease(id: first), limit: Tree.Limits.readRecords)).answer
-            let ids = try reply.leases().map(\.lease.id)
-            try memory.add(ids.count * MemoryLayout<LeaseID>.stride)
-            response.header = link.header(at: reply.revision)
-            response.leases += ids.map { id in .with { $0.id = id } }
-            guard ids.count == Tree.Limits.readRecords, let last = ids.last, last < .max else { return response }
+            let states = try reply.leases()
+            try await body(states, reply.revision)
+            guard states.count == Tree.Limits.readRecords, let last = states.last?.lease.id, last < .max else { return }
             first = last + 1
         }
     }

@@ -32,10 +32,11 @@ extension Call {
     }
 
     func status(_: EmptyRequest) async throws -> StatusResponse {
-        // If the leader does not respond within 2 seconds, ask any member, and report "no leader" in the status. The
-        // leader's error can be ignored, because a permanent error also makes the query to any member throw.
+        // If the leader does not respond within 2 seconds, ask any member. The leader's error can be
+        // ignored, because a permanent error also makes the query to any member throw.
         let current = try? await link.ask(.status, timeout: .seconds(2))
         let result = if let current { current } else { try await link.ask(.status, mayBeStale: true) }
+        let hasLeader = current != nil ? true : await caller.tenant.hasLeader()
         let revision = try result.answer.revision
         let status = try result.answer.status()
         let leader = link.members.gateways(announced: status.gateways).first {
@@ -51,7 +52,7 @@ extension Call {
             ($0.dbSizeInUse, $0.dbSizeQuota) = ($0.dbSize, Int64(status.limits?.maxBytes ?? 0))
             ($0.raftIndex, $0.raftAppliedIndex) = (result.source.index.rawValue, result.source.index.rawValue)
             $0.raftTerm = result.source.term.rawValue
-            if current == nil { ($0.leader, $0.errors) = (0, [EtcdError.noLeader.message]) }
+            if !hasLeader { ($0.leader, $0.errors) = (0, [EtcdError.noLeader.message]) }
             if link.alarm.isOn(treeIsFull: status.isFull) { $0.errors += ["memberID:\(link.memberID) alarm:NOSPACE "] }
         }
     }

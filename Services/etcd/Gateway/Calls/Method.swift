@@ -49,6 +49,9 @@ final class Method: Sendable {
 
     var isStream: Bool { if case .stream = handler { true } else { false } }
 
+    /// Whether the call may continue indefinitely after the client has sent its last request.
+    var waitsForEvents: Bool { mayWait && response != LeaseResponse.self && response != SnapshotResponse.self }
+
     private static let all: [Method] = [
         Method(
             "KV/Range", ["kv/range"], RangeRequest.self, RangeResponse.self,
@@ -75,6 +78,9 @@ final class Method: Sendable {
         unary("Maintenance/Status", "maintenance/status") { try await $0.status($1) },
         unary("Maintenance/Alarm", "maintenance/alarm") { try await $0.alarms($1) },
         unary("Maintenance/Defragment", "maintenance/defragment") { (_, _: EmptyRequest) in EmptyResponse() },
+        Method(
+            "Maintenance/Snapshot", ["maintenance/snapshot"], EmptyRequest.self, SnapshotResponse.self,
+            .stream { try await $0.snapshot($1, send: $2) }),
         unary("Auth/Authenticate", "auth/authenticate", needs: .observe) { try $0.authenticate($1) },
         unary("Auth/AuthStatus", "auth/status", needs: .observe) { $0.authenticationStatus($1) },
         unary("v3lockpb.Lock/Lock", "lock/lock", needs: .write, mayWait: true) { try await $0.lock($1) },
@@ -107,7 +113,6 @@ final class Method: Sendable {
             "there are no users; use client certificates (see 'flotilla certs') and an access file"
         ),
         ("/etcdserverpb.Cluster/", "cluster/member/", "change members with 'flotilla member'"),
-        ("/etcdserverpb.Maintenance/Snapshot", "maintenance/snapshot", "make backups with 'flotilla-archiver'"),
         (
             "/etcdserverpb.Maintenance/Hash", "maintenance/hash",
             "members compare their states automatically; see 'flotilla overview'"

@@ -6,6 +6,8 @@ import NIOCore
 /// A command that can wait in a `CommandWindow`.
 protocol WaitingCommand: Sendable {
     var byteCount: Int { get }
+    /// Whether the reply may contain values, whose size is not known in advance.
+    var returnsValues: Bool { get }
     var isCancelled: Bool { get }
     func send(_ complete: @escaping StoreRequest.Complete)
 }
@@ -32,6 +34,10 @@ final class CommandWindow<Command: WaitingCommand>: @unchecked Sendable {
     private let loop: any EventLoop
     private let isOtherStoreInUse: @Sendable () -> Bool
     private var usedUnits = 0
+    private var bytes = InFlightLimit(minimum: 512 << 10)
+    /// Counts the commands that may have large replies. A node stops applying commands while it has too many unsent
+    /// replies.
+    private var readers = InFlightLimit(minimum: 32)
     /// The shortest latency of the commands of the last one or two seconds.
     private var shortestLatency = RecentMinimum(periodSeconds: 1)
     private var waiting = Deque<(request: Command, complete: StoreRequest.Complete, deadline: NIODeadline)>()
@@ -46,11 +52,15 @@ final class CommandWindow<Command: WaitingCommand>: @unchecked Sendable {
 
     func add(_ request: Command, _ complete: @escaping StoreRequest.Complete) {
         guard loop.inEventLoop else { return loop.execute { self.add(request, complete) } }
-        if waiting.isEmpty, hasCapacity { return send(request, complete) }
+        if waiting.isEmpty, hasCapacity(for: request) { return send(request, complete) }
         waiting.append((request, complete, loop.now + RequestLimits.time))
     }
 
-    private var hasCapacity: Bool {
+    private func hasCapacity(for request: Command) -> Bool {
+        let loop = loop
+        guard bytes.hasCapacity(at: loop.now), !request.returnsValues || readers.hasCapacity(at: loop.now) else {
+            return false
+        }
         guard usedUnits >= Self.narrowUnits else { return true }
         guard usedUnits < Self.wideUnits else { return false }
         let latencyOfUsedUnits = Self.processingNanoseconds + UInt64(usedUnits) * Self.nanosecondsPerUnit
@@ -58,16 +68,23 @@ final class CommandWindow<Command: WaitingCommand>: @unchecked Sendable {
     }
 
     private func send(_ request: Command, _ complete: @escaping StoreRequest.Complete) {
-        // A lease renewal waits behind all bytes in flight, so each 8 KiB uses a unit. The upper limit allows at
-        // least two large commands in flight, so that their replication overlaps.
+        // Each 8 KiB uses a unit. The upper limit allows at least two large commands in flight, so that their
+        // replication overlaps.
         let units = min(Self.narrowUnits / 2, 1 + request.byteCount >> 13)
         let start = loop.now
         usedUnits += units
-        request.send { [self] result in
+        bytes.add(request.byteCount)
+        readers.add(request.returnsValues ? 1 : 0)
+        request.send { [self, loads = (bytes: bytes.used, readers: readers.used)] result in
             usedUnits -= units
+            bytes.add(-request.byteCount)
+            readers.add(request.returnsValues ? -1 : 0)
             if case .success = result {
-                let now = loop.now.uptimeNanoseconds
-                shortestLatency.record(nanoseconds: now &- start.uptimeNanoseconds, at: now)
+                let now = loop.now
+                shortestLatency.record(
+                    nanoseconds: now.uptimeNanoseconds &- start.uptimeNanoseconds, at: now.uptimeNanoseconds)
+                bytes.recordSuccess(under: loads.bytes, since: start, at: now)
+                readers.recordSuccess(under: loads.readers, since: start, at: now)
             }
             complete(result)
             sendWaiting()
@@ -79,7 +96,9 @@ final class CommandWindow<Command: WaitingCommand>: @unchecked Sendable {
         // this method again.
         guard !exchange(&isSending, with: true) else { return }
         defer { isSending = false }
-        while !waiting.isEmpty, hasCapacity, let (request, complete, deadline) = waiting.popFirst() {
+        while let next = waiting.first?.request, next.isCancelled || hasCapacity(for: next),
+            let (request, complete, deadline) = waiting.popFirst()
+        {
             if request.isCancelled {
                 complete(.failure(CancellationError()))
             } else if deadline < loop.now {

@@ -1,6 +1,7 @@
 import CFlotilla
 import FlotillaMemory
 import NIOCore
+import NIOPosix
 import Synchronization
 
 /// Makes a busy store yield the processor between batches of requests while another store of the gateway is in use.
@@ -14,6 +15,13 @@ final class ProcessorSharing: Sendable {
     /// The number of bytes of responses that make a batch.
     static let batchBytes = 2_000
 
+    /// How long a thread runs between two yields. Each yield can give another process a whole time slice.
+    private static let runningTime = TimeAmount.milliseconds(1)
+
+    private final class Pace { var nextYield = NIODeadline.distantPast }
+
+    /// `nonisolated(unsafe)` is safe because each thread has its own value.
+    private nonisolated(unsafe) let pace = ThreadSpecificVariable<Pace>()
     private let activity = Mutex(RecentActivity())
     private let yield: @Sendable () -> Void
 
@@ -30,7 +38,13 @@ final class ProcessorSharing: Sendable {
     }
 
     /// Called after `store` has processed a batch of requests or responses.
-    func endBatch(of store: AnyObject, at now: NIODeadline = .now()) {
-        if isUsed(besides: ObjectIdentifier(store), at: now) { yield() }
+    func endBatch(of store: AnyObject, at now: @autoclosure () -> NIODeadline = .now()) {
+        let start = now()
+        guard isUsed(besides: ObjectIdentifier(store), at: start) else { return }
+        let own = pace.currentValue ?? Pace()
+        guard own.nextYield <= start else { return }
+        yield()
+        own.nextYield = now() + Self.runningTime
+        pace.currentValue = own
     }
 }

@@ -21,9 +21,12 @@ final class StoreLink: Sendable {
         var index = LogIndex.zero
         var term = Term.zero
         var revision: Int64 = 0
+        var leaderAnswers = 0
     }
 
     let tree: ClusterClient<Tree>
+    /// The same cluster, reached over connections that carry no keys or values.
+    let control: ClusterClient<Tree>
     let members: MemberList
     let alarm = SpaceAlarm()
     let events = EventCache()
@@ -40,6 +43,9 @@ final class StoreLink: Sendable {
     /// are waiting for a leader.
     private let staleScans: AsyncSemaphore
     let commands: CommandWindow<StoreRequest>
+    /// Limits the commands that grant and revoke leases.
+    let leaseCommands: CommandWindow<StoreRequest>
+    let snapshots: AsyncSemaphore
     private let clusterID: UInt64
     let memberID: UInt64
     private let seen = Mutex(Seen())
@@ -47,7 +53,11 @@ final class StoreLink: Sendable {
     /// Creates a link to a store's cluster.
     ///
     /// - Parameter tree: A handle that `pinned()` has bound to the cluster's ID.
-    init(to tree: ClusterClient<Tree>, _ members: MemberList, isOtherStoreInUse: @escaping @Sendable () -> Bool) {
+    init(
+        to tree: ClusterClient<Tree>, control: ClusterClient<Tree>, _ members: MemberList,
+        isOtherStoreInUse: @escaping @Sendable () -> Bool
+    ) {
+        self.control = control
         (self.tree, self.members, memberID, clusterID) = (tree, members, members.own.memberID, members.own.clusterID)
         let loop = tree.client.eventLoop
         (longRanges, longRevisions) = (
@@ -55,10 +65,28 @@ final class StoreLink: Sendable {
         )
         (scans, staleScans) = (AsyncSemaphore(8, on: loop), AsyncSemaphore(8, on: loop))
         commands = CommandWindow(on: loop, isOtherStoreInUse: isOtherStoreInUse)
+        leaseCommands = CommandWindow(on: loop, isOtherStoreInUse: isOtherStoreInUse)
+        snapshots = AsyncSemaphore(1, on: loop)
     }
 
     /// The highest revision that this gateway knows of.
     var revision: Int64 { seen.withLock { $0.revision } }
+
+    /// The number of responses that a leader has sent.
+    private var leaderAnswers: Int { seen.withLock { $0.leaderAnswers } }
+
+    /// Returns whether the store has a leader. Takes at most 1.5 seconds.
+    ///
+    /// A linearizable query also times out if the leader is busy with replication. A leader steps down when it loses
+    /// its majority, so any other response from the leader is then sufficient.
+    func probeLeader() async -> Bool {
+        let before = leaderAnswers
+        // Only the count of responses matters, so the errors are ignored.
+        if (try? await ask(.revision, timeout: .seconds(1))) == nil, leaderAnswers == before {
+            _ = try? accept(await StoreRequest(.revision, to: self, .leader, timeout: .milliseconds(500)).outcome())
+        }
+        return leaderAnswers > before
+    }
 
     func header(at revision: Int64) -> ResponseHeader {
         var header = ResponseHeader()
@@ -74,9 +102,10 @@ final class StoreLink: Sendable {
     ///
     /// - Throws: `Tree.Refusal` if the tree rejects the command, or the Flotilla client's error.
     func process(_ command: Tree.Command) async throws -> Tree.Reply {
-        try accept(
-            await (command.mayScan ? scans : nil).withPermit(within: RequestLimits.time) {
-                await StoreRequest(command, to: self).outcome()
+        let semaphore = command.mayScan ? scans : nil
+        return try accept(
+            await semaphore.withPermit(within: RequestLimits.time) {
+                await StoreRequest(command, to: self).outcome(under: semaphore)
             })
     }
 
@@ -93,14 +122,14 @@ final class StoreLink: Sendable {
         let mayScan = query.mayScan
         if mayBeStale,
             let local = try await (mayScan ? staleScans : nil).withPermit(
-                within: timeout, { await askAnyMember(query) })
+                within: timeout, { await askAnyMember(query, under: mayScan ? staleScans : nil) })
         {
-            return try note(local)
+            return try note(local, isFromLeader: false)
         }
         let result = try await (mayScan ? scans : nil).withPermit(within: timeout) {
             count?.send(to: self)
             defer { count?.cancel() }
-            return try await StoreRequest(query, to: self, timeout: timeout).outcome().get()
+            return try await StoreRequest(query, to: self, timeout: timeout).outcome(under: mayScan ? scans : nil).get()
         }
         return try note(Answer(result))
     }
@@ -110,7 +139,7 @@ final class StoreLink: Sendable {
     func readPast(_ read: Tree.Read) async throws -> Answer {
         let entry = AppliedEntry(index: seen.withLock { $0.index })
         let result = try await scans.withPermit(within: Duration(RequestLimits.time)) {
-            try await StoreRequest(.page(read), to: self, .leader, after: entry).outcome().get()
+            try await StoreRequest(.page(read), to: self, .leader, after: entry).outcome(under: scans).get()
         }
         return try note(Answer(result))
     }
@@ -119,16 +148,18 @@ final class StoreLink: Sendable {
     /// gateway has seen.
     ///
     /// - Returns: `nil` if the member is lagging or does not respond. The caller then asks the leader.
-    private func askAnyMember(_ query: Tree.Query) async -> Answer? {
+    private func askAnyMember(_ query: Tree.Query, under semaphore: AsyncSemaphore?) async -> Answer? {
         let seen = seen.withLock { $0 }
         do {
             let result = try await StoreRequest(
                 query, to: self, .local, after: AppliedEntry(index: seen.index), timeout: .milliseconds(800)
-            ).outcome().get()
+            ).outcome(under: semaphore).get()
             let answer = try Answer(result)
             return answer.reply.withoutItems.revision >= seen.revision ? answer : nil
         } catch {
-            if (error as? FlotillaError)?.code == .timeout { tree.avoidLaggingMember() }
+            if (error as? FlotillaError)?.code == .timeout {
+                for handle in [tree, control] { handle.avoidLaggingMember() }
+            }
             // The error can be ignored. The caller asks the leader next, which fails again if the error is permanent.
             return nil
         }
@@ -142,10 +173,11 @@ final class StoreLink: Sendable {
         return try note(Answer(outcome.get())).answer
     }
 
-    private func note(_ answer: Answer) throws -> Answer {
+    private func note(_ answer: Answer, isFromLeader: Bool = true) throws -> Answer {
         let (reply, index, term) = (answer.reply.withoutItems, answer.source.index, answer.source.term)
         seen.withLock { seen in
             seen.revision = max(seen.revision, reply.revision)
+            if isFromLeader { seen.leaderAnswers += 1 }
             // Compare the term first, because a later term can have a lower index after a recovery with `server
             // shrink`.
             guard (term, index) > (seen.term, seen.index) else { return }

@@ -7,23 +7,31 @@ import Synchronization
 final class StoreRequest: WaitingCommand {
     typealias Complete = @Sendable (Result<RawResult, any Error>) -> Void
 
-    private static let cancelled = UInt64.max
-
     private let item: ByteBuffer
     /// The consistency of a query, or `nil` for a command.
     private let consistency: QueryConsistency?
     private let timeout: TimeAmount
     private let link: StoreLink
-    /// Whether the request is a command that must pass through the store's `CommandWindow`.
+    /// Whether the request concerns leases or the store's status, and must not wait behind keys and values.
+    private let isControl: Bool
+    /// Whether the request is a command that must pass through a `CommandWindow`.
     private let needsPlace: Bool
-    /// The ticket with which the Flotilla client can cancel the request. The value is 0 until the request is sent, and
-    /// `cancelled` after a cancellation.
-    private let ticket = Atomic<UInt64>(0)
+    let returnsValues: Bool
+    /// The task that waits in `outcome`, and the permit that the request holds after that task has been cancelled.
+    private let waiter = Mutex<(task: UnsafeContinuation<Result<RawResult, any Error>, Never>?, permit: Int?)>(
+        (nil, nil))
+    private let cancelled = Atomic(false)
 
     init(_ command: Tree.Command, to link: StoreLink) {
         item = link.tree.item { command.encode(into: &$0) }
         (consistency, timeout, self.link) = (nil, RequestLimits.time, link)
-        needsPlace = if case .keepAlive = command { false } else { !command.mayScan }
+        returnsValues = command.returnsValues
+        (isControl, needsPlace) =
+            switch command {
+            case .keepAlive: (true, false)
+            case .grant, .revoke: (true, true)
+            default: (false, true)
+            }
     }
 
     init(
@@ -33,34 +41,61 @@ final class StoreRequest: WaitingCommand {
     ) {
         item = link.tree.item(after: entry) { query.encode(into: &$0) }
         (self.consistency, self.timeout, self.link, needsPlace) = (consistency, timeout, link, false)
+        returnsValues = false
+        isControl =
+            switch query {
+            case .revision, .status, .leases(_, limit: 1): true
+            default: false
+            }
     }
 
     var byteCount: Int { item.readableBytes }
-    var isCancelled: Bool { ticket.load(ordering: .relaxed) == Self.cancelled }
+    var isCancelled: Bool { cancelled.load(ordering: .relaxed) }
 
-    /// Sends the request, or queues it if the store's `CommandWindow` is full.
+    /// Sends the request, or queues it if its `CommandWindow` is full.
     ///
-    /// - Parameter complete: Called exactly once, on any thread.
+    /// - Parameter complete: Called exactly once, on any thread. After a request has been sent, cancelling it does not
+    ///   hasten this call, because the nodes still do the work.
     func start(_ complete: @escaping Complete) {
-        if needsPlace { link.commands.add(self, complete) } else { send(complete) }
+        if needsPlace { (isControl ? link.leaseCommands : link.commands).add(self, complete) } else { send(complete) }
     }
 
-    func outcome() async -> Result<RawResult, any Error> {
+    /// Runs the request, and returns early if the task is cancelled.
+    ///
+    /// - Parameter semaphore: The semaphore of which the task holds a permit. After an early return, the request holds
+    ///   a permit itself until it has ended.
+    func outcome(under semaphore: AsyncSemaphore? = nil) async -> Result<RawResult, any Error> {
         guard !Task.isCancelled else { return .failure(CancellationError()) }
         return await withTaskCancellationHandler {
-            await withUnsafeContinuation { continuation in start { continuation.resume(returning: $0) } }
+            await withUnsafeContinuation { continuation in
+                waiter.withLock { $0.task = continuation }
+                start { [self] result in
+                    let (task, permit) = waiter.withLock { exchange(&$0, with: (nil, nil)) }
+                    task?.resume(returning: result)
+                    if let permit { semaphore?.release(permit) }
+                }
+                if Task.isCancelled { abandon(semaphore) }
+            }
         } onCancel: {
-            cancel()
+            abandon(semaphore)
         }
     }
 
-    func send(_ complete: @escaping Complete) {
-        let number = link.tree.send(item, consistency: consistency, deadline: .now() + timeout, complete)
-        if ticket.exchange(number, ordering: .relaxed) == Self.cancelled { cancel() }
+    private func abandon(_ semaphore: AsyncSemaphore?) {
+        cancel()
+        let task = waiter.withLock { waiter in
+            if waiter.task != nil { waiter.permit = semaphore?.seize() }
+            return waiter.task.take()
+        }
+        let unknown = FlotillaError(.outcomeUnknown, "the command may or may not be applied: the call was cancelled")
+        task?.resume(returning: .failure(consistency == nil ? unknown : CancellationError()))
     }
 
-    func cancel() {
-        let number = ticket.exchange(Self.cancelled, ordering: .relaxed)
-        if number != 0, number != Self.cancelled { link.tree.client.cancel(number) }
+    func send(_ complete: @escaping Complete) {
+        let tree = isControl ? link.control : link.tree
+        tree.send(item, consistency: consistency, deadline: .now() + timeout, complete)
     }
+
+    /// Drops the request if it is still waiting in a `CommandWindow`.
+    func cancel() { cancelled.store(true, ordering: .relaxed) }
 }

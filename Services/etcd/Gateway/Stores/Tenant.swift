@@ -24,6 +24,8 @@ final class Tenant: Sendable {
     let processor: ProcessorSharing
     let port: GatewaySettings.Port
     private let client: FlotillaClient
+    /// The client for leases and status queries, whose responses must not wait behind large values.
+    private let controlClient: FlotillaClient
     let logger: Logger
     private let state = Mutex(State())
 
@@ -39,6 +41,7 @@ final class Tenant: Sendable {
         self.logger = configuration.logger
         configuration.logger.logLevel = max(logger.logLevel, .notice)
         client = try FlotillaClient(endpoints: settings.endpoints, configuration: configuration)
+        controlClient = try FlotillaClient(endpoints: settings.endpoints, configuration: configuration)
         (self.name, self.port, self.settings, self.processor) = (name, port, settings, processor)
         meter = StoreMeter(bufferLimit: settings.bufferBytes, in: memory)
     }
@@ -49,6 +52,12 @@ final class Tenant: Sendable {
         async let supervision: Void = superviseWaitingCalls()
         await stayLinked()
         await supervision
+        async let control: Void = Self.close(controlClient)
+        await Self.close(client)
+        await control
+    }
+
+    private static func close(_ client: FlotillaClient) async {
         await client.endSessions(timeout: .seconds(1))
         await client.shutdown()
     }
@@ -74,12 +83,18 @@ final class Tenant: Sendable {
         throw state.withLock { $0.failure }
     }
 
-    /// Probes the store with a linearizable query, and returns whether a leader responded within one second. Any error
-    /// counts as no leader.
+    /// Probes whether the store has a leader, and logs a change of the result.
     func hasLeader() async -> Bool {
-        let hasAnswered = (try? await link(within: .seconds(1)).ask(.revision, timeout: .seconds(1))) != nil
-        if !Task.isCancelled { state.withLock { $0.leader.note(hasAnswered: hasAnswered, at: .now()) } }
-        return hasAnswered
+        // A store that has never been reached has no leader that the gateway could use.
+        let hasLeader = await (try? link(within: .seconds(1)))?.probeLeader() ?? false
+        guard !Task.isCancelled else { return hasLeader }
+        let hadLeader = state.withLock { state in
+            defer { state.leader.note(hasAnswered: hasLeader, at: .now()) }
+            return state.leader.hasLeader(at: .now()) != false
+        }
+        if hadLeader, !hasLeader { logger.warning("no leader of the store responds; calls that require a leader fail") }
+        if !hadLeader, hasLeader { logger.notice("the store has a leader again") }
+        return hasLeader
     }
 
     /// Throws `noLeader` unless the store has a leader. Sends a probe query only if there is no recent probe result.
@@ -138,6 +153,10 @@ final class Tenant: Sendable {
         let tree = try await named.pinned()
         if let known, known.tree.identity == tree.identity { return known }
         if let known { try await checkSuccessor(tree, at: revision, of: known) }
+        let namedControl = try controlClient.tree("\(name)")
+        _ = try await namedControl.query(.revision)
+        let control = try await namedControl.pinned()
+        guard control.identity == tree.identity else { throw FlotillaError(.noLeader, "the cluster is being replaced") }
         var own = GatewayAnnouncement()
         (own.name, own.clientURL, own.home) = (
             settings.name ?? "\(port.url)", "\(port.url)", settings.home?.description ?? ""
@@ -149,7 +168,8 @@ final class Tenant: Sendable {
             logger.warning("home: the cluster has no member on \(home)")
         }
         let link = StoreLink(
-            to: tree, MemberList(port.members, own: own, inherited: try await inheritedAnnouncements(in: tree)),
+            to: tree, control: control,
+            MemberList(port.members, own: own, inherited: try await inheritedAnnouncements(in: tree)),
             isOtherStoreInUse: { [processor, id = ObjectIdentifier(self)] in processor.isUsed(besides: id) })
         // Read the current revision before serving, so that no serializable read is older than a response that this
         // gateway sent before a restart.

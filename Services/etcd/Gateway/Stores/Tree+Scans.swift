@@ -17,6 +17,7 @@ extension Tree.Query {
 
 extension Tree.Command {
     var mayScan: Bool { if case .perform(let operation) = self { operation.reach > 1 } else { false } }
+    var returnsValues: Bool { if case .perform(let operation) = self { operation.reach > 0 } else { false } }
 }
 
 extension Tree.Operation {

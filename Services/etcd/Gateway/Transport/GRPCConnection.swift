@@ -25,6 +25,7 @@ final class GRPCConnection: ChannelInboundHandler {
     private var bytesSinceWindowUpdate = 0
     /// The number of bytes written to the channel since the socket stopped being writable.
     private var unreadBytes = 0
+    private var hasReachedStreamLimit = false
     private var isFlushPlanned = false
     private var lastFlush = NIODeadline.distantPast
     /// A single timer for the earliest deadline among the connection's calls.
@@ -132,6 +133,11 @@ final class GRPCConnection: ChannelInboundHandler {
     private func open(_ id: StreamID, _ headers: RequestHeaders) {
         lastStream = id
         guard streams.open.count < HTTP2Limits.streams else { return streams.writer.reset(id, .refusedStream) }
+        if streams.open.count == HTTP2Limits.streams - 1, !exchange(&hasReachedStreamLimit, with: true) {
+            caller.tenant.logger.warning(
+                "a connection has reached the limit of \(HTTP2Limits.streams) streams, so its further calls must wait",
+                metadata: ["client": "\(connection.origin)"])
+        }
         let fields = headers.grpc
         guard fields.isGRPC else { return openWebRequest(id, headers.all) }
         if let status = fields.refusingStatus {

@@ -12,15 +12,24 @@ import SwiftProtobuf
 /// Serves etcd's JSON API and HTTP pages such as `/health` on one connection, over HTTP/1 or HTTP/2.
 struct JSONResponder: Sendable {
     private static let json = "application/json"
+    /// Limits the large conversions that are submitted to the shared threads, so that other tasks wait for at most one.
+    private static let conversions = AsyncSemaphore(ProcessInfo.processInfo.activeProcessorCount)
+
     let caller: EtcdClient
+    /// `nil` for HTTP/2.
+    var inputEnd: InputEnd?
 
     /// Serves a connection that uses HTTP/1.
-    static func add(to accepted: AcceptedConnection, for caller: EtcdClient, logger: Logger) {
-        let (responder, channel) = (Self(caller: caller), accepted.channel)
+    static func add(to accepted: AcceptedConnection, for caller: EtcdClient, logger: Logger) throws {
+        let (inputEnd, channel) = (InputEnd(of: accepted), accepted.channel)
+        let responder = Self(caller: caller, inputEnd: inputEnd)
+        try channel.syncOptions?.setOption(.allowRemoteHalfClosure, value: true)
+        try channel.pipeline.syncOperations.addHandler(inputEnd)
         let server = HTTP1Server(onError: accepted.note) { request, writer, _ in
             if request.head.expectsContinue { try await writer.writeInformationalHead(HTTPResponse(status: .continue)) }
             let response = await responder.respond(to: request)
             try await writer.write(response: response.head, body: response.body)
+            inputEnd.setWaiting(false)
         }
         server.setup(channel: channel, logger: logger).whenComplete { result in
             let connection: HTTP1Channel.Value
@@ -78,6 +87,7 @@ struct JSONResponder: Sendable {
     private func call(_ head: CallHead, _ parts: RequestBody) async throws -> Response {
         let (method, limits) = (head.method, caller.tenant.settings.limits)
         try caller.require(method.right)
+        if method.waitsForEvents { inputEnd?.setWaiting(true) }
         caller.tenant.processor.recordRequest(to: caller.tenant)
         let memory = try Reservation(of: caller.tenant.meter)
         var body: [UInt8] = []
@@ -95,8 +105,8 @@ struct JSONResponder: Sendable {
             try requests.forEach(stream.append)
             stream.finish()
             return response { writer in
-                // The responses of a stream can be large, so they are converted outside the event loop.
-                try await withTaskExecutorPreference(globalConcurrentExecutor) {
+                // Many watches can receive events at once, so their responses are converted outside the event loop.
+                try await withTaskExecutorPreference(method.waitsForEvents ? globalConcurrentExecutor : nil) {
                     try await serve(stream, of: head, memory: memory, to: &writer)
                 }
             }
@@ -123,7 +133,9 @@ struct JSONResponder: Sendable {
     /// event loop, to save two thread switches. A large message would delay the other connections of that loop.
     static func convert<Value>(byteCount: Int, _ body: () throws -> Value) async throws -> Value {
         guard byteCount > 4 << 10 else { return try body() }
-        return try await withTaskExecutorPreference(globalConcurrentExecutor) { try body() }
+        return try await conversions.withPermit {
+            try await withTaskExecutorPreference(globalConcurrentExecutor) { try body() }
+        }
     }
 
     private func response(
@@ -162,10 +174,12 @@ struct JSONResponder: Sendable {
             } catch { return EtcdError(error) }
         }()
         for await answers in batches {
-            try await writer.write(
-                contentsOf: answers.map {
+            let lines = try await Self.convert(byteCount: answers.reduce(0) { $0 + $1.count }) {
+                try answers.map {
                     ByteBuffer(bytes: Array(#"{"result":"#.utf8) + (try head.method.json(of: $0)) + Array("}\n".utf8))
-                })
+                }
+            }
+            try await writer.write(contentsOf: lines)
             sent.raise()
         }
         caller.tenant.meter.noteEnd(of: head, with: await failure)

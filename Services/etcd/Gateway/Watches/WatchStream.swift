@@ -57,13 +57,14 @@ final class WatchStream {
 
     private var meter: StoreMeter { call.caller.tenant.meter }
 
-    /// Serves the stream until the task is cancelled. The watches continue after the client has finished sending
-    /// requests.
+    /// Serves the stream until the task is cancelled. After the client has finished sending requests, the stream ends
+    /// with its last watch.
     func run() async throws {
         defer { meter.watches.subtract(watches.count, ordering: .relaxed) }
         defer { noticeTimer?.cancel() }
         while await requests.signal.wait() {
-            try await handle(requests.popBatch().requests.map { try WatchRequest(request: $0) })
+            let (batch, isLast) = requests.popBatch()
+            try await handle(batch.map { try WatchRequest(request: $0) })
             for id in news.ready.withLock({ exchange(&$0, with: []) }) {
                 try await advance(id)
                 if unsentBytes >= Self.batchBytes { try await flush() }
@@ -71,6 +72,7 @@ final class WatchStream {
             try answerProgressRequest()
             if news.areNoticesDue.exchange(false, ordering: .relaxed) { try sendNotices() }
             try await flush()
+            if isLast, watches.isEmpty, wantedProgress == nil { return }
         }
         throw CancellationError()
     }
