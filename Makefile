@@ -218,7 +218,8 @@ test-soak:
 
 test-etcd:
 	FLOTILLA_BIN=$(QUICK) $(PYTHON_TESTS) test_comparison test_etcdctl test_calls test_stores test_faults \
-		test_status test_certificates test_locks test_transport test_fuzz test_recipes test_manual test_http
+		test_status test_certificates test_locks test_transport test_fuzz test_recipes test_manual test_http \
+		test_migration test_busy_leases test_half_closed
 
 test-fleet:
 	FLOTILLA_BIN=$(QUICK) $(PYTHON_TESTS) test_runbook test_operators test_lost_fleet test_health test_services \
@@ -287,6 +288,7 @@ etcd-fuzz:
 	ops/need-packages python3
 	[ -n "$${FLOTILLA_BIN:-}" ] || $(MAKE) --no-print-directory build
 	FLOTILLA_TEST_SECONDS=$${FLOTILLA_TEST_SECONDS:-600} $(PYTHON_TESTS) test_fuzz
+	FLOTILLA_TEST_SECONDS=$${FLOTILLA_TEST_SECONDS:-600} $(MAKE) --no-print-directory test FILTER=SnapshotFileTests
 
 page-test:
 	ops/need-packages $(LIBRARIES) chromium fonts-liberation python3

@@ -145,17 +145,23 @@ class Group:
 
 
 class EtcdHosts(Group):
-    def __init__(self, count: int = 3, parent: str | None = None, way: Way = str) -> None:
+    def __init__(
+        self, count: int = 3, parent: str | None = None, way: Way = str, restore: Sequence[object] = ()
+    ) -> None:
+        """`restore` has the arguments of `etcdctl snapshot restore`, if the members start from a snapshot."""
         super().__init__(parent)
         own = {f"m{number}": free_address() for number in range(count)}
         peers = {name: f"http://{way(address)}" for name, address in own.items()}
         for name, peer in peers.items():
             url = f"http://{free_address()}"
             self.urls.append(url)
+            member = ["--name", name, "--data-dir", self.folder / name, "--initial-advertise-peer-urls", peer,
+                      "--initial-cluster", ",".join(map("=".join, peers.items()))]
+            if restore:
+                run(shutil.which("etcdutl") or "etcdctl", "snapshot", "restore", *restore, *member)
             self.hosts.append([self.start(
-                name, "etcd", "--name", name, "--data-dir", self.folder / name, "--logger=zap", "--log-level=error",
-                "--listen-client-urls", url, "--advertise-client-urls", url, "--listen-peer-urls", f"http://{own[name]}",
-                "--initial-advertise-peer-urls", peer, "--initial-cluster", ",".join(map("=".join, peers.items())))])
+                name, "etcd", *member, "--logger=zap", "--log-level=error", "--listen-client-urls", url,
+                "--advertise-client-urls", url, "--listen-peer-urls", f"http://{own[name]}")])
         self.wait()
 
 

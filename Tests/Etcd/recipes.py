@@ -26,6 +26,11 @@ def recipe(heading: str) -> str:
     return str(re.findall(r"```sh\n(.*?)```", text, re.DOTALL)[0])
 
 
+def stop(program: str) -> str:
+    """Commands that kill the shell's background job of that name, and wait for its end."""
+    return f"kill -KILL '%{program} '; wait '%{program} ' || true"
+
+
 def shell(*scripts: str) -> str:
     """What the scripts print. Every command must succeed."""
     with Group() as group:

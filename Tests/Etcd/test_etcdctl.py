@@ -68,7 +68,6 @@ class EtcdctlTests(unittest.TestCase):
     def test_missing_calls_name_their_replacement(self):
         self.assertIn("flotilla certs", self.ctl("user list", status=1))
         self.assertIn("flotilla member", self.ctl("member remove 1", status=1))
-        self.assertIn("flotilla-archiver", self.ctl(f"snapshot save {self.hosts.folder}/copy", status=5))
 
     def test_make_mirror_copies_from_etcd(self):
         with EtcdHosts(1) as etcd:

@@ -2,12 +2,11 @@
 
 import unittest
 
-from recipes import NODES, recipe, shell
+from recipes import NODES, recipe, shell, stop
 
-OLD = """
-OLD=127.0.0.1:3379
-etcd --listen-client-urls http://$OLD --advertise-client-urls http://$OLD >etcd.log 2>&1 &
-until etcdctl --endpoints $OLD put /old moved; do sleep 0.1; done
+ETCD = """
+etcd >etcd.log 2>&1 &
+until etcdctl put /old moved; do sleep 0.1; done
 """
 LOSS = """
 export FLOTILLA_DATABASE=archive
@@ -27,8 +26,10 @@ class RecipeTests(unittest.TestCase):
     def test_the_member_list(self):
         self.assertEqual(shell(NODES, recipe("The member list")).count(", started, "), 3)
 
-    def test_moving_data(self):
-        self.assertIn("/old\nmoved\n", shell(NODES, OLD, recipe("Migrate data from etcd"), "etcdctl get /old"))
+    def test_moving_data_in_both_directions(self):
+        output = shell(NODES, ETCD, stop("etcd"), recipe("Move from etcd to Flotilla"), "etcdctl put /new added",
+                       stop("flotilla-etcd"), recipe("Move back to etcd"), "etcdctl get / --prefix")
+        self.assertIn("/new\nadded\n/old\nmoved\n", output)
 
     def test_certificates(self):
         self.assertIn("\nOK\n", shell(recipe("An example with one CA")))
