@@ -52,7 +52,7 @@ class PythonClientTests(unittest.TestCase):
         self.compare("etcd3gw", "2.0.0", 22, set())
 
     def test_python_etcd3(self):
-        # The gateway has no hashes and no snapshots, and its alarms can't be set.
+        # The gateway has no hashes, and its alarms can't be set.
         alarms = ["create_alarm_all_members", "create_alarm_specific_member", "list_alarms", "disarm_alarm"]
-        different = {"TestEtcd3.test_hash", "TestEtcd3.test_snapshot", *(f"TestAlarms.test_{name}" for name in alarms)}
+        different = {"TestEtcd3.test_hash", *(f"TestAlarms.test_{name}" for name in alarms)}
         self.compare("etcd3", "0.12.0", 75, different)

@@ -30,6 +30,15 @@ class MemberTests(unittest.TestCase):
             report = run("etcdctl", "--endpoints", hosts.urls[0], "endpoint", "health", "--cluster", status=1)
             self.assertIn(f"{hosts.urls[2]} is unhealthy", report)
 
+    def test_every_gateway_names_the_leader_after_a_transfer(self):
+        with FlotillaHosts() as hosts:
+            until("all gateways are listed", lambda: len(members(hosts.client())) == 3)
+            until("all members vote", lambda: hosts.flotilla("member", "list", "--cluster", "etcd").count("voter") == 3)
+            host = (hosts.leader() + 1) % 3
+            hosts.flotilla("transfer-leadership", f"n{host}", "--cluster", "etcd")
+            states = [hosts.client(number).call("maintenance/status") for number in range(3)]
+            self.assertEqual({state["leader"] for state in states}, {states[host]["header"]["member_id"]})
+
     def test_a_restored_copy_lists_no_gateway_of_its_source(self):
         with FlotillaHosts(1) as hosts:
             until("it has announced itself", lambda: "is served" in hosts.hosts[0][1].output())

@@ -39,9 +39,8 @@ extension Call {
         let hasLeader = current != nil ? true : await caller.tenant.hasLeader()
         let revision = try result.answer.revision
         let status = try result.answer.status()
-        let leader = link.members.gateways(announced: status.gateways).first {
-            $0.home == result.source.leader?.node.description
-        }
+        let home = ((hasLeader ? await link.findLeader() : nil) ?? result.source.leader)?.node.description
+        let leader = link.members.gateways(announced: status.gateways).first { $0.home == home }
         return .with {
             ($0.header, $0.leader) = (link.header(at: revision), leader?.memberID ?? link.memberID)
             ($0.version, $0.storageVersion, $0.downgradeInfo) = (

@@ -83,9 +83,16 @@ final class StoreLink: Sendable {
         let before = leaderAnswers
         // Only the count of responses matters, so the errors are ignored.
         if (try? await ask(.revision, timeout: .seconds(1))) == nil, leaderAnswers == before {
-            _ = try? accept(await StoreRequest(.revision, to: self, .leader, timeout: .milliseconds(500)).outcome())
+            _ = await findLeader()
         }
         return leaderAnswers > before
+    }
+
+    /// Returns the member that says that it is the leader, or `nil` after any error. The member that answers a
+    /// linearizable query may be a follower.
+    func findLeader() async -> ServerID? {
+        let outcome = await StoreRequest(.revision, to: self, .leader, timeout: .milliseconds(500)).outcome()
+        return try? note(Answer(outcome.get())).source.leader
     }
 
     func header(at revision: Int64) -> ResponseHeader {
