@@ -168,7 +168,7 @@ let libraries: [Target] = [
         "FlotillaEmbedded", in: "SDK",
         [
             "Flotilla", "FlotillaClient", "FlotillaText", "FlotillaNode", "FlotillaMachine", "FlotillaMachines",
-            "FlotillaStorage", "FlotillaWire", nioCore, logging, lifecycle, metrics,
+            "FlotillaKernel", "FlotillaStorage", "FlotillaWire", nioCore, logging, lifecycle, metrics,
         ]),
     // Allows `Data`, `Date` and `UUID` as commands, replies and queries. Among the libraries, only `FlotillaKit` and
     // the other `…Kit` modules may depend on this module.

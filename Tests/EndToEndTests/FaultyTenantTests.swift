@@ -125,4 +125,40 @@ struct FaultyTenantTests {
             try await tenants.expectOtherToWork()
         }
     }
+
+    @Test func `a command that traps twice beside three busy workers halts only its own member`() async throws {
+        try await withTenants(1, flags: ["--machine-threads", "4"]) { tenants in
+            let (client, names) = (tenants.client, try tenants.fleet.names)
+            let trapper = client.cluster(try ClusterName("trapper"), of: Counter.self)
+            _ = try await client.startCluster(trapper.name, machine: "trapper", nodes: names)
+            try await trapper.process(Counter.Command(amount: 1))
+            for name in try (1...3).map({ try ClusterName("busy\($0)") }) {
+                _ = try await client.startCluster(name, machine: "Faulty", nodes: names)
+                let busy = client.cluster(name, of: Numbers.self)
+                await #expect(throws: FlotillaError.self) { try await busy.process(3, timeout: .milliseconds(300)) }
+            }
+            try await tenants.fleet["n1"].prints("busy3@n1 has been running for a second")
+            await #expect(throws: FlotillaError.self) {
+                try await trapper.process(Counter.Command(amount: 13), timeout: .seconds(1))
+            }
+            #expect(try await tenants.fleet["n1"].ended() != 0)
+            try tenants.fleet.begin("n1")
+            #expect(try await tenants.fleet["n1"].ended() != 0)
+            try await tenants.fleet.restart("n1")
+            #expect(try await tenants.faulty.process(0).reply == 0)
+            #expect(
+                try await client.overview().servers.filter { $0.state == "halted" }.map(\.cluster) == [trapper.name])
+        }
+    }
+
+    @Test func `a trap in a query on a worker thread fails only that query`() async throws {
+        try await withTenants(1, flags: ["--machine-threads", "1"]) { tenants in
+            let picky = tenants.client.cluster(try ClusterName("picky"), of: Numbers.self)
+            _ = try await tenants.client.startCluster(picky.name, machine: "Picky", nodes: tenants.fleet.names)
+            async let (before, after) = (picky.query(1), picky.query(12))
+            let error = await #expect(throws: FlotillaError.self) { try await picky.query(13) }
+            #expect(error?.message.contains("traps on this query") == true)
+            #expect(try await [before, after, picky.query(1)] == [1, 12, 1])
+        }
+    }
 }

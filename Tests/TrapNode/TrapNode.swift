@@ -78,6 +78,7 @@ struct TrapNode {
         }
         configuration.handlesTraps = !CommandLine.arguments.contains("--no-handlers")
         if let limit = Int(value("--call-limit-seconds")) { configuration.kernel.machineCallLimit = .seconds(limit) }
+        configuration.kernel.machineThreads = Int(value("--machine-threads")) ?? 0
         var machines = MachineRegistry.shipped(and: Picky.self)
         machines.register(Faulty.self)
         machines.register(Trapper.self, as: "trapper")

@@ -162,7 +162,7 @@ extension Kernel {
     /// there are none.
     private func note(on server: HostedServer) -> String {
         if let trouble = server.failure?.description ?? knownDifference(of: server)?.description { return trouble }
-        if isWaitingForRestore(server), case let fields = server.machine.lostFields, !fields.isEmpty {
+        if isWaitingForRestore(server), case let fields = server.lostFields, !fields.isEmpty {
             return "unknown fields: \(fields.joined(separator: ", "))"
         }
         let members =

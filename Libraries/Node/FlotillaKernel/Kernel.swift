@@ -55,6 +55,7 @@ import NIOCore
 /// - `Consensus`: the interface between a member's Raft core (`FlotillaConsensus`) and the rest of the node
 /// - `Commands`, `Queries`, `Clients`: client requests
 /// - `Machines`: the effects, versions and failures of state machines
+/// - `Workers`: lending the state machines of applications to worker threads
 /// - `Comparison`: detecting divergence between the members of a cluster
 /// - `Storage`, `Snapshots`, `Archives`: background jobs, reads from segments, snapshot scheduling and backups
 ///
@@ -78,6 +79,10 @@ public final class Kernel {
         package var jobs: [StorageJob] = []
         /// The numbers of the jobs that must no longer wait for a state machine's slow code.
         package var abandonedJobs: [UInt64] = []
+        /// Jobs for worker threads. The owner runs each job on its own thread, and then calls `machineJobEnded`.
+        package var machineJobs: [MachineJob] = []
+        /// The jobs that have exceeded `machineCallLimit`, and whose threads should get the lowest priority.
+        package var overdueMachineJobs: [MachineJob] = []
         /// The calls to application handlers that state machines have requested, in order.
         public var calls: [HandlerCall] = []
         /// The deleted members whose deletion records the write-ahead log no longer needs to retain.
@@ -155,8 +160,8 @@ public final class Kernel {
     /// A reusable buffer for the actions that one step of a Raft core produces. Empty while `acquireScratch` has lent
     /// it out.
     var scratch = Actions()
-    /// A reusable buffer for the replies to a batch of applied entries. `nil` while the buffer is in use.
-    var replies: Replies? = Replies()
+    /// The reusable batch for entries that are applied on the event loop.
+    let applyBatch = ApplyBatch()
     /// A reusable buffer for the terms of the entries that a follower receives.
     var receivedTerms: [TermRun] = []
     /// The most recently appended entries of one member, which are collected into a single write-ahead log record.
@@ -281,6 +286,7 @@ public final class Kernel {
     /// Records which entries are being applied, so that after a crash the node can identify the entries that caused the
     /// crash.
     let applyMark: ApplyMark
+    var workers: MachineWorkers
     /// Runs a closure so that a trap in the closure does not terminate the process, and returns whether the closure
     /// completed. If the closure is a slow query, tells the client. The runtime sets this property.
     package var survives: ((@escaping () -> Void, QueryOrigin?) -> Bool)?
@@ -350,6 +356,7 @@ public final class Kernel {
         walStatus = recovered.start.status
         self.configuration = configuration
         appendWindow = AppendWindow(bytes: configuration.appendWindowBytes)
+        workers = MachineWorkers(count: configuration.machineThreads)
         storagePolicies = StoragePolicies(configuration)
         capacity = NodeCapacity(configuration)
         entryMemory = EntryMemory(limit: configuration.memoryTableBytes)

@@ -223,11 +223,20 @@ public struct KernelConfiguration: Sendable {
     /// The default is ``MachineUpgrade/all``. With any other policy, upgrading the format level requires an operator's
     /// approval.
     public var machineUpgrade = MachineUpgrade.all
-    /// The longest time for which one call into your code may block the node's other clusters.
+    /// The number of worker threads that run the commands and queries of your state machines.
     ///
-    /// At the limit, the node logs the member and exits the process with status 70. After the restart, the member is
-    /// halted, unless the call was a query. The limit does not apply to a node that hosts only one cluster, or to
-    /// encoding and decoding snapshots. The default is 5 minutes. The value must be positive.
+    /// With the default, 0, your code runs on the node's event loop, so a slow call delays all clusters. With worker
+    /// threads, the state machines of different clusters run concurrently, and must not share unsynchronized data. A
+    /// slow call occupies one thread. Built-in state machines always run on the event loop.
+    public var machineThreads = 0
+    /// The longest time for which one call into your code may run. The default is 5 minutes.
+    ///
+    /// If a call on a worker thread reaches the limit, the member is halted, or restarted if the call was a query.
+    ///
+    /// If a call blocks the event loop for this long, the node logs the member and exits the process with status 70,
+    /// unless the node hosts only one cluster. After the restart, the member is halted, unless the call was a query.
+    ///
+    /// The limit does not apply to encoding and decoding snapshots. The value must be positive.
     public var machineCallLimit: Duration = .seconds(300)
     /// The number of log entries in each range over which members compare their replies to detect divergence.
     ///

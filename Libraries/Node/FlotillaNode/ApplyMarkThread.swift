@@ -27,13 +27,16 @@ package final class ApplyMarkThread: Sendable {
     ///
     /// - Parameter failed: Called once, for the first failure to write the file. The thread keeps running and retries
     ///   later.
-    package init(_ file: ApplyMarkFile, atTraps: Bool = true, failed: @escaping @Sendable (FileSystemError) -> Void) {
+    package init(
+        _ file: ApplyMarkFile, gate: MachineGate? = nil, atTraps: Bool = true,
+        failed: @escaping @Sendable (FileSystemError) -> Void
+    ) {
         let isStopping = Monitor(false)
         self.isStopping = isStopping
         var report = FailureReport(tell: failed)
         do { if atTraps { try file.writeAtTraps() } } catch { report.send(error) }
         thread = DedicatedThread(name: "flotilla-mark") { [report] in
-            Self.keep(file, until: isStopping, report)
+            Self.keep(file, gate, until: isStopping, report)
         }
     }
 
@@ -46,9 +49,11 @@ package final class ApplyMarkThread: Sendable {
         thread.join()
     }
 
-    private static func keep(_ file: ApplyMarkFile, until isStopping: Monitor<Bool>, _ report: FailureReport) {
+    private static func keep(
+        _ file: ApplyMarkFile, _ gate: MachineGate?, until isStopping: Monitor<Bool>, _ report: FailureReport
+    ) {
         var report = report
-        var watch = ApplyMarkWatch(file)
+        var watch = ApplyMarkWatch(file, gate: gate)
         var pause = idlePause
         repeat {
             do { pause = try watch.look() ? busyPause : idlePause } catch {

@@ -151,11 +151,16 @@ public final class FlotillaNode: Service {
                 ended.fail(error)
             })
         let runner = HandlerRunner(handlers, logger: logger)
+        let workers = MachineThreads(
+            count: configuration.kernel.machineThreads, gate: storage.gate, isolatesTraps: configuration.handlesTraps,
+            logger: logger
+        ) { job in loop.execute { runtime.value?.machineJobEnded(job) } }
         var failure: (any Error)?
         var follower: Task<Void, Never>?
         do {
             let address = try await start(
-                storage, security, wal: wal, threads: threads, runner: runner, listener: listener, runtime: runtime,
+                storage, security, wal: wal, threads: threads, workers: workers, runner: runner, listener: listener,
+                runtime: runtime,
                 ended: ended)
             handle.setRunning(NodeHandle.Running(address: address, loop: loop, runtime: runtime))
             follower = Task { [handle] in
@@ -183,6 +188,7 @@ public final class FlotillaNode: Service {
                 progress: { wal.completedOperations })
             if let error = logFailure.withLock({ $0 }) { throw error }
         }
+        await workers.stop()
         await runner.stop()
         if let failure { throw failure }
     }
@@ -238,7 +244,8 @@ public final class FlotillaNode: Service {
 
     /// Creates the kernel and accepts connections.
     private func start(
-        _ storage: NodeStorage, _ files: SecurityFiles, wal: WALThread, threads: JobThreads, runner: HandlerRunner,
+        _ storage: NodeStorage, _ files: SecurityFiles, wal: WALThread, threads: JobThreads, workers: MachineThreads,
+        runner: HandlerRunner,
         listener: any Channel, runtime: NIOLoopBoundBox<NodeRuntime?>, ended: EventLoopPromise<Void>
     ) async throws -> NodeAddress {
         let port = listener.localAddress?.port.map { UInt16(clamping: $0) } ?? configuration.listen.port
@@ -276,7 +283,8 @@ public final class FlotillaNode: Service {
                 }
             }
             let created = NodeRuntime(
-                kernel: kernel, loop: loop, wal: wal, threads: threads, worker: worker, runner: runner,
+                kernel: kernel, loop: loop, wal: wal, threads: threads, worker: worker, machineThreads: workers,
+                runner: runner,
                 listening: listening, security: security, connectionLimit: limit, logger: logger,
                 failed: { ended.fail($0.naming(logOf: storage.settings.directory)) })
             runtime.value = created

@@ -24,6 +24,9 @@ extension KernelConfiguration {
         try Self.check("raft.followerWindowBytes", raft.followerWindowBytes, atLeast: 1)
         try Self.check("raft.followerWindowEntries", raft.followerWindowEntries, atLeast: 1)
         try Self.check("applyBytesPerTurn", applyBytesPerTurn)
+        guard (0...1_024).contains(machineThreads) else {
+            throw Self.refusal("machineThreads is \(machineThreads)", "0 to 1024")
+        }
         try Self.check("sessionsPerCluster", sessionsPerCluster)
         try Self.check("memoryMaxBytes", memoryMaxBytes ?? .max, atLeast: MemoryPlan.leastLimit)
         try Self.check("memoryTableBytes", memoryTableBytes, atLeast: 1)

@@ -63,7 +63,7 @@ final class MachineCodeThreads: Sendable {
         guard !state.withLock({ $0.isStopping }) else { throw Abandoned() }
         let outcome = Monitor<Result<Value, any Error>?>(nil)
         pool.run { [gate] in
-            gate.runInBackground(call, of: server) { Result(catching: body) }
+            gate.runInBackground(ApplyMark.Range(call, of: server)) { Result(catching: body) }
         } then: { result in
             outcome.withLock { $0 = result }
         }
@@ -84,7 +84,7 @@ final class MachineCodeThreads: Sendable {
 
     /// Each running call adds a second, so that many large states are not all encoded at the same time.
     private func isSlow(after waited: Duration) -> Bool {
-        let calls = gate.backgroundCallCount
+        let calls = gate.codingCallCount
         return calls < Self.callsMax && waited >= .seconds(min(max(calls, 1), 10))
     }
 }

@@ -30,9 +30,7 @@ final class MachineWatchdog: Sendable {
                     case .slow(let call, let member): logger.warning("\(Self.warning(about: call, of: member))")
                     case .overdue(let call, let member):
                         gate.recordOverdue(call)
-                        logger.critical("\(Self.reasonToExit(call, of: member, limit: limit))")
-                        // Skip the exit handlers, because the blocked code may hold a lock that they need.
-                        _exit(70)
+                        Self.exit(Self.reasonToExit(call, of: member, limit: limit), logger)
                     }
                 }
             }
@@ -45,6 +43,13 @@ final class MachineWatchdog: Sendable {
         thread.join()
     }
 
+    /// Ends the process because of code that does not return.
+    static func exit(_ reason: String, _ logger: Logger) -> Never {
+        logger.critical("the process exits, because \(reason)")
+        // Skip the exit handlers, because the blocked code may hold a lock that they need.
+        _exit(70)
+    }
+
     private static func warning(about call: MachineGate.RunningCall, of member: ServerID) -> String {
         let effect = call.blocksEventLoop ? ", and blocks all clusters on this node" : ""
         return "a call into the state machine of \(member) has been running for a second (\(call.kind))\(effect). "
@@ -52,7 +57,7 @@ final class MachineWatchdog: Sendable {
     }
 
     private static func reasonToExit(_ call: MachineGate.RunningCall, of member: ServerID, limit: Duration) -> String {
-        "the process exits, because a call into the state machine of \(member) (\(call.kind)) has blocked the other "
+        "a call into the state machine of \(member) (\(call.kind)) has blocked the other "
             + "clusters for \(limit.inSeconds) (machineCallLimit)"
             + (call.kind == .query ? "" : ". The member will be halted when the node starts again")
     }

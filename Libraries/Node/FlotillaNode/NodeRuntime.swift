@@ -25,6 +25,7 @@ final class NodeRuntime {
     private let threads: JobThreads
     private let worker: StorageWorker
     private let machineCode: MachineCodeThreads
+    private let machineThreads: MachineThreads
     private let runner: HandlerRunner
     private let failed: (StorageError) -> Void
     let logger: Logger
@@ -60,7 +61,8 @@ final class NodeRuntime {
     ///   - failed: Called with the storage error if the disk fails and the node must stop.
     init(
         kernel: Kernel, loop: any EventLoop, wal: WALThread, threads: JobThreads, worker: StorageWorker,
-        runner: HandlerRunner, listening: NodeAddress, security: NodeSecurity?, connectionLimit: ConnectionLimit,
+        machineThreads: MachineThreads, runner: HandlerRunner, listening: NodeAddress, security: NodeSecurity?,
+        connectionLimit: ConnectionLimit,
         logger: Logger,
         failed: @escaping (StorageError) -> Void
     ) {
@@ -72,6 +74,7 @@ final class NodeRuntime {
         self.threads = threads
         self.worker = worker
         machineCode = MachineCodeThreads(kernel.gate)
+        self.machineThreads = machineThreads
         self.runner = runner
         self.failed = failed
         self.listening = listening
@@ -120,7 +123,7 @@ final class NodeRuntime {
                 }
                 firstNotice = Self.now
                 let notice = SlowQueryNotice(server: origin.server, isFinal: isFinal)
-                self.connections[origin.link]?.interrupt(with: notice.frame)
+                self.connections[origin.link().id]?.interrupt(with: notice.frame)
             }
         }
     }
@@ -192,6 +195,13 @@ final class NodeRuntime {
         scheduleTurn()
     }
 
+    func machineJobEnded(_ job: MachineJob) {
+        guard !isStopped else { return }
+        updateClock()
+        kernel.machineJobEnded(job)
+        scheduleTurn()
+    }
+
     /// Schedules the processing of the kernel's current batch of events (a turn), after all other events that the event
     /// loop has queued. Must be called after every event.
     func scheduleTurn() {
@@ -251,6 +261,9 @@ final class NodeRuntime {
         // Submit the WAL records first, so that the WAL thread writes them while this thread writes to the sockets.
         let hasRecords = !kernel.output.records.isEmpty
         if hasRecords { wal.submit(&kernel.output.records) }
+        if !kernel.output.machineJobs.isEmpty {
+            for job in exchange(&kernel.output.machineJobs, with: []) { machineThreads.run(job) }
+        }
         // If there are no new entries, flush the client connections first. The messages to other nodes are then mostly
         // commit notices, which are less urgent than replies to clients.
         flushLinks(clientsFirst: !hasRecords)
@@ -278,6 +291,12 @@ final class NodeRuntime {
         }
         if !kernel.output.healing.isEmpty {
             for event in exchange(&kernel.output.healing, with: []) { logger.info("\(event)") }
+        }
+        if !kernel.output.overdueMachineJobs.isEmpty {
+            for job in exchange(&kernel.output.overdueMachineJobs, with: []) { machineThreads.demote(job) }
+            if kernel.areAllWorkersStuck {
+                MachineWatchdog.exit("all worker threads have been in calls for longer than machineCallLimit", logger)
+            }
         }
     }
 

@@ -102,7 +102,7 @@ struct NodeStorage: Sendable {
     ) throws(StorageError) -> (ApplyMark, ApplyMarkThread?, Damage?) {
         do throws(StorageError) {
             let (mark, file, damage) = try ApplyMark.open(in: directory)
-            return (mark, ApplyMarkThread(file, atTraps: atTraps, failed: applyMarkFailed), damage)
+            return (mark, ApplyMarkThread(file, gate: mark.gate, atTraps: atTraps, failed: applyMarkFailed), damage)
         } catch {
             guard error.code == .fileSystem else { throw error }
             applyMarkFailed(error)

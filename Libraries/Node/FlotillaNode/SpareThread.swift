@@ -15,7 +15,9 @@ import NIOCore
 /// A trapped thread never releases its locks, such as the lock of a `static let` that it was initializing. Later code
 /// can deadlock on those locks. After the first trap, a watchdog therefore exits the process if the event loop is
 /// blocked.
-final class SpareThread {
+///
+/// The unchecked `Sendable` conformance is safe because only one thread uses an instance at a time.
+final class SpareThread: @unchecked Sendable {
     private static let timeoutSeconds: Int64 = 10
 
     /// The number of traps after which code runs on the caller's thread, where a trap terminates the process.
@@ -41,10 +43,11 @@ final class SpareThread {
     /// The thread that runs the code. It is started on first use, and again after each trap.
     private var spare: OpaquePointer?
     private var traps = 0
-    private let loop: any EventLoop
+    private let loop: (any EventLoop)?
     private let logger: Logger
 
-    init(for loop: any EventLoop, logger: Logger) {
+    /// - Parameter loop: The event loop that calls `survives`, or `nil` if worker threads call the method.
+    init(for loop: (any EventLoop)?, logger: Logger) {
         self.loop = loop
         self.logger = logger
     }
@@ -74,7 +77,7 @@ final class SpareThread {
     private func noteTrap(_ reason: String) {
         spare = nil
         traps += 1
-        if traps == 1 {
+        if traps == 1, let loop {
             LoopWatchdog.watch(loop, timeout: .seconds(Self.timeoutSeconds)) { Self.endProcess(after: reason) }
         }
         logger.error("a state machine has trapped: \(reason)")

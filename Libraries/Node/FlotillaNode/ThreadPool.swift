@@ -4,8 +4,8 @@ import Synchronization
 /// Runs work that may never return. Work is not queued: the pool wakes an idle thread or starts a new thread.
 final class ThreadPool: Sendable {
     private enum Order {
-        /// The work returns a closure, which runs when the thread is available for other work again.
-        case run(@Sendable () -> () -> Void)
+        /// The work returns whether the thread can be used again, and a closure that runs once the thread is available.
+        case run(@Sendable () -> (keepsThread: Bool, finish: () -> Void))
         case exit
     }
 
@@ -22,12 +22,17 @@ final class ThreadPool: Sendable {
     }
 
     /// Runs `work`, and then passes its result to `then` on the same thread.
-    func run<Value>(_ work: @escaping @Sendable () -> Value, then: @escaping @Sendable (Value) -> Void) {
+    ///
+    /// - Parameter keepsThread: Returns whether the thread can be used again.
+    func run<Value>(
+        _ work: @escaping @Sendable () -> Value, keepsThread: @escaping @Sendable (Value) -> Bool = { _ in true },
+        then: @escaping @Sendable (Value) -> Void
+    ) {
         let inbox = idle.withLock { $0?.popLast() } ?? startThread()
         inbox.withLock { order in
             order = .run {
                 let value = work()
-                return { then(value) }
+                return (keepsThread(value), { then(value) })
             }
         }
     }
@@ -43,8 +48,8 @@ final class ThreadPool: Sendable {
             // The signal handler for traps needs its own stack if the work overflows the thread's stack.
             flotilla_take_signal_stack()
             while case .run(let work)? = inbox.wait(until: { $0 != nil }, then: { $0.take() }) {
-                let finish = work()
-                let isKept = keep(inbox)
+                let (keepsThread, finish) = work()
+                let isKept = keepsThread && keep(inbox)
                 finish()
                 guard isKept else { return }
             }

@@ -94,7 +94,7 @@ extension World {
     /// submitted are applied, and it knows the current state of each session and node that it monitors.
     var machinesWaitForNothing: Bool {
         plan.options.clusters.indices.allSatisfy { cluster in
-            leader(of: cluster).map { waitsForNothing($0.server.machine) } ?? false
+            leader(of: cluster).map { waitsForNothing($0.server.inspectedMachine) } ?? false
         }
     }
 
@@ -124,15 +124,18 @@ extension World {
             let members = servers(of: cluster).filter {
                 leader.core.configuration.member($0.server.uid) != nil && !computers[$0.host].isDamaged
             }
-            if Set(members.map { $0.server.machine.sessions.encodedPieces() }).count > 1 {
+            if Set(members.map { $0.server.inspectedMachine.sessions.encodedPieces() }).count > 1 {
                 fail(.stateMachineSafety, "the sessions of \(clusterNames[cluster]) differ")
             }
-            if Set(members.map { $0.server.machine.overview.first { $0.name == AppendList.digestName }?.value }).count
+            if Set(
+                members.map { $0.server.inspectedMachine.overview.first { $0.name == AppendList.digestName }?.value }
+            ).count
                 > 1
             {
                 fail(.stateMachineSafety, "the machines of \(clusterNames[cluster]) have run different versions")
             }
-            if leader.machine.overview.contains(where: { $0.name == AppendList.misreadsName && $0.value > 0 }) {
+            if leader.inspectedMachine.overview.contains(where: { $0.name == AppendList.misreadsName && $0.value > 0 })
+            {
                 fail(.kernel, "the machine of \(clusterNames[cluster]) has read other commands than stood in its log")
             }
             for key in 0..<plan.options.keys {
@@ -157,7 +160,9 @@ extension World {
         let context = QueryContext(index: server.applied, term: server.core.term, machineVersion: 0)
         // A failed query returns `nil`, which is compared across members like any other result.
         do {
-            guard let read = try server.machine.answer(query, at: context, into: &answer) else { return answer }
+            guard let read = try server.inspectedMachine.answer(query, at: context, into: &answer) else {
+                return answer
+            }
             let entries = ReadEntries(
                 of: read.indexes, entries: read.indexes.map { entry(of: server, on: host, at: $0) })
             return read.finish(entries, &answer) ? answer : nil

@@ -103,6 +103,9 @@ package final class World {
         }
     }
 
+    /// Whether the run is in its fault phase.
+    var isInjectingFaults: Bool { wantsWork && !plan.faults.isEmpty && !plan.options.heals && !faults.isHealed }
+
     /// Whether the run has neither ended nor found a violation.
     var isRunning: Bool { !isOver && violation == nil }
 

@@ -1,4 +1,5 @@
 import FlotillaClient
+import FlotillaKernel
 import FlotillaMachine
 import FlotillaMachines
 import FlotillaNode
@@ -106,6 +107,42 @@ public final class StoreService: Service {
         try self.init(
             at: address, among: addresses, in: directory, id: id, machine: Machine.registryName, settings: settings,
             machines: machines, handlers: handlers, logger: logger, client: client, configure: configure)
+    }
+
+    /// Creates a node that runs the commands and queries of your state machines on worker threads.
+    ///
+    /// The state machines of different clusters then use all processor cores, and a slow call delays only its own
+    /// cluster. The state machines must not share unsynchronized data. `machineThreads` is the number of calls that can
+    /// run concurrently. The other parameters are the same as for the initializer without `machineThreads`.
+    public convenience init(
+        at address: String = "127.0.0.1:0", among addresses: [String]? = nil, in directory: String, id: String? = nil,
+        machine: String = "kv", settings: ByteBuffer = ByteBuffer(), machines: MachineRegistry = .shipped,
+        machineThreads: Int, handlers: [String: MachineHandler] = [:], logger: Logger = Logger(label: "flotilla"),
+        client: ClientConfiguration = ClientConfiguration(), configure: (inout NodeConfiguration) -> Void = { _ in }
+    ) throws {
+        try self.init(
+            at: address, among: addresses, in: directory, id: id, machine: machine, settings: settings,
+            machines: machines, handlers: handlers, logger: logger, client: client
+        ) {
+            $0.kernel.machineThreads = machineThreads
+            configure(&$0)
+        }
+    }
+
+    /// Creates a node whose store runs your own state machine, with `machineThreads` worker threads.
+    public convenience init<Machine: StateMachine>(
+        at address: String = "127.0.0.1:0", among addresses: [String]? = nil, in directory: String, id: String? = nil,
+        of machine: Machine.Type, settings: ByteBuffer = ByteBuffer(), machines: MachineRegistry = .shipped,
+        machineThreads: Int, handlers: [String: MachineHandler] = [:], logger: Logger = Logger(label: "flotilla"),
+        client: ClientConfiguration = ClientConfiguration(), configure: (inout NodeConfiguration) -> Void = { _ in }
+    ) throws {
+        try self.init(
+            at: address, among: addresses, in: directory, id: id, of: machine, settings: settings, machines: machines,
+            handlers: handlers, logger: logger, client: client
+        ) {
+            $0.kernel.machineThreads = machineThreads
+            configure(&$0)
+        }
     }
 
     /// Validates the addresses and builds the node's configuration.

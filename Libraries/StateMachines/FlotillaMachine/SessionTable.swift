@@ -48,6 +48,17 @@ public struct SessionTable: Sendable {
     /// Creates a table without sessions.
     public init() {}
 
+    /// Returns a copy without replies, which shares no storage that commands modify.
+    ///
+    /// - Parameter earlier: An earlier result for this table. Its storage is reused if the sessions are the same.
+    package func withoutReplies(reusing earlier: SessionTable) -> SessionTable {
+        if earlier.ends == ends, earlier.count == count { return earlier }
+        var table = SessionTable()
+        table.sessions = sessions.map { Session(id: $0.id, home: $0.home, lease: $0.lease) }
+        table.ends = ends
+        return table
+    }
+
     /// The approximate memory use in bytes of a session with a few short cached replies.
     static let sessionBytes = 512
 

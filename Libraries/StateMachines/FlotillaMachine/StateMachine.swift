@@ -32,7 +32,8 @@ import NIOCore
 ///
 /// **Threads.** Snapshots are written and restored on background threads. All other methods run on the node's event
 /// loop, or on a thread for which the event loop waits. A slow method delays every cluster on the node, so these
-/// methods must be fast and must never block.
+/// methods must be fast and must never block. With the node's setting `machineThreads`, commands and queries run on
+/// worker threads instead, concurrently with those of other clusters.
 public protocol StateMachine: Sendable {
     /// A request that changes the state.
     associatedtype Command: WireCodable

@@ -16,10 +16,11 @@ import Testing
     /// - Returns: a closure that returns the number of entries applied between consecutive readings of the stopwatch.
     private func slowDown(_ rig: ScriptedRig, nanoseconds: UInt64) throws -> () -> [Int] {
         let server = try #require(rig.fleet.server("c", on: 1))
+        let machine = try #require(server.machine as? MachineHost<Scripted>)
         var seen: [UInt64] = []
-        rig.fleet[1].kernel.stopwatch = { [unowned server] in
-            seen.append(server.applied.rawValue)
-            return server.applied.rawValue * nanoseconds
+        rig.fleet[1].kernel.stopwatch = {
+            seen.append(UInt64(machine.state.told.count))
+            return UInt64(machine.state.told.count) * nanoseconds
         }
         return { zip(seen, seen.dropFirst()).map { Int($1 - $0) } }
     }

@@ -33,6 +33,9 @@ final class KernelFleet {
         fileprivate var orderedWires: [Wire] = []
         /// The background jobs that the kernel has requested and that have not been run.
         var jobs: [StorageJob] = []
+        /// Whether the jobs of worker threads wait in `machineJobs` instead of running immediately.
+        var holdsMachineJobs = false
+        var machineJobs: [MachineJob] = []
         /// The number of jobs that the kernel has requested to clean up the retained files of deleted members. These
         /// jobs are not added to `jobs`.
         var tidyings = 0
@@ -65,6 +68,14 @@ final class KernelFleet {
             self.id = id
             self.address = address
             self.kernel = kernel
+        }
+
+        /// Runs the waiting jobs of worker threads, and reports their end.
+        func endMachineJobs() {
+            for job in exchange(&machineJobs, with: []) {
+                job.run { 0 }
+                kernel.machineJobEnded(job)
+            }
         }
     }
 
@@ -214,11 +225,16 @@ final class KernelFleet {
     }
 
     private func turn(_ node: Node) -> Bool {
-        let more = node.kernel.endTurn()
+        var more = node.kernel.endTurn()
         checkLists(of: node)
         let output = node.kernel.output
         node.kernel.output = Kernel.Output()
         if let failure = output.failure { node.failure = failure }
+        node.machineJobs += output.machineJobs
+        if !node.holdsMachineJobs, !node.machineJobs.isEmpty {
+            node.endMachineJobs()
+            more = true
+        }
         // Return early if the turn has no output, which is the usual case, because a debug build is slow even with
         // empty arrays.
         let reports: Int = output.events.count + output.healing.count + output.warnings.count + output.calls.count

@@ -44,6 +44,19 @@ import Testing
         #expect(changes == [false, true, true, false, true])
     }
 
+    @Test func `the oldest entries on worker threads are saved to the file`() throws {
+        let (mark, file, _) = try ApplyMark.open(in: directory)
+        defer { file.close() }
+        var watch = ApplyMarkWatch(file, gate: mark.gate)
+        let (older, newer) = (ApplyMark.Range(uid: uid, indexes: 7...20), ApplyMark.Range(uid: .none, indexes: 1...2))
+        mark.gate.runInBackground(older) {
+            mark.gate.runInBackground(newer) { for _ in 1...4 { _ = try? watch.look() } }
+        }
+        #expect(try left().suspect == older)
+        _ = try watch.look()
+        #expect(try left().suspect == nil)
+    }
+
     @Test func `entries that have just started don't replace earlier slow entries in the file`() throws {
         let (mark, file, _) = try ApplyMark.open(in: directory)
         defer { file.close() }

@@ -69,7 +69,7 @@ import Testing
 
     @Test func `a background call, or a call of a node's only cluster, is never overdue`() throws {
         var (gate, watch) = try watchedGate()
-        #expect(gate.runInBackground(.encoding, of: uid) { findings(&watch, ticks: 100) } == ["slow"])
+        #expect(gate.runInBackground(ApplyMark.Range(.encoding, of: uid)) { findings(&watch, ticks: 100) } == ["slow"])
         (gate, watch) = try watchedGate(members: 1)
         _ = gate.enter(.apply, of: uid)
         #expect(findings(&watch, ticks: 100) == ["slow"])

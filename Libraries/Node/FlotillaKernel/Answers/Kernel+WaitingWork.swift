@@ -16,7 +16,7 @@ extension Kernel {
     /// Returns whether work for a client can run immediately: the event loop has time, the memory for `need` is
     /// available, and no queued work would be overtaken.
     func mayRun(needing need: WaitingWork.Need, in flow: Int, on link: Link?) -> Bool {
-        budget.allowsStep(of: flow) && link?.hasCapacity(for: flow) != false && answerBudget.meets(need, of: flow)
+        budget.allowsStep(of: flow) && link?.hasCapacity(for: flow) != false && isMet(need, of: flow)
             && !waitingWork.hasWork(before: need, of: flow, on: link)
     }
 
@@ -29,12 +29,19 @@ extension Kernel {
         needing need: WaitingWork.Need, in flow: Int, on link: Link?, bytes: Int = 0,
         run: @escaping () -> Bool, refuse: @escaping (FlotillaError) -> Void
     ) {
+        queueWork(.call(run), needing: need, in: flow, on: link, bytes: bytes, refuse: refuse)
+    }
+
+    func queueWork(
+        _ step: WaitingWork.Step, needing need: WaitingWork.Need, in flow: Int, on link: Link?, bytes: Int,
+        refuse: @escaping (FlotillaError) -> Void
+    ) {
         guard need == .nothing || answerBudget.admitsRequest(of: bytes, flow: flow) else {
             counters.refusedRequests += 1
             return refuse(FlotillaError(.busy, "too many requests are waiting on \(identity.name)"))
         }
         answerBudget.chargeRequest(of: bytes, flow: flow)
-        let item = WaitingWork.Item(bytes: bytes, deadline: now + Self.workTimeout, run: run, refuse: refuse)
+        let item = WaitingWork.Item(bytes: bytes, deadline: now + Self.workTimeout, step: step, refuse: refuse)
         waitingWork.add(item, needing: need, to: flow, on: link)
         wakeOrBlock(flow)
     }
@@ -66,10 +73,23 @@ extension Kernel {
     /// Schedules `flow` (a member, or the node itself) for time on the event loop if its queued work can run, and
     /// otherwise marks the flow as waiting for memory.
     func wakeOrBlock(_ flow: Int) {
-        if canWork(flow) { budget.wake(flow) } else if waitingWork.hasWork(flow) { waitingWork.block(flow) }
+        if canWork(flow) {
+            budget.wake(flow)
+        } else if waitingWork.hasWork(flow, where: { $0 != .machine || isMachineFree(of: flow) }) {
+            waitingWork.block(flow)
+        }
     }
 
-    private func canWork(_ flow: Int) -> Bool { waitingWork.hasWork(flow) { answerBudget.meets($0, of: flow) } }
+    private func canWork(_ flow: Int) -> Bool { waitingWork.hasWork(flow) { isMet($0, of: flow) } }
+
+    private func isMet(_ need: WaitingWork.Need, of flow: Int) -> Bool {
+        switch need {
+        case .nothing: true
+        case .read: answerBudget.admitsRead(of: flow)
+        case .answer: answerBudget.admitsAnswer(of: flow)
+        case .machine: answerBudget.admitsAnswer(of: flow) && isMachineFree(of: flow)
+        }
+    }
 
     /// Runs one step of the queued client work of `flow` (a member, or the node itself). Work that has expired or whose
     /// connection has closed is rejected instead.
@@ -78,19 +98,27 @@ extension Kernel {
     func runWaitingWork(of flow: Int) -> Bool {
         let answers = answerBudget
         let lane = waitingWork.dequeueLane(
-            of: flow, where: { answers.meets($0, of: flow) }, stall: { answers.chargeOutput(on: $0, to: flow) })
+            of: flow, where: { isMet($0, of: flow) }, stall: { answers.chargeOutput(on: $0, to: flow) })
         guard let lane, let item = lane.items.first else { return false }
         let began = stopwatch()
         let isGivenUp = lane.link.map { !$0.isOpen || item.deadline <= now } ?? false
         if isGivenUp {
             item.refuse(FlotillaError(.busy, "the request has waited too long behind others on \(identity.name)"))
         }
-        if isGivenUp || item.run() {
+        var (isComplete, hasQueries) = (isGivenUp, false)
+        if !isGivenUp {
+            switch item.step {
+            case .call(let run): isComplete = run()
+            case .queries: hasQueries = true
+            }
+        }
+        if isComplete {
             lane.items.removeFirst()
             answers.releaseRequest(of: item.bytes, flow: flow)
         }
         if let link = lane.link { answers.chargeOutput(on: link, to: flow) }
         waitingWork.putBack(lane)
+        if hasQueries, let server = servers[flow: flow] { answerReadyQueries(of: server) }
         endStep(of: servers[flow: flow], since: began)
         return true
     }
@@ -129,16 +157,6 @@ extension Kernel {
             let reason =
                 "\(client) has not read \(link.unsentBytes) bytes of responses, and other clients need the memory"
             refuseConnection(link, FlotillaError(.busy, reason), sendsError: false)
-        }
-    }
-}
-
-extension AnswerBudget {
-    fileprivate func meets(_ need: WaitingWork.Need, of flow: Int) -> Bool {
-        switch need {
-        case .nothing: true
-        case .read: admitsRead(of: flow)
-        case .answer: admitsAnswer(of: flow)
         }
     }
 }

@@ -12,15 +12,23 @@ struct WaitingWork {
         case read
         /// Memory for a response in the node's `AnswerBudget`, and space in the connection's send buffer.
         case answer
+        /// The same as `answer`, and an application's state machine, which a worker thread may be using.
+        case machine
+    }
+
+    enum Step {
+        /// Performs one step of the work, and returns whether the work is complete.
+        case call(() -> Bool)
+        /// Queries that are answered together with the member's other ready queries.
+        case queries(QueryFrame)
     }
 
     struct Item {
         /// The memory that the waiting request occupies, in bytes.
         var bytes: Int
         var deadline: Instant
-        /// Performs one step of the work, and returns whether the work is complete.
-        var run: () -> Bool
-        /// Rejects the request with an error. `run` is not called afterwards.
+        var step: Step
+        /// Rejects the request with an error. No step runs afterwards.
         var refuse: (FlotillaError) -> Void
     }
 
@@ -118,6 +126,38 @@ struct WaitingWork {
         for need in Self.needs where hasWork(flow, need) { taken += exchange(&ready[place(flow, need)], with: []) }
         for lane in taken { lanes[lane.key] = nil }
         return taken.flatMap(\.items)
+    }
+
+    // MARK: Queries of applications
+
+    /// The maximum number of frames in one `QueryRun`, which limits the cost of a run that answers only a few of them.
+    private static let framesPerRun = 1_024
+
+    /// Returns the frames of queries at the front of the member's lanes, without removing them. Omits expired frames
+    /// and the connections that cannot accept results.
+    func readyFrames(of flow: Int, at now: Instant) -> [QueryFrame] {
+        guard hasWork(flow, .machine) else { return [] }
+        var frames: [QueryFrame] = []
+        for lane in ready[place(flow, .machine)] where !lane.isStalled && lane.link?.isOpen == true {
+            for item in lane.items {
+                guard case .queries(let frame) = item.step, item.deadline > now else { break }
+                frames.append(frame)
+                if frames.count == Self.framesPerRun { return frames }
+            }
+        }
+        return frames
+    }
+
+    /// Removes the frames without queries from the front of the member's lanes, and passes each item to `removed`.
+    mutating func removeAnsweredFrames(of flow: Int, removed: (Item) -> Void) {
+        guard hasWork(flow, .machine) else { return }
+        for _ in ready[place(flow, .machine)].indices {
+            let lane = ready[place(flow, .machine)].removeFirst()
+            while case .queries(let frame)? = lane.items.first?.step, frame.queries.isEmpty {
+                removed(lane.items.removeFirst())
+            }
+            putBack(lane)
+        }
     }
 
     // MARK: Waiting for memory

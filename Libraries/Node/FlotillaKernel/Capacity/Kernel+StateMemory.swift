@@ -42,7 +42,7 @@ extension Kernel {
     /// Replaces a member's state machine, and resets the memory statistics that were recorded for the old state
     /// machine.
     func setMachine(_ machine: HostedMachine, of server: HostedServer) {
-        server.machine = machine
+        (server.machine, server.lentMachine) = (machine, nil)
         capacity.states.remove(server.slot)
         measureStateAndSnapshot(of: server)
     }
@@ -89,9 +89,10 @@ extension Kernel {
         }
         guard capacity.restores?.claimedBytes == 0,
             let slot = capacity.halted.next(within: memoryForHaltedServers, at: now),
-            let server = servers[slot: slot], stopServer(of: server.creation.clusterName) == nil
+            let server = servers[slot: slot]
         else { return }
-        stops.restarting.insert(server.uid)
+        // If the member cannot be stopped now, a later check tries again.
+        _ = restartServer(of: server.creation.clusterName)
     }
 
     var memoryForHaltedServers: Int { (capacity.estimator.plan?.statesWithReserve ?? .max) - capacity.states.bytes }

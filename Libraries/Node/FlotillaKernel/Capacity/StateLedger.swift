@@ -64,6 +64,12 @@ struct StateLedger {
         change(slot) { ($0.snapshot, $0.stored) = (bytes, stored) }
     }
 
+    /// Counts memory that belongs to no member, because an abandoned job on a worker thread holds the state.
+    mutating func add(abandoned bytes: Int) {
+        self.bytes += bytes
+        peakBytes += bytes
+    }
+
     mutating func snapshotBegan(of slot: Int) { change(slot) { $0.peakSinceFreeze = $0.bytes } }
 
     mutating func snapshotEnded(of slot: Int) { change(slot) { $0.peak = $0.peakSinceFreeze } }

@@ -18,8 +18,7 @@ extension Kernel {
 
     /// Returns whether `server` is responsible for sending `message`. Normally the leader sends it. A local message is
     /// sent by the voter on the session's home node, if there is such a voter.
-    func isSender(of message: Effect.Message, _ server: HostedServer) -> Bool {
-        let leads = server.core.role == .leader
+    func isSender(of message: Effect.Message, _ server: HostedServer, leads: Bool) -> Bool {
         guard message.isLocal, let home = server.machine.sessions.home(of: message.session.rawValue),
             let member = server.core.configuration.members.first(where: { $0.id.node == home && $0.isVoter })
         else { return leads }

@@ -167,7 +167,7 @@ extension Kernel {
         if let refusal = refusalOfEntries(by: server) { return .error(refusal) }
         let living = sessions.filter { mayLive($0, in: server) && !server.sessions.ending.contains($0) }
         guard end(living, of: server) else {
-            let reason = "commands of low priority that came before are not in the log of \(server.creation.id) yet"
+            let reason = "earlier commands are not in the log of \(server.creation.id) yet"
             return .error(FlotillaError(.busy, reason))
         }
         return .done
@@ -185,14 +185,14 @@ extension Kernel {
     /// Appends an entry that closes the sessions `ids`. Backpressure does not apply, because the entry is short and is
     /// written only once per session.
     ///
-    /// Queued commands arrived earlier, so they are appended first. A session is not closed yet if it has low-priority
-    /// commands that are still waiting for memory or disk space.
+    /// Queued commands arrived earlier, so they are appended first. A session is not closed yet if it has
+    /// commands that are still waiting for memory, disk space or the state machine.
     ///
     /// - Returns: whether all of the sessions are closed by the appended entry.
     func end(_ ids: [UInt64], of server: HostedServer) -> Bool {
         guard !ids.isEmpty else { return true }
         appendAllWaitingCommands(of: server)
-        let waiting = server.lowPriority.sessions
+        let waiting = server.lowPriority.sessions.union(server.delayed.sessions)
         let ready = ids.filter { !waiting.contains($0) }
         guard !ready.isEmpty, case .success(let index) = server.core.propose(count: 1) else { return false }
         var body = ByteBuffer()

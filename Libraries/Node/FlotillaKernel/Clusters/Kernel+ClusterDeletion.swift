@@ -80,6 +80,7 @@ extension Kernel {
         guard let end = server.core.committedEnd, let term = server.core.logTerms.term(at: end) else { return false }
         guard server.applied >= end || needNotApply(server), server.core.durableIndex >= end else { return false }
         if server.ending == nil {
+            guard !server.isLent else { return false }
             server.ending = ClusterEnding(since: now, nextNotice: now)
             notifyEndOfLife(of: server)
             addToEnding(server)

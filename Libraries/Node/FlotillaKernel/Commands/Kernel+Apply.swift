@@ -7,18 +7,35 @@ import NIOCore
 
 /// Applies committed entries to the state machines.
 extension Kernel {
-    /// Applies committed entries to the member's state machine, up to the limit for one event loop turn. Entries that
-    /// are not in memory are first read from segments.
+    /// Applies committed entries to the member's state machine, up to the limit for one event loop turn, or asks for a
+    /// worker thread to do so.
     ///
     /// - Returns: whether more entries are ready to be applied.
     func applyCommitted(_ server: HostedServer) -> Bool {
-        guard server.failure == nil, server.hasMachine else { return false }
-        let target = lastToApply(of: server)
-        guard server.applied < target, mayApplyNow(server) else {
+        guard server.failure == nil, server.hasMachine, !server.isLent else { return false }
+        let mayApply = server.applied < lastToApply(of: server) && mayApplyNow(server)
+        guard mayApply, !usesWorkers(server) else {
             if !server.isPlain { answerReads(of: server) }
             takeSnapshotIfDue(of: server)
+            if mayApply { workers.request(.apply, for: server.flow) }
             return false
         }
+        let batch = applyBatch
+        guard prepare(batch, for: server) else { return false }
+        applyMark.begin(server.uid, from: batch.plan.first, through: batch.plan.last)
+        batch.run(on: server.machine, for: ApplyPace.turnNanoseconds, stopwatch: stopwatch)
+        server.counters.loopNanoseconds += batch.nanoseconds
+        budget.charge(batch.nanoseconds, to: server.flow, now: now)
+        finish(batch, for: server)
+        reportPace(of: batch, for: server)
+        return hasMoreToApply(server)
+    }
+
+    /// Fills `batch` with the member's next entries. Entries that are not in memory are first read from segments.
+    ///
+    /// - Returns: `false` if the member must wait for that read.
+    func prepare(_ batch: ApplyBatch, for server: HostedServer) -> Bool {
+        let target = lastToApply(of: server)
         let first = server.applied.next
         // Stop the batch at the last entry that this member may already have applied before it restarted. The effects
         // of such entries must not run again, and effects can be skipped only for a whole batch.
@@ -34,40 +51,84 @@ extension Kernel {
         // this node were meant for a previous member on the node.
         let joined = server.isPlain ? nil : entryOfJoining(server, in: slices(of: server, from: first, through: last))
         if let joined { last = min(last, joined) }
-        var effects = Effects()
         let isAwaited =
             server.pending.mayWait(from: first, through: end)
             || !server.isPlain && server.monitors.notifications.first.map { $0.index <= end } ?? false
-        applyMark.begin(server.uid, from: first, through: last)
-        let spent = applyForOneTurn(from: first, through: last, to: server) { part in
-            server.bytesSinceSnapshot += part.readableBytes
-            appliedBytes &+= part.readableBytes
-            apply(part, to: server, isAwaited: isAwaited, isCompared: isCompared, effects: &effects)
-        }
-        server.counters.loopNanoseconds += spent
-        budget.charge(spent, to: server.flow, now: now)
-        if !effects.skipped.isEmpty { noteSkipped(effects.skipped, by: server) }
-        if !effects.list.isEmpty { effects = due(effects, of: server, areSkipped: first <= effectsSkippedThrough) }
+        if isCompared { server.comparison.replies.begin(at: first, server.machineVersion) }
+        let plan = ApplyBatch.Plan(
+            first: first, last: last, joined: joined, isAwaited: isAwaited, isCompared: isCompared,
+            areEffectsSkipped: first <= effectsSkippedThrough,
+            mayCopy: server.mayTrap && (server.log.work.isWritingSnapshot || server.comparison.isSumming),
+            isProven: !server.mayTrap)
+        batch.begin(plan, of: server)
+        var next = first
+        while next <= last { batch.runs.append(readEntries(of: server, from: &next, through: last)) }
+        return true
+    }
+
+    /// Counts the entries of `batch` as applied, sends their replies and executes their effects.
+    ///
+    /// - Parameter isNewLeader: Whether the member was elected while the batch ran.
+    func finish(_ batch: ApplyBatch, for server: HostedServer, isNewLeader: Bool = false) {
+        let plan = batch.plan
+        batch.runs.removeAll(keepingCapacity: true)
+        (server.applied, server.appliedTerm) = (batch.applied, batch.appliedTerm)
+        (server.machineVersion, server.pace) = (batch.version, batch.pace)
         applyMark.end(server.uid, through: server.applied)
-        if let joined, server.applied >= joined { server.monitors.isMember = true }
+        server.bytesSinceSnapshot += batch.appliedBytes
+        appliedBytes &+= batch.appliedBytes
+        server.counters.entriesApplied += UInt64(server.applied.next - plan.first)
+        if batch.failure != nil, let failure = batch.failure.take() {
+            halt(server, failure, isLocal: failure.isOfVersion)
+        }
+        if plan.isAwaited || plan.isCompared { deliverReplies(of: batch, for: server) }
+        if let joined = plan.joined, server.applied >= joined { server.monitors.isMember = true }
         server.commitLatencyTimer.applied(through: server.applied, at: now, into: &commitLatency)
-        if !server.isPlain || !effects.list.isEmpty { followUp(effects, of: server) }
-        if isCompared, server.failure == nil { compare(server) }
+        if batch.effects.isEmpty {
+            if !server.isPlain { followUp(Effects(), of: server) }
+        } else {
+            let effects = exchange(&batch.effects, with: Effects())
+            noteSkipped(effects.skipped, by: server)
+            followUp(due(effects, of: server, plan, isNewLeader: isNewLeader), of: server)
+        }
+        if plan.isCompared, server.failure == nil { compare(server) }
         if let plan = capacity.estimator.plan { haltIfTooLarge(server, plan) }
         takeSnapshotIfDue(of: server)
-        return server.applied < target && hasMoreToApply(server)
+    }
+
+    private func deliverReplies(of batch: ApplyBatch, for server: HostedServer) {
+        guard let replies = batch.replies else { return }
+        if batch.plan.isCompared { server.comparison.replies.add(through: server.applied, checksum: replies.checksum) }
+        guard batch.plan.isAwaited else { return }
+        reply(replies, from: batch.plan.first, for: server)
+        if !server.isPlain { notify(replies, from: batch.plan.first, of: server) }
+    }
+
+    /// Reports a state machine that has delayed the event loop.
+    private func reportPace(of batch: ApplyBatch, for server: HostedServer) {
+        if let nanoseconds = batch.copyingNanoseconds {
+            output.warnings.append(.copiedState(server.creation.id, milliseconds: nanoseconds / 1_000_000))
+        }
+        if let average = server.pace.endPeriodIfDue(at: now) {
+            output.events.append(.machineIsSlow(server.creation.id, nanoseconds: average))
+        }
     }
 
     /// Returns whether the event loop has time to apply entries and there is memory for their replies. If not,
     /// schedules `server` to continue when the missing resource is available.
     @inline(__always)
     private func mayApplyNow(_ server: HostedServer) -> Bool {
-        guard answerBudget.admitsReplies(of: server.flow) else {
-            waitingWork.block(server.flow)
-            return false
-        }
+        guard hasMemoryForReplies(of: server) else { return false }
         if budget.allowsStep(of: server.flow) { return true }
         budget.wake(server.flow)
+        return false
+    }
+
+    /// Returns whether there is memory for more replies. If not, schedules `server` to continue when there is.
+    @inline(__always)
+    func hasMemoryForReplies(of server: HostedServer) -> Bool {
+        if answerBudget.admitsReplies(of: server.flow) { return true }
+        waitingWork.block(server.flow)
         return false
     }
 
@@ -87,40 +148,6 @@ extension Kernel {
         if server.isVersionUndecided { raiseVersion(of: server) }
         notifySessionMonitors(of: server)
         releaseMemory(of: server)
-    }
-
-    /// Passes entries to `apply` in small batches, until all are applied, the state machine has used up its time for
-    /// this event loop turn, or the member has halted.
-    ///
-    /// - Returns: the elapsed time in nanoseconds.
-    private func applyForOneTurn(
-        from first: LogIndex, through last: LogIndex, to server: HostedServer, _ apply: (ByteBuffer) -> Void
-    ) -> UInt64 {
-        var next = first
-        var run = readEntries(of: server, from: &next, through: last)
-        let mayCopy = server.mayTrap && (server.log.work.isWritingSnapshot || server.comparison.isSumming)
-        if first == last, !mayCopy, server.pace.skipsTiming() {
-            apply(run)
-            return UInt64(server.pace.entryNanoseconds)
-        }
-        let began = stopwatch()
-        var spent: UInt64 = 0
-        let longestRun = server.machine.longestRun
-        while next <= last || run.readableBytes > 0, server.failure == nil, spent < ApplyPace.turnNanoseconds {
-            if run.readableBytes == 0 { run = readEntries(of: server, from: &next, through: last) }
-            let before = server.applied
-            apply(run.readEntries(atMost: min(server.pace.entriesPerCall, longestRun)))
-            let taken = stopwatch() - began - spent
-            if mayCopy, server.pace.isStall(entries: server.applied - before, nanoseconds: taken) {
-                output.warnings.append(.copiedState(server.creation.id, milliseconds: taken / 1_000_000))
-            }
-            server.pace.note(entries: server.applied - before, nanoseconds: taken, isProven: !server.mayTrap)
-            spent += taken
-        }
-        if let average = server.pace.endPeriodIfDue(at: now) {
-            output.events.append(.machineIsSlow(server.creation.id, nanoseconds: average))
-        }
-        return spent
     }
 
     /// Returns whether `server` has committed entries to apply, and is not waiting for a read from segments.
@@ -171,43 +198,17 @@ extension Kernel {
         return slices
     }
 
-    private func apply(
-        _ slice: ByteBuffer, to server: HostedServer, isAwaited: Bool, isCompared: Bool, effects: inout Effects
-    ) {
-        let first = server.applied.next
-        var collected: Replies?
-        if isAwaited || isCompared {
-            // Move the buffer out of the kernel, so that it is uniquely referenced and is filled without a
-            // copy-on-write.
-            swap(&collected, &replies)
-            if isCompared { server.comparison.replies.begin(at: first, server.machineVersion) }
-            collected?.begin(keepsReplies: isAwaited, continuing: server.comparison.replies.checksum)
-        }
-        do {
-            (server.applied, server.appliedTerm) = try server.machine.apply(
-                slice, version: &server.machineVersion, replies: &collected, effects: &effects)
-        } catch {
-            server.applied = max(server.applied, error.index.previous)
-            halt(server, error, isLocal: error.isOfVersion)
-        }
-        server.counters.entriesApplied += UInt64(server.applied.next - first)
-        guard let filled = collected.take() else { return }
-        if isCompared { server.comparison.replies.add(through: server.applied, checksum: filled.checksum) }
-        if isAwaited {
-            reply(filled, from: first, for: server)
-            if !server.isPlain { notify(filled, from: first, of: server) }
-        }
-        replies = consume filled
-    }
-
-    /// Returns the subset of `effects` that this member must execute.
+    /// Returns the subset of a batch's effects that this member must execute.
     ///
-    /// - Parameter areSkipped: whether the entries may have been applied before a restart, in which case only
-    ///   repeatable effects are returned.
-    private func due(_ effects: Effects, of server: HostedServer, areSkipped: Bool) -> Effects {
+    /// A new leader omits the effects that a follower omits. Its state machine learns of the election after the batch,
+    /// and may then request the same effects again.
+    private func due(_ effects: Effects, of server: HostedServer, _ plan: ApplyBatch.Plan, isNewLeader: Bool) -> Effects
+    {
+        let wasMember = server.monitors.isMember && plan.joined == nil
         var due = Effects()
-        for effect in effects.list where !areSkipped || effect.isRepeatable {
-            if server.monitors.isMember || !effect.isOfOneMember { due.add(effect) }
+        for effect in effects.list where !plan.areEffectsSkipped || effect.isRepeatable {
+            if isNewLeader, isOnlyForLeader(effect, of: server) { continue }
+            if wasMember || !effect.isOfOneMember { due.add(effect) }
         }
         return due
     }

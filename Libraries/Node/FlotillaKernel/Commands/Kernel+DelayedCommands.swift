@@ -10,7 +10,8 @@ extension Kernel {
     /// Appends the commands of a frame to the log, or adds the frame to the member's `delayed` queue.
     @inline(__always)
     func appendOrDelay(_ items: ByteBuffer, count: Int, for server: HostedServer, from link: Link) throws(WireError) {
-        let isNext = server.isPlain || server.delayed.isEmpty
+        let isNext =
+            server.isPlain || server.delayed.isEmpty && !mustAwaitMachine(of: server, adding: items.readableBytes)
         let isShort = items.readableBytes <= configuration.shortFrameBytes
         guard isNext, isShort ? mayAppendShortFrame(of: count, to: server) : mayAppend(items, count: count, to: server)
         else { return hold(items, count: count, from: link, in: &server.delayed) }
@@ -50,6 +51,7 @@ extension Kernel {
     /// frames if the member no longer accepts commands.
     func isDelayedFrameReady(of server: HostedServer) -> Bool {
         admitDelayedCommands(server) && !freeWindow(of: server).isEmpty
+            && server.delayed.first.map { mayAppend($0, to: server) } == true
     }
 
     private func admitDelayedCommands(_ server: HostedServer) -> Bool {

@@ -28,7 +28,7 @@ extension Kernel {
             !isAnyPeerFull || refusalForFullMembers(of: server) == nil
         else { return false }
         append(all ? .max : Self.lowPriorityPerTurn, from: \.lowPriority, of: server)
-        return server.lowPriority.first.map { !isBehindDelayed($0, of: server) } ?? false
+        return server.lowPriority.first.map { mayAppend($0, to: server) } ?? false
     }
 
     var hasCapacityForLowPriority: Bool {

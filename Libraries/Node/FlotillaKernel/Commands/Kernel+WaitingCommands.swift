@@ -14,10 +14,11 @@ extension Kernel {
         entryMemory.update(&queue) { $0.append(batch) }
     }
 
-    /// Returns whether a normal-priority frame that arrived before `batch` is still queued. Low-priority commands must
-    /// not overtake such a frame.
-    func isBehindDelayed(_ batch: WaitingCommands.Batch, of server: HostedServer) -> Bool {
-        server.delayed.first.map { $0.number < batch.number } ?? false
+    /// Returns whether a queued frame need not wait for the state machine or for an earlier frame of normal priority,
+    /// which low-priority commands must not overtake.
+    func mayAppend(_ batch: WaitingCommands.Batch, to server: HostedServer) -> Bool {
+        server.delayed.first.map { $0.number >= batch.number } ?? true
+            && !mustAwaitMachine(of: server, adding: batch.items.readableBytes)
     }
 
     /// Appends at most `limit` commands from one of the leader's queues to the log.
@@ -25,7 +26,7 @@ extension Kernel {
         _ limit: Int, from queue: ReferenceWritableKeyPath<HostedServer, WaitingCommands>, of server: HostedServer
     ) {
         var left = limit
-        while left > 0, let batch = server[keyPath: queue].first, !isBehindDelayed(batch, of: server) {
+        while left > 0, let batch = server[keyPath: queue].first, mayAppend(batch, to: server) {
             let count = min(left, batch.count)
             left -= count
             batch.link.openCommands -= count

@@ -141,14 +141,13 @@ extension Kernel {
     /// Sends the checksums of the state and of the incomplete reply range, if the last applied entry is the entry that
     /// the leader chose for a comparison.
     @inline(__always)
-    private func compareIfNamed(_ server: HostedServer) {
+    func compareIfNamed(_ server: HostedServer) {
         if server.applied == server.comparison.nextState { compareAtNamedEntry(server) }
     }
 
     private func compareAtNamedEntry(_ server: HostedServer) {
         guard server.applied != server.comparison.lastState, server.hasMachine, !server.isStopped,
-            server.failure == nil,
-            isCompared(server)
+            server.failure == nil, !server.isLent, isCompared(server)
         else { return }
         server.comparison.lastState = server.applied
         checksumState(of: server)

@@ -42,7 +42,7 @@ extension Kernel {
         }
     }
 
-    private func queueAuxEvent(_ event: RawAuxEvent, of server: HostedServer) {
+    func queueAuxEvent(_ event: RawAuxEvent, of server: HostedServer) {
         server.monitors.aux.undelivered.append(event)
         if !server.monitors.aux.isDelivering { markDirty(server) }
     }
@@ -51,7 +51,9 @@ extension Kernel {
     ///
     /// - Returns: Whether new events were queued during the delivery.
     func deliverAuxEvents(of server: HostedServer) -> Bool {
-        guard !server.monitors.aux.undelivered.isEmpty, server.failure == nil, server.hasMachine else { return false }
+        guard !server.monitors.aux.undelivered.isEmpty, server.failure == nil, server.hasMachine, !server.isLent else {
+            return false
+        }
         let events = server.monitors.aux.undelivered
         server.monitors.aux.undelivered.removeAll()
         server.monitors.aux.isDelivering = true

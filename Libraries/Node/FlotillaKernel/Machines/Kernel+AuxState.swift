@@ -10,6 +10,7 @@ extension Kernel {
     /// Delivers an event, or a command that needs no reply, to the member's auxiliary state, and executes the resulting
     /// effects.
     func tellAux(_ event: RawAuxEvent, of server: HostedServer) {
+        guard !server.isLent else { return queueAuxEvent(event, of: server) }
         var effects = Effects()
         do throws(WireError) {
             _ = try callAux(event, of: server, effects: &effects)
@@ -22,7 +23,7 @@ extension Kernel {
 
     /// Handles a client's command to the member's auxiliary state, and responds to the client.
     func serveAux(_ command: ByteBuffer, waits: Bool, of server: HostedServer, _ ticket: RequestTicket) {
-        serve(ticket, by: server, bytes: command.readableBytes) {
+        serve(ticket, by: server, needing: server.mayTrap ? .machine : .answer, bytes: command.readableBytes) {
             $0.answerAux(command, waits: waits, of: server, ticket)
         }
     }

@@ -65,7 +65,7 @@ extension Kernel {
                 dropEffect(
                     of: server,
                     "a message of \(message.bytes.readableBytes) bytes, the limit is \(Limits.commandBytesMax)")
-            } else if isSender(of: message, server) {
+            } else if isSender(of: message, server, leads: leads) {
                 outbox.add(.message(message.bytes, message.mark), to: message.session)
             }
         case .readLog(let reading):
@@ -94,6 +94,16 @@ extension Kernel {
         case .demonitorForAux(let watched): demonitorForAux(watched, of: server)
         case .timer(let name, let setting):
             if leads { setTimer(name, setting, of: server) }
+        }
+    }
+
+    /// Returns whether `effect` is executed only by a leader, and can be requested again after an election.
+    func isOnlyForLeader(_ effect: Effect, of server: HostedServer) -> Bool {
+        switch effect {
+        case .append, .tryAppend, .call, .monitor, .timer: true
+        case .send(let message): !isSender(of: message, server, leads: false)
+        case .readLog(let reading): reading.node == nil
+        case .reply, .demonitor, .monitorForAux, .demonitorForAux, .releaseCursor, .checkpoint, .aux: false
         }
     }
 

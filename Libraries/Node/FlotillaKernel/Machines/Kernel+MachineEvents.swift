@@ -21,7 +21,7 @@ extension Kernel {
     /// effects are skipped because they may have run before the restart. The notification must follow those entries, so
     /// that the state machine can set the timers that their effects would have set.
     func notifyRoles(of server: HostedServer) {
-        guard !server.monitors.roles.isEmpty, server.failure == nil, server.hasMachine,
+        guard !server.monitors.roles.isEmpty, server.failure == nil, server.hasMachine, !server.isLent,
             server.applied >= server.restart.applied,
             server.core.role != .leader || server.applied >= server.effectsSkippedThrough
         else { return }
@@ -37,7 +37,7 @@ extension Kernel {
     /// Notifies the state machine that its cluster was deleted, before the state is released. This notification is the
     /// last one, and the state machine cannot prevent the deletion.
     func notifyEndOfLife(of server: HostedServer) {
-        guard server.failure == nil else { return }
+        guard server.failure == nil, !server.isLent else { return }
         notifyRoles(of: server)
         var effects = Effects()
         server.call(.notification) { $0.entered(.endOfLife, effects: &effects) }
@@ -61,6 +61,10 @@ extension Kernel {
     /// Delivers the once-per-second tick to the member's auxiliary state and, on the leader, to the state machine.
     func tickMachine(of server: HostedServer) {
         guard server.failure == nil, !server.isStopped, server.hasMachine else { return }
+        guard !server.isLent else {
+            workers.loan(of: server.flow)?.isTickDue = true
+            return
+        }
         if server.machine.hasAux { tellAux(.tick, of: server) }
         guard server.core.role == .leader, server.core.readyToServe else { return }
         raiseVersion(of: server)

@@ -12,6 +12,12 @@ extension Kernel {
     /// - Parameter isLocal: Whether the cause is specific to this node's code or files, so that other members may still
     ///   apply the entry.
     func halt(_ server: HostedServer, _ failure: MachineFailure, isLocal: Bool = false) {
+        if server.isLent {
+            abandonMachineJob(of: server)
+            setMachine(AbsentMachine(), of: server)
+            wakeOrBlock(server.flow)
+            markDirty(server)
+        }
         server.failure = failure
         server.isFailureLocal = isLocal
         output.events.append(.machineHalted(server.creation.id, failure.description))

@@ -30,10 +30,10 @@ extension Kernel {
 
     /// Runs a member's code on the spare thread, or on the event loop if the node has no spare thread.
     ///
-    /// - Parameter link: The connection of a client that must be told if its query is slow.
+    /// - Parameter link: Returns the connection of the running query, whose client is told if the query is slow.
     /// - Returns: `false` if `body` trapped.
     func isolate(
-        _ call: MachineCall, of uid: ServerUID, askedOn link: Link? = nil, _ body: @escaping () -> Void
+        _ call: MachineCall, of uid: ServerUID, askedOn link: (() -> Link)? = nil, _ body: @escaping () -> Void
     ) -> Bool {
         let isOutermost = !gate.isEntered
         defer { if isOutermost { gate.leave() } }
@@ -46,12 +46,12 @@ extension Kernel {
             enterAndRun()
             return true
         }
-        return survives(enterAndRun, link.map { QueryOrigin(link: $0.id, server: uid) })
+        return survives(enterAndRun, link.map { QueryOrigin(link: $0, server: uid) })
     }
 
     /// The connection on which a running query has arrived, and the member that runs the query.
     package struct QueryOrigin {
-        package var link: LinkID
+        package var link: () -> Link
         package var server: ServerUID
     }
 
@@ -77,42 +77,6 @@ extension Kernel {
         }
         if !found.isEmpty { output.events.append(.trapCaught(server.creation.id)) }
         return found
-    }
-
-    /// The result of evaluating one query on the spare thread that isolates traps.
-    struct SpareAnswer {
-        var evaluation: Evaluation
-        var bytes = ByteBuffer()
-    }
-
-    /// Evaluates the next queries on the spare thread that isolates traps, until the time or size limit of one step is
-    /// reached. Returns `nil` if the state machine is built in.
-    func spareAnswers(
-        to queries: QueryBatch.Cursor, at context: QueryContext, of server: HostedServer, askedOn link: Link,
-        _ timer: StepTimer
-    ) -> ArraySlice<SpareAnswer>? {
-        guard server.mayTrap else { return nil }
-        var answers: [SpareAnswer] = []
-        let hasSurvived = isolate(.query, of: server.uid, askedOn: link) { [machine = server.machine, stopwatch] in
-            var (rest, timer, bytes) = (queries, timer, 0)
-            while let query = rest.next()?.query {
-                var answer = SpareAnswer(evaluation: .answered)
-                do throws(WireError) {
-                    let pending = try machine.answer(query, at: context, into: &answer.bytes)
-                    if let pending { answer.evaluation = .needs(pending) }
-                } catch {
-                    answer.evaluation = .failed(error)
-                }
-                answers.append(answer)
-                bytes += answer.bytes.readableBytes
-                if bytes >= AnswerBudget.connectionBytes || timer.isOver(by: stopwatch) { return }
-            }
-        }
-        if !hasSurvived {
-            answers.append(SpareAnswer(evaluation: .failed(nil)))
-            output.events.append(.trapCaught(server.creation.id))
-        }
-        return answers[...]
     }
 
     func trapped(_ server: HostedServer, on what: String) -> FlotillaError {

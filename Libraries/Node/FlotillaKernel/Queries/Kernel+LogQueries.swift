@@ -51,13 +51,15 @@ extension Kernel {
         var isAnswered = false
         if server.mayTrap {
             var bytes = ByteBuffer()
-            guard isolate(.query, of: server.uid, askedOn: link, { isAnswered = pending.finish(entries, &bytes) })
+            guard isolate(.query, of: server.uid, askedOn: { link }, { isAnswered = pending.finish(entries, &bytes) })
             else {
                 output.events.append(.trapCaught(server.creation.id))
                 return reject([query.correlation], server: server.uid, trapped(server, on: "query"), on: link)
             }
-            let answer = SpareAnswer(evaluation: .answered, bytes: bytes)
-            if isAnswered { _ = write(answer, query.correlation, at: query.context, from: server, to: link) }
+            writeAnswer(query.correlation, at: query.context, from: server, to: link) { buffer in
+                buffer.writeImmutableBuffer(bytes)
+                return isAnswered
+            }
         } else {
             writeAnswer(query.correlation, at: query.context, from: server, to: link) { buffer in
                 isAnswered = pending.finish(entries, &buffer)
@@ -70,32 +72,12 @@ extension Kernel {
     /// Evaluates a query again against the current state, or rejects the query after `attemptsMax` evaluations.
     func evaluateAgain(_ query: WaitingEntryRead.Query, of server: HostedServer) {
         guard let link = links[query.link] else { return }
-        markDirty(link)
         guard query.attempts < Self.attemptsMax else {
             let error = FlotillaError(.busy, "the entries that the query needs change faster than they can be read")
             return reject([query.correlation], server: server.uid, error, on: link)
         }
-        // Check the state machine again, because a snapshot may have been installed since the last evaluation, and may
-        // not be restored yet.
-        if let refusal = refusalOfAnswers(by: server) {
-            return reject([query.correlation], server: server.uid, refusal, on: link)
-        }
-        var again = query
-        again.attempts += 1
-        again.context = queryContext(of: server)
-        let queries = QueryBatch.Cursor(verified: QueryBatch.body(of: query.query, correlation: query.correlation))
-        let spare = spareAnswers(to: queries, at: again.context, of: server, askedOn: link, StepTimer(began: 0))
-        let evaluation =
-            spare?.first.map { write($0, query.correlation, at: again.context, from: server, to: link) }
-            ?? evaluate(query.query, query.correlation, at: again.context, in: server, for: link)
-        switch evaluation {
-        case .answered: break
-        case .failed(let reason):
-            reject([query.correlation], server: server.uid, refusalOfQuery(by: server, because: reason), on: link)
-        case .needs(let pending):
-            let read = WaitingEntryRead(reader: .query(again), pending: pending)
-            if !finishFromMemory(read, of: server) { fetchEntries(for: [read], of: server) }
-        }
+        let body = QueryBatch.body(of: query.query, correlation: query.correlation)
+        answer(WaitingReads.Ticket(link: link.id, body: body, deadline: now, attempt: query.attempts + 1), from: server)
     }
 
     /// Reports to the client that requested log entries why the entries cannot be read. If the state machine requested

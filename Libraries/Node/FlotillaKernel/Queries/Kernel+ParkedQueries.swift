@@ -57,7 +57,7 @@ extension Kernel {
     /// events.
     func recheckParkedQueries() {
         while budget.hasTime, let flow = rechecks.next(at: now) {
-            guard let server = servers[flow: flow] else { continue }
+            guard let server = servers[flow: flow], !server.isLent else { continue }
             let began = stopwatch()
             var timer = StepTimer(began: began)
             var woken: [WaitingReads.Ticket] = []

@@ -158,6 +158,7 @@ extension Kernel {
     /// Answers the waiting queries whose required index the member has now applied.
     func answerReads(of server: HostedServer) {
         if !server.applyWaiters.isEmpty { answerApplyWaiters(of: server) }
+        guard !server.isLent else { return }
         if server.reads.hasParked(checkedBefore: server.applied) { rechecks.add(server.flow) }
         guard !server.reads.isEmpty else { return }
         for ticket in server.reads.removeReady(through: server.applied) { answer(ticket, from: server) }

@@ -10,7 +10,13 @@ extension Kernel {
     /// deferred, because any later state is also recent enough.
     func answer(_ ticket: WaitingReads.Ticket, from server: HostedServer) {
         if ticket.isForLeader, server.core.role != .leader { return refuse(ticket, of: server, notLeader(server)) }
-        if let look = ticket.look { return look(.success((server.machine, queryContext(of: server)))) }
+        if let look = ticket.look {
+            guard !server.isLent || !ticket.needsMachine else {
+                server.reads.wait(ticket, until: .zero)
+                return trackTimeouts(of: server)
+            }
+            return look(.success((server.machine, queryContext(of: server))))
+        }
         guard let link = links[ticket.link] else { return }
         if let correlation = ticket.aux {
             return serveAux(ticket.body, waits: true, of: server, self.ticket(correlation, on: link, timeout: 0))
@@ -21,59 +27,87 @@ extension Kernel {
             return refuse(ticket, of: server, FlotillaError(.invalidArgument, contradiction.message))
         }
         var queries = QueryBatch.Cursor(verified: ticket.body)
-        var state: LogIndex?
-        if mayRun(needing: .answer, in: server.flow, on: link) {
+        var answeredAt: LogIndex?
+        if !server.mayTrap, mayRun(needing: .answer, in: server.flow, on: link) {
             let began = stopwatch()
-            state = server.applied
-            answerSome(&queries, of: ticket, from: server, to: link, since: began)
+            answerSome(&queries, of: ticket, answeredAt: &answeredAt, from: server, to: link, since: began)
             endStep(of: server, since: began)
         }
-        if !queries.isEmpty { answerLater(queries, after: state, of: ticket, from: server, to: link) }
+        if !queries.isEmpty { answerLater(QueryFrame(ticket, queries, on: link, answeredAt: answeredAt), from: server) }
     }
 
-    /// Queues the remaining queries of a frame, to be answered when event loop time and memory are available.
-    ///
-    /// - Parameter state: The applied index at which the frame's earlier queries were answered, or `nil` if none were
-    ///   answered.
-    private func answerLater(
-        _ queries: QueryBatch.Cursor, after state: LogIndex?, of ticket: WaitingReads.Ticket, from server: HostedServer,
-        to link: Link
-    ) {
-        var (rest, state) = (queries, state)
-        queueWork(needing: .answer, in: server.flow, on: link, bytes: ticket.body.readableBytes) { [unowned self] in
-            let hasChanged = exchange(&state, with: server.applied).map { $0 != server.applied } ?? false
-            if hasChanged, !link.features.allowsSeparateQueries {
-                let error = FlotillaError(
-                    .busy, "the state has changed since the first queries of the frame were answered")
-                reject(rest.drainCorrelations(), server: server.uid, error, on: link)
-                return true
+    /// Queues the queries of a frame, to be answered when event loop time, memory and the state machine are available.
+    private func answerLater(_ frame: QueryFrame, from server: HostedServer) {
+        let step: WaitingWork.Step =
+            server.mayTrap
+            ? .queries(frame)
+            : .call { [unowned self] in
+                answerSome(
+                    &frame.queries, of: frame.ticket, answeredAt: &frame.answeredAt, from: server, to: frame.link,
+                    since: stopwatch())
+                return frame.queries.isEmpty
             }
-            answerSome(&rest, of: ticket, from: server, to: link, since: stopwatch())
-            return rest.isEmpty
-        } refuse: { [unowned self] in
-            reject(rest.drainCorrelations(), server: server.uid, $0, on: link)
+        queueWork(
+            step, needing: server.mayTrap ? .machine : .answer, in: server.flow, on: frame.link,
+            bytes: frame.ticket.body.readableBytes
+        ) { [unowned self] in
+            reject(frame.queries.drainCorrelations(), server: server.uid, $0, on: frame.link)
         }
     }
 
-    /// Answers queries until the step's time limit is reached or the connection's output buffer is full.
-    private func answerSome(
-        _ queries: inout QueryBatch.Cursor, of ticket: WaitingReads.Ticket, from server: HostedServer, to link: Link,
-        since began: UInt64
-    ) {
-        let isDeposed = ticket.isForLeader && server.core.role != .leader
-        if let refusal = isDeposed ? notLeader(server) : refusalOfAnswers(by: server) {
-            return reject(queries.drainCorrelations(), server: server.uid, refusal, on: link)
+    /// Returns whether the queries must be evaluated now. Otherwise, rejects or parks them.
+    func mayEvaluate(
+        _ queries: inout QueryBatch.Cursor, of ticket: WaitingReads.Ticket, answeredAt: LogIndex?,
+        by server: HostedServer, for link: Link
+    ) -> Bool {
+        guard !queries.isEmpty else { return false }
+        var refusal =
+            ticket.isForLeader && server.core.role != .leader ? notLeader(server) : refusalOfAnswers(by: server)
+        if let answeredAt, answeredAt != server.applied, !link.features.allowsSeparateQueries {
+            refusal = FlotillaError(.busy, "the state has changed since the first queries of the frame were answered")
         }
-        if ticket.mayPark, park(ticket, in: server) { return _ = queries.next() }
+        if let refusal {
+            reject(queries.drainCorrelations(), server: server.uid, refusal, on: link)
+        } else if ticket.mayPark, park(ticket, in: server) {
+            _ = queries.next()
+        }
+        return !queries.isEmpty
+    }
+
+    /// Answers queries of a built-in state machine until the step's time limit is reached or the connection's output
+    /// buffer is full.
+    private func answerSome(
+        _ queries: inout QueryBatch.Cursor, of ticket: WaitingReads.Ticket, answeredAt: inout LogIndex?,
+        from server: HostedServer, to link: Link, since began: UInt64
+    ) {
+        guard mayEvaluate(&queries, of: ticket, answeredAt: answeredAt, by: server, for: link) else { return }
+        answeredAt = server.applied
         let context = queryContext(of: server)
+        var timer = StepTimer(began: began)
+        answer(&queries, of: ticket, at: context, from: server, to: link) { query, buffer in
+            Evaluation(of: query, by: server.machine, at: context, into: &buffer)
+        } isOver: {
+            link.isChoked || timer.isOver(by: stopwatch)
+        }
+    }
+
+    /// Sends a result or an error for each query, until `isOver` returns `true`.
+    ///
+    /// - Parameter evaluate: Appends the result of a query to the connection's buffer.
+    @inline(__always)
+    func answer(
+        _ queries: inout QueryBatch.Cursor, of ticket: WaitingReads.Ticket, at context: QueryContext,
+        from server: HostedServer, to link: Link, evaluate: (ByteBuffer, inout ByteBuffer) -> Evaluation,
+        isOver: () -> Bool
+    ) {
         var refused: [(error: FlotillaError, correlations: [UInt64])] = []
         var waiting: [WaitingEntryRead] = []
-        var timer = StepTimer(began: began)
-        var spare = spareAnswers(to: queries, at: context, of: server, askedOn: link, timer)
         while let (correlation, query) = queries.next() {
-            let evaluation =
-                spare?.popFirst().map { write($0, correlation, at: context, from: server, to: link) }
-                ?? evaluate(query, correlation, at: context, in: server, for: link)
+            var evaluation = Evaluation.answered
+            writeAnswer(correlation, at: context, from: server, to: link) { buffer in
+                evaluation = evaluate(query, &buffer)
+                return if case .answered = evaluation { true } else { false }
+            }
             switch evaluation {
             case .answered: break
             case .failed(let reason):
@@ -82,29 +116,18 @@ extension Kernel {
                 refused[refused.count - 1].correlations.append(correlation)
             case .needs(let pending):
                 let asked = WaitingEntryRead.Query(
-                    link: link.id, correlation: correlation, query: query, context: context)
+                    link: link.id, correlation: correlation, query: query, context: context, attempts: ticket.attempt)
                 let read = WaitingEntryRead(reader: .query(asked), pending: pending)
                 if !finishFromMemory(read, of: server) { waiting.append(read) }
             }
-            if queries.isEmpty || link.isChoked || spare?.isEmpty ?? timer.isOver(by: stopwatch) { break }
+            if queries.isEmpty || isOver() { break }
         }
         markDirty(link)
         for (error, correlations) in refused { reject(correlations, server: server.uid, error, on: link) }
         fetchEntries(for: waiting, of: server)
     }
 
-    func write(
-        _ spare: SpareAnswer, _ correlation: UInt64, at context: QueryContext, from server: HostedServer, to link: Link
-    ) -> Evaluation {
-        guard case .answered = spare.evaluation else { return spare.evaluation }
-        writeAnswer(correlation, at: context, from: server, to: link) { buffer in
-            buffer.writeImmutableBuffer(spare.bytes)
-            return true
-        }
-        return .answered
-    }
-
-    func refusalOfQuery(by server: HostedServer, because reason: WireError?) -> FlotillaError {
+    private func refusalOfQuery(by server: HostedServer, because reason: WireError?) -> FlotillaError {
         guard let reason else { return trapped(server, on: "query") }
         let machine = "the state machine of \(server.creation.id)"
         let text = String(decoding: reason.message.utf8.prefix(512), as: UTF8.self)
@@ -124,22 +147,14 @@ extension Kernel {
         /// trapped.
         case failed(WireError?)
         case needs(PendingRead)
-    }
 
-    /// Evaluates one query and writes the result to `link`, unless the query fails or the state machine first needs log
-    /// entries.
-    func evaluate(
-        _ query: ByteBuffer, _ correlation: UInt64, at context: QueryContext, in server: HostedServer, for link: Link
-    ) -> Evaluation {
-        var outcome = Evaluation.answered
-        writeAnswer(correlation, at: context, from: server, to: link) { buffer in
+        /// Evaluates a query, and appends its result to `buffer`.
+        @inline(__always)
+        init(of query: ByteBuffer, by machine: HostedMachine, at context: QueryContext, into buffer: inout ByteBuffer) {
             do throws(WireError) {
-                guard let pending = try server.machine.answer(query, at: context, into: &buffer) else { return true }
-                outcome = .needs(pending)
-            } catch { outcome = .failed(error) }
-            return false
+                self = try machine.answer(query, at: context, into: &buffer).map(Self.needs) ?? .answered
+            } catch { self = .failed(error) }
         }
-        return outcome
     }
 
     /// The maximum size of a query's result in bytes. The limit allows for a value written by the largest possible

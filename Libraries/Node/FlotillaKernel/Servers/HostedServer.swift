@@ -128,6 +128,8 @@ package final class HostedServer {
 
     // MARK: State machine
 
+    /// The placeholder that replaces `machine` during each job on a worker thread, or `nil` before the first job.
+    var lentMachine: LentMachine?
     /// Whether the cause of `failure` is specific to this node, so that other members may still apply the same entry.
     var isFailureLocal = false
     /// The index of the last entry with which this leader has proposed a higher state machine version.

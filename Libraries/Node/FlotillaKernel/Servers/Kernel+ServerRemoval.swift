@@ -155,6 +155,7 @@ extension Kernel {
     /// Discards the results of the running read jobs of `server`, and fails the requests that wait for those jobs.
     /// Write jobs continue. Called when the member is stopped or removed from this node.
     func cancelJobs(of server: HostedServer, _ error: FlotillaError) {
+        abandonMachineJob(of: server)
         for number in jobs.keys.sorted() {
             guard let job = jobs[number], job.server == server.uid else { continue }
             if server.mayTrap { output.abandonedJobs.append(number) }

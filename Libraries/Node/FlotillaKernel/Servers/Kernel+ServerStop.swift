@@ -51,6 +51,16 @@ extension Kernel {
         return tryToStop(server, waiter: nil)
     }
 
+    /// Stops this node's member of the cluster `name`, and starts the member again as soon as possible.
+    ///
+    /// - Returns: The reason why the member cannot be stopped now, or `nil` on success.
+    package func restartServer(of name: ClusterName) -> FlotillaError? {
+        guard let server = servers[name] else { return unknown(name) }
+        if let refusal = tryToStop(server, waiter: nil) { return refusal }
+        stops.restarting.insert(server.uid)
+        return nil
+    }
+
     /// Starts this node's stopped member of the cluster `name`.
     ///
     /// - Returns: The reason why the member cannot be started now, or `nil` if the member was started.

@@ -31,6 +31,8 @@ struct WaitingReads {
         /// Whether the read only waits for a future entry, as the queries of watches do. These reads have a separate
         /// limit, so that they cannot crowd out linearizable queries or keep-alives.
         var isWatch = false
+        /// How many times the query is being evaluated, including this time.
+        var attempt = 1
 
         /// Whether the read may be parked, that is, held until the state machine has new events for it. Only a single
         /// query that has waited for an entry and has not been parked before qualifies.

@@ -15,7 +15,7 @@ extension Kernel {
     func takeSnapshotIfDue(of server: HostedServer) {
         if server.isPlain, server.bytesSinceSnapshot < server.snapshotDistance { return }
         guard !server.log.work.isWritingSnapshot, server.hasMachine, server.failure == nil, server.ending == nil,
-            server.applied != server.core.endIndex
+            server.applied != server.core.endIndex, !server.isLent
         else { return }
         // Ignore the requests that an already written snapshot covers. Those clients receive their response when the
         // snapshot's record is durable in the write-ahead log.

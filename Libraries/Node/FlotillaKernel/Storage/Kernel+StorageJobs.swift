@@ -21,6 +21,7 @@ extension Kernel {
 
     /// Tells the kernel the outcome of a job from `output.jobs`.
     package func jobEnded(_ outcome: StorageOutcome) {
+        if workers.count > 0, holdIfRestoreOfLentMachine(outcome) { return }
         guard answerBudget.isCharged(outcome.number), let server = servers[outcome.server] else {
             return finishJob(outcome)
         }

@@ -29,7 +29,7 @@ extension Kernel {
 
     private func hasOtherWork(_ server: HostedServer) -> Bool {
         server.hasWaitingRequests || server.hasTimeouts || server.monitors.hasWork || server.isInTransition
-            || server.cannotServe || server.machine.hasAux || !server.segmentReads.replay.isEmpty
+            || server.cannotServe || server.isLent || server.machine.hasAux || !server.segmentReads.replay.isEmpty
             || !server.segmentReads.fetched.isEmpty || isSnapshotWanted(of: server) || server.hasEntriesToRelease
     }
 }

@@ -28,6 +28,7 @@ extension Kernel {
         checkFoundingWaiters()
         checkStarts()
         checkWaitingRequests()
+        if workers.count > 0 { checkMachineJobs(after: Self.interval + (wasStopped ? .zero : pause)) }
         checkDeletions()
         checkStops()
         checkLowPriorityCommands()

@@ -119,6 +119,7 @@ extension Kernel {
     /// - Returns: Whether more work is ready, so that the owner should run another turn soon.
     public func endTurn() -> Bool {
         budget.endRestIfDue(at: now)
+        if !workers.heldRestores.isEmpty { resumeHeldRestores() }
         resumeWaitingWork()
         repeat {
             // Repeat these calls until no work remains, because they can give members more work (mark them dirty), and
@@ -133,6 +134,7 @@ extension Kernel {
             fillSendWindows()
         } while rosterBook.hasNews || !inquiries.unsent.isEmpty || !dirtyServers.isEmpty || hasCatalogueBatch
             || !messagesToSelf.isEmpty
+        if workers.count > 0 { startMachineJobs() }
         disk.recordsSubmitted(output.records.count, at: now)
         dropObsoleteDeadlines()
         for flow in budget.beginNextTurn() {

@@ -5,12 +5,12 @@
 struct StepTimer {
     private static let quickNanoseconds: UInt64 = 20_000
 
-    private let began: UInt64
+    private let end: UInt64
     private var lastReading: UInt64
     private var stride = 1
     private var left = 1
 
-    init(began: UInt64) { (self.began, lastReading) = (began, began) }
+    init(began: UInt64, limit: UInt64 = TurnBudget.stepNanoseconds) { (end, lastReading) = (began + limit, began) }
 
     /// Returns whether the step has used up its time. Call this method after each item.
     mutating func isOver(by stopwatch: () -> UInt64) -> Bool {
@@ -19,6 +19,6 @@ struct StepTimer {
         let reading = stopwatch()
         stride = reading - lastReading < Self.quickNanoseconds ? min(2 * stride, 8) : 1
         (left, lastReading) = (stride, reading)
-        return reading - began >= TurnBudget.stepNanoseconds
+        return reading >= end
     }
 }

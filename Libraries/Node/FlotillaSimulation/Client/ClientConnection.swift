@@ -81,6 +81,8 @@ package final class ClientConnection: Party {
         if arrived.readerIndex > 0 { arrived = arrived.slice() }
         arrived.writeImmutableBuffer(bytes)
         while !isOver, let frame = FrameChaos.nextFrame(of: &arrived) {
+            // Simulated clients ignore the notice, as clients of earlier releases do.
+            if frame.type == SlowQueryNotice.frameType { continue }
             let correlation: UInt64 = frame.bytes.getInteger(at: frame.bytes.readerIndex + 8, endianness: .little) ?? 0
             let start = frame.bytes.readerIndex + FrameHeader.byteCount
             guard let type = FrameType(rawValue: frame.type),

@@ -46,6 +46,7 @@ package final class NodeProcess: Party, @unchecked Sendable {
     var lastRecords: UInt64 = 0
     var lastNotices: UInt64 = 0
     var idleNumber: UInt64 = 0
+    lazy var workerRandom = Randomness.of("jobs", computer.number << 16 | life, seed: world.plan.seed)
 
     var world: World { computer.world }
     var scheduler: Scheduler { world.scheduler }
@@ -276,6 +277,7 @@ package final class NodeProcess: Party, @unchecked Sendable {
         for link in output.links { flush(link) }
         for dial in output.dials { connect(dial) }
         for job in output.jobs { start(job) }
+        for job in output.machineJobs { start(job) }
         if let failure = output.failure { diskFailed(failure) }
         if !output.calls.isEmpty { world.wanted(output.calls, of: self) }
         for event in output.healing { world.heard(event, from: computer.number) }

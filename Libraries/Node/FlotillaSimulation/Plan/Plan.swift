@@ -2,6 +2,9 @@
 ///
 /// A seed determines the plan. Removing faults changes no other random choice, so a failing plan can be minimized.
 package struct Plan: Equatable, Sendable {
+    /// From this seed on, state machines run on worker threads.
+    package static let firstSeedWithWorkers: UInt64 = 1_000_000
+
     package var seed: UInt64
     /// The only kind of scripted scenario (`Trial`) that the simulation runs, or `nil` to allow any kind.
     package var trial: Trial.Kind?
@@ -13,6 +16,10 @@ package struct Plan: Equatable, Sendable {
         self.seed = seed
         self.trial = trial
         options = WorldOptions(seed: seed, trial: trial)
+        if seed >= Self.firstSeedWithWorkers, !options.isForLoad {
+            var random = Randomness.of("workers", seed: seed)
+            options.machineThreads = random.number(1...4)
+        }
         guard options.trials.first?.kind != .fleetFaults else {
             faults = FleetFault.draw(seed: seed)
             return

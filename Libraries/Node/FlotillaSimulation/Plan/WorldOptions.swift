@@ -155,6 +155,8 @@ package struct WorldOptions: Equatable, Sendable {
     var hasSmallAppendWindow = false
     package var appendBytes = 4 << 10
     package var followerWindowEntries = 1_024
+    /// The number of worker threads of each node.
+    package var machineThreads = 0
 
     package init() {}
 
@@ -167,6 +169,7 @@ package struct WorldOptions: Equatable, Sendable {
         if !acceptsLargeCommands { configuration.commandBytes = commandBytes }
         configuration.sendWindowBytes = sendWindowBytes
         configuration.shortFrameBytes = shortFrameBytes
+        configuration.machineThreads = machineThreads
         if hasSmallAppendWindow { configuration.appendWindowBytes = 512...1_024 }
         configuration.machineUpgrade = upgradesByQuorum ? .quorum : .all
         if let sessions { configuration.sessionLease = .milliseconds(sessions.leaseMilliseconds) }

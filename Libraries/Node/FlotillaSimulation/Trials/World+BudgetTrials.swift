@@ -111,7 +111,7 @@ extension World {
     /// Checks that a node's state machines use at most two thirds of its memory limit, because log entries and buffers
     /// need the rest. Uses the state machines' own metrics instead of the kernel's accounting.
     private func checkStates(on computer: Computer) {
-        let values = (computer.serving?.kernel?.hostedServers ?? []).flatMap(\.machine.overview)
+        let values = (computer.serving?.kernel?.hostedServers ?? []).flatMap(\.inspectedMachine.overview)
         let bytes = values.filter { ["tree_live_bytes", "tree_history_bytes", "queue_bytes"].contains($0.name) }
             .reduce(0) { $0 + Int($1.value) }
         guard let limit = computer.memoryBytes, bytes > limit / 3 * 2 else { return }

@@ -70,7 +70,7 @@ extension World {
         var answer = ByteBuffer()
         let context = QueryContext(index: server.applied, term: server.core.term, machineVersion: 0)
         // The counter ignores the bytes of a query, so this call cannot fail.
-        _ = try? server.machine.answer(ByteBuffer(), at: context, into: &answer)
+        _ = try? server.inspectedMachine.answer(ByteBuffer(), at: context, into: &answer)
         return answer.getInteger(at: answer.readerIndex, endianness: .little)
     }
 

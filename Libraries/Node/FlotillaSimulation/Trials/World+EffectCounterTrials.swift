@@ -62,7 +62,7 @@ extension World {
         let members = servers(of: cluster).map(\.server)
         return members.count == 3
             && members.allSatisfy { server in
-                let echoes = server.machine.overview.first { $0.name == EffectCounter.echoesName }?.value ?? 0
+                let echoes = server.inspectedMachine.overview.first { $0.name == EffectCounter.echoesName }?.value ?? 0
                 return calledOnce.hasCalled(server.uid) && echoes >= members.count
             }
     }

@@ -62,7 +62,8 @@ extension World {
 
     private func isToldEverything(_ cluster: ClusterID) -> Bool {
         let isTold = advance(for: Self.healLimit) { [self] in
-            leader(of: cluster).map { $0.server.core.readyToServe && waitsForNothing($0.server.machine) } ?? false
+            leader(of: cluster).map { $0.server.core.readyToServe && waitsForNothing($0.server.inspectedMachine) }
+                ?? false
         }
         return reached("tell the machine what it waits for: \(state(of: cluster))", isTold)
     }

@@ -82,6 +82,6 @@ extension World {
     /// Returns the number of messages in a member's queue, including dead letters.
     private func messages(in server: HostedServer) -> UInt64 {
         let names = ["queue_messages_ready", "queue_messages_held", "queue_messages_delayed", "queue_dead_letters"]
-        return server.machine.overview.filter { names.contains($0.name) }.reduce(0) { $0 + $1.value }
+        return server.inspectedMachine.overview.filter { names.contains($0.name) }.reduce(0) { $0 + $1.value }
     }
 }

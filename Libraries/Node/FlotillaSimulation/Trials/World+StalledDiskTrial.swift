@@ -19,7 +19,7 @@ extension World {
         // `AppendList`, which fires before the leader abandons this transfer.
         _ = lead(request.cluster, other, within: 300_000_000)
         let isTold = advance(for: Self.healLimit) { [self] in
-            leader(of: request.cluster).map { waitsForNothing($0.server.machine) } ?? false
+            leader(of: request.cluster).map { waitsForNothing($0.server.inspectedMachine) } ?? false
         }
         computers[other].disk.goOn()
         guard reached("tell a machine what it waits for: \(state(of: request.cluster))", isTold) else { return false }

@@ -15,7 +15,7 @@ import FlotillaWire
 /// The class is not thread-safe and must be used by only one thread.
 public final class ApplyMark {
     /// A range of entries of one member.
-    public struct Range: Equatable, Sendable {
+    public struct Range: Hashable, Sendable {
         public var uid: ServerUID
         public var indexes: ClosedRange<LogIndex>
 

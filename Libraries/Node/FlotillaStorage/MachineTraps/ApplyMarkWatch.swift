@@ -6,6 +6,7 @@ import CFlotilla
 /// Nearly all entries are applied too quickly to be recorded in the file.
 package struct ApplyMarkWatch {
     private let file: ApplyMarkFile
+    private let gate: MachineGate?
     /// A private copy of the page, from which the file is written. The shared page may change during a write, which
     /// would leave the file's contents unknown.
     private let copy = ApplyMarkPage()
@@ -18,7 +19,8 @@ package struct ApplyMarkWatch {
     /// `look`.
     private var traps: UInt32 = 0
 
-    package init(_ file: ApplyMarkFile) { self.file = file }
+    /// - Parameter gate: The gate through which worker threads apply entries.
+    package init(_ file: ApplyMarkFile, gate: MachineGate? = nil) { (self.file, self.gate) = (file, gate) }
 
     /// Checks the page, and writes the file if its contents must change. Entries that are being applied are recorded
     /// only if two consecutive checks find the same entries. May block on the disk.
@@ -29,8 +31,10 @@ package struct ApplyMarkWatch {
         // writes to the `ApplyMarkFile`.
         let traps = flotilla_hold_traps()
         defer { flotilla_release_traps() }
-        let now = file.page.contents
-        let call = file.page.currentCall?.number
+        var now = file.page.contents
+        var call = file.page.currentCall?.number
+        // After a trap, only the crashing thread's call may be recorded.
+        if now.applying == nil, traps == 0, let oldest = gate?.oldestBackgroundEntries { (call, now.applying) = oldest }
         let hasChanged = now != seen
         var due = now
         if traps != self.traps {

@@ -12,6 +12,8 @@ package final class MachineGate: Sendable {
         package var uid: ServerUID
         package var kind: MachineCall
         package var blocksEventLoop: Bool
+        /// The entries that a worker thread is applying.
+        var entries: ApplyMark.Range?
     }
 
     /// A member's most recent call that took longer than a second.
@@ -27,7 +29,8 @@ package final class MachineGate: Sendable {
 
     private struct State {
         var members: [ServerUID: Member] = [:]
-        var backgroundCalls: Set<RunningCall> = []
+        /// The oldest call comes first.
+        var backgroundCalls: [RunningCall] = []
         var lastNumber: UInt64 = 0
         var slowCalls: [ServerUID: SlowCall] = [:]
     }
@@ -78,22 +81,36 @@ package final class MachineGate: Sendable {
     // MARK: Background calls
 
     /// Runs a call on the current thread, which the event loop does not wait for.
-    package func runInBackground<Value>(_ kind: MachineCall, of uid: ServerUID, _ body: () -> Value) -> Value {
+    package func runInBackground<Value>(_ range: ApplyMark.Range, _ body: () -> Value) -> Value {
         let call = state.withLock { state in
             state.lastNumber += 1
-            let call = RunningCall(number: state.lastNumber, uid: uid, kind: kind, blocksEventLoop: false)
-            state.backgroundCalls.insert(call)
-            return call
+            let call = RunningCall(
+                number: state.lastNumber, uid: range.uid, kind: range.call, blocksEventLoop: false,
+                entries: range.isOfEntries ? range : nil)
+            state.backgroundCalls.append(call)
+            return call.number
         }
-        defer { state.withLock { _ = $0.backgroundCalls.remove(call) } }
-        return withUnsafePointer(to: page.blame(for: ApplyMark.Range(kind, of: uid))) { blame in
+        defer { state.withLock { $0.backgroundCalls.removeAll { $0.number == call } } }
+        guard range.call != .query else { return body() }
+        return withUnsafePointer(to: page.blame(for: range)) { blame in
             flotilla_set_blame(blame)
             defer { flotilla_set_blame(nil) }
             return body()
         }
     }
 
-    package var backgroundCallCount: Int { state.withLock { $0.backgroundCalls.count } }
+    /// The number of background calls that encode or decode a state.
+    package var codingCallCount: Int {
+        state.withLock { $0.backgroundCalls.count { $0.kind == .encoding || $0.kind == .decoding } }
+    }
+
+    /// The entries that a worker thread has been applying for the longest time.
+    var oldestBackgroundEntries: (number: UInt64, range: ApplyMark.Range)? {
+        state.withLock { $0.backgroundCalls.lazy.compactMap { call in call.entries.map { (call.number, $0) } }.first }
+    }
+
+    /// Forgets the running background calls, so that a regular shutdown is not attributed to them.
+    package func forgetBackgroundCalls() { state.withLock { $0.backgroundCalls = [] } }
 
     // MARK: Observing
 
@@ -101,7 +118,7 @@ package final class MachineGate: Sendable {
         let onLoop = page.currentCall.map { number, range in
             RunningCall(number: number, uid: range.uid, kind: range.call, blocksEventLoop: true)
         }
-        return state.withLock { Array($0.backgroundCalls) } + [onLoop].compactMap { $0 }
+        return state.withLock { $0.backgroundCalls } + [onLoop].compactMap { $0 }
     }
 
     /// Returns the member's slow call if the call is running or has ended recently.

@@ -23,6 +23,9 @@ uint32_t flotilla_crc32c(uint32_t crc, const void *bytes, size_t count);
 /// Names the calling thread, for debuggers and `top -H`; at most 15 bytes are kept.
 void flotilla_name_thread(const char *name);
 
+/// Gives a running thread, as named by `flotilla_thread`, the lowest priority if the system allows that.
+void flotilla_lower_priority(uint64_t thread);
+
 /// Lets other threads that are waiting for the calling thread's processor run first.
 void flotilla_yield(void);
 

@@ -1,0 +1,105 @@
+import FlotillaConsensus
+import FlotillaMachine
+import FlotillaMachines
+import FlotillaWire
+import NIOCore
+import Testing
+
+@testable import FlotillaKernel
+@testable import FlotillaStorage
+
+/// Tests that a slow or endless job on a worker thread affects only its own member.
+@Suite struct SlowJobTests {
+    @Test func `no job starts without the setting or for a built-in state machine`() throws {
+        let (plain, rig) = (try ScriptedRig(1), try ScriptedRig.withWorkers(nodes: 1))
+        (plain.fleet[1].holdsMachineJobs, rig.fleet[1].holdsMachineJobs) = (true, true)
+        try rig.fleet.start("counter", on: [1])
+        #expect(try plain.run("say a") == "did say" && rig.fleet.add(1, at: 1, of: "counter") == 1)
+    }
+
+    @Test func `members share the threads in turn`() throws {
+        let rig = try ScriptedRig.withWorkers(nodes: 1)
+        for name in ["d", "e"] { try rig.fleet.start(name, machine: "scripted", on: [1]) }
+        try rig.hold("say a")
+        let others = try ["d", "e"].map { try rig.send("say a", to: $0) }
+        #expect(rig.fleet[1].machineJobs.count == 2)
+        let slow = rig.fleet[1].machineJobs.removeFirst()
+        rig.release()
+        #expect(try others.map(rig.text) == ["did say", "did say"] && slow.call.uid == rig.uid(1))
+    }
+
+    @Test func `a leader rejects commands while its job is older than two seconds`() throws {
+        let rig = try ScriptedRig.withWorkers()
+        try rig.hold("say a")
+        rig.fleet.run(milliseconds: 2_200)
+        #expect(rig.client(1).rejection(try rig.send("say b"))?.code == .busy)
+        rig.release()
+        #expect(try rig.leader == 1 && rig.run("say c") == "did say" && rig.allAreTold(["a", "c"]))
+    }
+
+    @Test func `a leader rejects commands while its backlog would take two seconds`() throws {
+        let rig = try ScriptedRig.withWorkers()
+        try rig.member().pace.note(entries: 1, nanoseconds: 900_000_000, isProven: false)
+        try rig.hold("say a")
+        let later = try (0..<3).map { _ in try rig.send("say b") }
+        #expect(later.map { rig.client(1).rejection($0)?.code } == [nil, nil, .busy])
+    }
+
+    @Test func `an endless command halts its member, whose state counts until the job ends`() throws {
+        let rig = try ScriptedRig.withWorkers(nodes: 1) { $0.machineCallLimit = .seconds(3) }
+        let (kernel, server) = (rig.fleet[1].kernel, try rig.member())
+        kernel.capacity.states.note(bytes: 1_000_000, history: 0, of: server.slot)
+        let command = try rig.hold("say a")
+        // Time in which the process is suspended does not count.
+        rig.fleet.now = rig.fleet.now + .seconds(60)
+        rig.fleet.run(milliseconds: 2_500)
+        #expect(server.failure == nil)
+        rig.fleet.run(milliseconds: 600)
+        #expect(server.failure?.message.contains("machineCallLimit") == true)
+        #expect(rig.client(1).rejection(command)?.code == .outcomeUnknown && kernel.capacity.states.bytes > 1_000_000)
+        rig.release()
+        #expect(server.applied < server.core.commitIndex && kernel.capacity.states.bytes < 1_000_000)
+        _ = try kernel.deleteCluster(named: ClusterName("c")).get()
+        #expect(rig.fleet.run { rig.fleet.server("c", on: 1) == nil })
+    }
+
+    @Test func `an endless query fails, and its member restarts`() throws {
+        let rig = try ScriptedRig.withWorkers(nodes: 1) { $0.machineCallLimit = .milliseconds(500) }
+        try rig.run("say a")
+        rig.fleet[1].holdsMachineJobs = true
+        let queries = try (0..<2).map { _ in rig.client(1).query(try rig.uid(1), .local) }
+        rig.fleet[1].machineJobs = []
+        rig.release()
+        #expect(rig.fleet.run { rig.client(1).rejections.count == 2 })
+        #expect(queries.map { rig.client(1).rejection($0)?.code } == [.refused, .busy])
+        #expect(try rig.allAreTold(["a"]) && rig.member().failure == nil)
+    }
+
+    @Test func `sixteen abandoned jobs are replaced by new threads`() throws {
+        var workers = MachineWorkers(count: 1)
+        for flow in 1...18 {
+            workers.request(.apply, for: flow)
+            guard workers.next() != nil else { break }
+            let job = MachineJob(.apply(ApplyBatch()), on: AbsentMachine(), of: .none)
+            workers.add(MachineWorkers.Loan(job, flow: flow, leadingTerm: nil, stateBytes: 0))
+            _ = workers.abandon(flow)
+        }
+        #expect(workers.isWaiting(18) && !workers.areAllStuck(for: .seconds(1)))
+        #expect(workers.age(by: .seconds(1), limit: .seconds(1)).count == 17 && workers.areAllStuck(for: .seconds(1)))
+    }
+
+    @Test func `near a capacity limit, commands and the end of their session wait for the job`() async throws {
+        let rig = try ScriptedRig.withWorkers(nodes: 1)
+        let session = try rig.session(at: 1)
+        try rig.hold("say a")
+        rig.fleet[1].kernel.measured(SystemReading(disk: (8 << 20, 0)))
+        rig.fleet.run(milliseconds: 250)
+        let server = try rig.member()
+        let last = server.core.lastIndex
+        let command = try rig.send("say b", CommandPrefix.Session(id: session, serial: 1, lowestOpenSerial: 1))
+        #expect(!rig.fleet[1].kernel.end([session], of: server) && server.core.lastIndex == last)
+        rig.release()
+        #expect(rig.text(command) != nil || rig.client(1).rejection(command)?.code == .busy)
+        #expect(rig.fleet[1].kernel.end([session], of: server))
+    }
+}
