@@ -160,8 +160,8 @@ public final class Kernel {
     /// A reusable buffer for the actions that one step of a Raft core produces. Empty while `acquireScratch` has lent
     /// it out.
     var scratch = Actions()
-    /// The reusable batch for entries that are applied on the event loop.
-    let applyBatch = ApplyBatch()
+    /// A reusable buffer for the replies to a batch of applied entries. `nil` while the buffer is in use.
+    var replies: Replies? = Replies()
     /// A reusable buffer for the terms of the entries that a follower receives.
     var receivedTerms: [TermRun] = []
     /// The most recently appended entries of one member, which are collected into a single write-ahead log record.

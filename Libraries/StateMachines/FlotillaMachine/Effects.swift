@@ -26,10 +26,6 @@ public struct Effects: Sendable {
     /// Creates an empty list of effects.
     public init() {}
 
-    /// Whether no effect was requested and no command was skipped.
-    @inline(__always)
-    package var isEmpty: Bool { list.isEmpty && skipped.isEmpty }
-
     /// Defers the reply to the current command. The result of `apply` is discarded, and the client waits until the
     /// state machine calls `reply(to:_:)`. Call this method only in `apply`.
     ///

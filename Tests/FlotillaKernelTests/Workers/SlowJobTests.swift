@@ -41,8 +41,10 @@ import Testing
         let rig = try ScriptedRig.withWorkers()
         try rig.member().pace.note(entries: 1, nanoseconds: 900_000_000, isProven: false)
         try rig.hold("say a")
-        let later = try (0..<3).map { _ in try rig.send("say b") }
-        #expect(later.map { rig.client(1).rejection($0)?.code } == [nil, nil, .busy])
+        let later = try rig.client(1).submit(
+            Array(repeating: CapacityRig.encoded(Text("say b")), count: 3), to: rig.uid(1))
+        #expect(later.map { rig.client(1).rejection($0)?.code } == [nil, .busy, .busy])
+        #expect(try rig.client(1).rejection(rig.send("say c"))?.code == .busy)
     }
 
     @Test func `an endless command halts its member, whose state counts until the job ends`() throws {
@@ -75,12 +77,36 @@ import Testing
         #expect(try rig.allAreTold(["a"]) && rig.member().failure == nil)
     }
 
+    @Test func `after four endless queries, a member rejects queries and still applies commands`() throws {
+        let rig = try ScriptedRig.withWorkers(nodes: 1) { $0.machineCallLimit = .milliseconds(500) }
+        for _ in 0..<4 {
+            rig.fleet[1].holdsMachineJobs = true
+            _ = rig.client(1).query(try rig.uid(1), .local)
+            rig.fleet[1].machineJobs = []
+            rig.release()
+            rig.fleet.run(milliseconds: 3_000)
+        }
+        let query = rig.client(1).query(try rig.uid(1), .local)
+        #expect(rig.client(1).rejection(query)?.message.contains("runs no more queries") == true)
+        #expect(try rig.run("say a") == "did say")
+    }
+
+    @Test func `a job that takes seconds delays neither the deletion of its cluster nor the node's readiness`() throws {
+        let rig = try ScriptedRig.withWorkers()
+        try rig.hold("say a", on: 2)
+        #expect(rig.fleet.obstacle(of: 2) == nil)
+        _ = try rig.fleet[1].kernel.deleteCluster(named: ClusterName("c")).get()
+        #expect(rig.fleet.run { (1...3).allSatisfy { rig.fleet.server("c", on: $0) == nil } })
+    }
+
     @Test func `sixteen abandoned jobs are replaced by new threads`() throws {
         var workers = MachineWorkers(count: 1)
         for flow in 1...18 {
             workers.request(.apply, for: flow)
             guard workers.next() != nil else { break }
-            let job = MachineJob(.apply(ApplyBatch()), on: AbsentMachine(), of: .none)
+            let job = MachineJob(
+                QueryRun([], at: QueryContext(index: 0, term: 0, machineVersion: 0)), on: AbsentMachine(),
+                of: .none)
             workers.add(MachineWorkers.Loan(job, flow: flow, leadingTerm: nil, stateBytes: 0))
             _ = workers.abandon(flow)
         }

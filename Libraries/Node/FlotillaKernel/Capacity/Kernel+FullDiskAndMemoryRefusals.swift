@@ -102,7 +102,7 @@ extension Kernel {
                 .busy, "more than \(Limits.openCommandBytesPerConnection) bytes are open on this connection")
         }
         if let refusal = refusalForMemory(of: bytes, by: server) { return refusal }
-        if usesWorkers(server), let refusal = refusalForBacklog(of: server) { return refusal }
+        if usesWorkers(server), freeBacklog(of: server) == 0 { return backlogIsFull(server) }
         if walStatus.limitReached {
             return FlotillaError(.busy, "wal-max-total-bytes is reached on \(identity.name)")
         }

@@ -80,7 +80,7 @@ extension Kernel {
         guard let end = server.core.committedEnd, let term = server.core.logTerms.term(at: end) else { return false }
         guard server.applied >= end || needNotApply(server), server.core.durableIndex >= end else { return false }
         if server.ending == nil {
-            guard !server.isLent else { return false }
+            guard !server.isLent || isBlockedByJob(server) else { return false }
             server.ending = ClusterEnding(since: now, nextNotice: now)
             notifyEndOfLife(of: server)
             addToEnding(server)
@@ -93,10 +93,10 @@ extension Kernel {
     }
 
     /// Returns whether `server` may be deleted without applying the `endOfLife` entry, because its state machine has
-    /// failed or because it is a follower that cannot read its entries. No other member will remain to resend the
-    /// entries, and no client will query the state machine.
+    /// failed or is blocked, or because it is a follower that cannot read its entries. No other member will remain to
+    /// resend the entries, and no client will query the state machine.
     private func needNotApply(_ server: HostedServer) -> Bool {
-        server.failure != nil || server.core.role != .leader && server.isApplyStalled
+        server.failure != nil || isBlockedByJob(server) || server.core.role != .leader && server.isApplyStalled
     }
 
     /// How long the leader of a deleted cluster waits for the other nodes to delete their members.

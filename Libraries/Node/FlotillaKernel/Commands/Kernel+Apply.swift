@@ -13,29 +13,31 @@ extension Kernel {
     /// - Returns: whether more entries are ready to be applied.
     func applyCommitted(_ server: HostedServer) -> Bool {
         guard server.failure == nil, server.hasMachine, !server.isLent else { return false }
-        let mayApply = server.applied < lastToApply(of: server) && mayApplyNow(server)
+        let target = lastToApply(of: server)
+        let mayApply = server.applied < target && mayApplyNow(server)
         guard mayApply, !usesWorkers(server) else {
             if !server.isPlain { answerReads(of: server) }
             takeSnapshotIfDue(of: server)
             if mayApply { workers.request(.apply, for: server.flow) }
             return false
         }
-        let batch = applyBatch
-        guard prepare(batch, for: server) else { return false }
-        applyMark.begin(server.uid, from: batch.plan.first, through: batch.plan.last)
-        batch.run(on: server.machine, for: ApplyPace.turnNanoseconds, stopwatch: stopwatch)
+        guard let plan = planBatch(of: server, through: target) else { return false }
+        var next = plan.first
+        var batch = ApplyBatch(plan, entries: readEntries(of: server, from: &next, through: plan.last), of: server)
+        prepare(&batch, from: next, for: server)
+        applyMark.begin(server.uid, from: plan.first, through: plan.last)
+        batch.run(on: server.machine, for: ApplyPace.turnNanoseconds) { stopwatch() }
         server.counters.loopNanoseconds += batch.nanoseconds
         budget.charge(batch.nanoseconds, to: server.flow, now: now)
-        finish(batch, for: server)
-        reportPace(of: batch, for: server)
-        return hasMoreToApply(server)
+        let copyingNanoseconds = batch.copyingNanoseconds
+        finish(&batch, for: server)
+        reportPace(of: server, copyingNanoseconds: copyingNanoseconds)
+        return server.applied < target && hasMoreToApply(server)
     }
 
-    /// Fills `batch` with the member's next entries. Entries that are not in memory are first read from segments.
-    ///
-    /// - Returns: `false` if the member must wait for that read.
-    func prepare(_ batch: ApplyBatch, for server: HostedServer) -> Bool {
-        let target = lastToApply(of: server)
+    /// Decides which entries the member applies next. Returns `nil` if they must first be read from segments.
+    @inline(__always)
+    func planBatch(of server: HostedServer, through target: LogIndex) -> ApplyBatch.Plan? {
         let first = server.applied.next
         // Stop the batch at the last entry that this member may already have applied before it restarted. The effects
         // of such entries must not run again, and effects can be skipped only for a whole batch.
@@ -45,7 +47,7 @@ extension Kernel {
         if isCompared { end = min(end, endOfComparedRange(from: first, by: server)) }
         guard var last = lastAtHand(of: server, through: end) else {
             readForReplay(of: server, through: end)
-            return false
+            return nil
         }
         // Stop the batch at the entry that adds this member to the cluster. Effects that earlier entries address to
         // this node were meant for a previous member on the node.
@@ -54,59 +56,66 @@ extension Kernel {
         let isAwaited =
             server.pending.mayWait(from: first, through: end)
             || !server.isPlain && server.monitors.notifications.first.map { $0.index <= end } ?? false
-        if isCompared { server.comparison.replies.begin(at: first, server.machineVersion) }
-        let plan = ApplyBatch.Plan(
+        return ApplyBatch.Plan(
             first: first, last: last, joined: joined, isAwaited: isAwaited, isCompared: isCompared,
             areEffectsSkipped: first <= effectsSkippedThrough,
             mayCopy: server.mayTrap && (server.log.work.isWritingSnapshot || server.comparison.isSumming),
             isProven: !server.mayTrap)
-        batch.begin(plan, of: server)
-        var next = first
-        while next <= last { batch.runs.append(readEntries(of: server, from: &next, through: last)) }
-        return true
+    }
+
+    /// Gives `batch` its entries from `next` on, and a buffer for its replies.
+    @inline(__always)
+    func prepare(_ batch: inout ApplyBatch, from next: LogIndex, for server: HostedServer) {
+        let plan = batch.plan
+        if next <= plan.last { batch.laterRuns = slices(of: server, from: next, through: plan.last) }
+        if plan.isAwaited || plan.isCompared {
+            // Move the buffer out of the kernel, so that it is uniquely referenced and is filled without a
+            // copy-on-write. Another job may have taken the buffer.
+            swap(&batch.replies, &replies)
+            if batch.replies == nil { batch.replies = Replies() }
+            if plan.isCompared { server.comparison.replies.begin(at: plan.first, server.machineVersion) }
+            batch.replies?.begin(keepsReplies: plan.isAwaited, continuing: server.comparison.replies.checksum)
+        }
     }
 
     /// Counts the entries of `batch` as applied, sends their replies and executes their effects.
     ///
     /// - Parameter isNewLeader: Whether the member was elected while the batch ran.
-    func finish(_ batch: ApplyBatch, for server: HostedServer, isNewLeader: Bool = false) {
+    @inline(__always)
+    func finish(_ batch: inout ApplyBatch, for server: HostedServer, isNewLeader: Bool = false) {
         let plan = batch.plan
-        batch.runs.removeAll(keepingCapacity: true)
         (server.applied, server.appliedTerm) = (batch.applied, batch.appliedTerm)
         (server.machineVersion, server.pace) = (batch.version, batch.pace)
         applyMark.end(server.uid, through: server.applied)
         server.bytesSinceSnapshot += batch.appliedBytes
         appliedBytes &+= batch.appliedBytes
         server.counters.entriesApplied += UInt64(server.applied.next - plan.first)
-        if batch.failure != nil, let failure = batch.failure.take() {
+        if let failure = batch.failure {
             halt(server, failure, isLocal: failure.isOfVersion)
         }
-        if plan.isAwaited || plan.isCompared { deliverReplies(of: batch, for: server) }
+        if let filled = batch.replies.take() {
+            if plan.isCompared { server.comparison.replies.add(through: server.applied, checksum: filled.checksum) }
+            if plan.isAwaited {
+                reply(filled, from: plan.first, for: server)
+                if !server.isPlain { notify(filled, from: plan.first, of: server) }
+            }
+            replies = consume filled
+        }
         if let joined = plan.joined, server.applied >= joined { server.monitors.isMember = true }
         server.commitLatencyTimer.applied(through: server.applied, at: now, into: &commitLatency)
-        if batch.effects.isEmpty {
-            if !server.isPlain { followUp(Effects(), of: server) }
-        } else {
-            let effects = exchange(&batch.effects, with: Effects())
-            noteSkipped(effects.skipped, by: server)
-            followUp(due(effects, of: server, plan, isNewLeader: isNewLeader), of: server)
+        if !batch.effects.skipped.isEmpty { noteSkipped(batch.effects.skipped, by: server) }
+        if !server.isPlain || !batch.effects.list.isEmpty {
+            followUp(due(batch.effects, of: server, plan, isNewLeader: isNewLeader), of: server)
         }
         if plan.isCompared, server.failure == nil { compare(server) }
         if let plan = capacity.estimator.plan { haltIfTooLarge(server, plan) }
         takeSnapshotIfDue(of: server)
     }
 
-    private func deliverReplies(of batch: ApplyBatch, for server: HostedServer) {
-        guard let replies = batch.replies else { return }
-        if batch.plan.isCompared { server.comparison.replies.add(through: server.applied, checksum: replies.checksum) }
-        guard batch.plan.isAwaited else { return }
-        reply(replies, from: batch.plan.first, for: server)
-        if !server.isPlain { notify(replies, from: batch.plan.first, of: server) }
-    }
-
     /// Reports a state machine that has delayed the event loop.
-    private func reportPace(of batch: ApplyBatch, for server: HostedServer) {
-        if let nanoseconds = batch.copyingNanoseconds {
+    @inline(__always)
+    private func reportPace(of server: HostedServer, copyingNanoseconds: UInt64?) {
+        if let nanoseconds = copyingNanoseconds {
             output.warnings.append(.copiedState(server.creation.id, milliseconds: nanoseconds / 1_000_000))
         }
         if let average = server.pace.endPeriodIfDue(at: now) {
@@ -158,7 +167,7 @@ extension Kernel {
 
     /// Returns the last index that may be applied: the last committed entry in the local log, or the entry that deletes
     /// the cluster if that entry comes first.
-    private func lastToApply(of server: HostedServer) -> LogIndex {
+    func lastToApply(of server: HostedServer) -> LogIndex {
         let last = min(server.core.commitIndex, server.table.lastIndex)
         return min(last, server.core.endIndex ?? last)
     }
@@ -180,7 +189,7 @@ extension Kernel {
 
     /// Returns the longest contiguously stored run of in-memory entries that starts at `next`, and advances `next` past
     /// the run.
-    private func readEntries(of server: HostedServer, from next: inout LogIndex, through last: LogIndex) -> ByteBuffer {
+    func readEntries(of server: HostedServer, from next: inout LogIndex, through last: LogIndex) -> ByteBuffer {
         guard server.table.contains(next) else {
             defer { next = last.next }
             return server.segmentReads.replay[0].slice(from: next, through: last)

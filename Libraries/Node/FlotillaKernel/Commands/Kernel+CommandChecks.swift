@@ -68,18 +68,24 @@ extension Kernel {
             """)
     }
 
-    /// Returns the errors for the commands in a `commands` frame that make the state machine trap during decoding, or
-    /// that would grow the state beyond the free memory or disk space. The keys are the commands' byte offsets in
-    /// `items`.
+    /// Returns the errors for the commands in a `commands` frame that make the state machine trap during decoding, that
+    /// exceed its backlog, or that would grow the state beyond the free memory or disk space. The keys are the
+    /// commands' byte offsets in `items`.
     @inline(never)
     func refusals(
         in items: ByteBuffer, count: Int, at version: MachineVersion, of server: HostedServer, on link: Link
     ) -> [Int: FlotillaError] {
         let bytes = items.readableBytes
         let noRoom = capacity.gate.isNearLimit(adding: bytes) ? refusalOfGrowth(by: bytes, of: server, on: link) : nil
-        guard noRoom != nil || mustRehearse(for: server) else { return [:] }
+        let free = freeBacklog(of: server)
+        guard noRoom != nil || mustRehearse(for: server) || count > free else { return [:] }
         let commands = Self.commands(in: items, count: count)
         var refusals: [Int: FlotillaError] = [:]
+        if count > free {
+            let error = backlogIsFull(server)
+            for command in commands.dropFirst(free) { refusals[command.offset] = error }
+            server.counters.busyRejections += UInt64(refusals.count)
+        }
         if mustRehearse(for: server) {
             for position in trapping(commands: commands.map(\.bytes), at: version, of: server) {
                 refusals[commands[position].offset] = trapped(server, on: "command")

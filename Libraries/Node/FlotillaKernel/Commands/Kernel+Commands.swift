@@ -86,6 +86,7 @@ extension Kernel {
         var intake = Intake(
             items: items, check: check, knowsSessions: knowsSessions(server),
             refusals: mustRehearse(for: server) || capacity.gate.isNearLimit(adding: items.readableBytes)
+                || usesWorkers(server) && count > freeBacklog(of: server)
                 ? refusals(in: items, count: count, at: check.version, of: server, on: link) : nil)
         let time = entryTime(for: server)
         let term = server.core.term

@@ -63,6 +63,7 @@ extension Kernel {
         guard !queries.isEmpty else { return false }
         var refusal =
             ticket.isForLeader && server.core.role != .leader ? notLeader(server) : refusalOfAnswers(by: server)
+        if refusal == nil { refusal = refusalForEndlessQueries(of: server) }
         if let answeredAt, answeredAt != server.applied, !link.features.allowsSeparateQueries {
             refusal = FlotillaError(.busy, "the state has changed since the first queries of the frame were answered")
         }

@@ -67,7 +67,8 @@ extension Kernel {
         let troubles = duties.compactMap { duty -> String? in
             guard let uid = duty.member else { return "\(duty.cluster) has yet to add a member on this node" }
             guard let server = servers[runningOrStopped: uid] else { return "its member of \(duty.cluster) is missing" }
-            return server.core.isRemoved ? nil : trouble(of: server)
+            // One cluster's endless call must not keep the node from serving the other clusters.
+            return server.core.isRemoved || isBlockedByJob(server) ? nil : trouble(of: server)
         }
         readiness.conclude(troubles)
         if isReady { output.healing.append(.ready) }

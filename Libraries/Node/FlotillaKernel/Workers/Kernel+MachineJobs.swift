@@ -20,12 +20,11 @@ extension Kernel {
     func startMachineJobs() {
         while !isStopping, let (flow, request) = workers.next() {
             guard let server = servers[flow: flow], usesWorkers(server) else { continue }
-            guard let work = prepareJob(request, of: server) else {
+            guard let job = prepareJob(request, of: server) else {
                 wakeOrBlock(flow)
                 if request == .queries { markDirty(server) }
                 continue
             }
-            let job = MachineJob(work, on: server.lendMachine(at: now), of: server.uid)
             workers.add(
                 MachineWorkers.Loan(
                     job, flow: flow, leadingTerm: leadingTerm(of: server), stateBytes: capacity.states[server.slot]))
@@ -35,12 +34,18 @@ extension Kernel {
 
     private func leadingTerm(of server: HostedServer) -> Term? { server.core.role == .leader ? server.core.term : nil }
 
-    /// Returns `nil` if the member no longer has work that can run.
-    private func prepareJob(_ request: MachineWorkers.Request, of server: HostedServer) -> MachineJob.Work? {
-        guard request == .apply else { return prepareQueries(of: server).map(MachineJob.Work.queries) }
-        guard hasMoreToApply(server), hasMemoryForReplies(of: server) else { return nil }
-        let batch = ApplyBatch()
-        return prepare(batch, for: server) ? .apply(batch) : nil
+    /// Lends the member's state machine to a new job. Returns `nil` if the member no longer has work that can run.
+    private func prepareJob(_ request: MachineWorkers.Request, of server: HostedServer) -> MachineJob? {
+        guard request == .apply else {
+            return prepareQueries(of: server).map { MachineJob($0, on: server.lendMachine(at: now), of: server.uid) }
+        }
+        guard hasMoreToApply(server), hasMemoryForReplies(of: server),
+            let plan = planBatch(of: server, through: lastToApply(of: server))
+        else { return nil }
+        var next = plan.first
+        var batch = ApplyBatch(plan, entries: readEntries(of: server, from: &next, through: plan.last), of: server)
+        prepare(&batch, from: next, for: server)
+        return MachineJob(batch, on: server.lendMachine(at: now), of: server.uid)
     }
 
     /// Tells the kernel that a job from `output.machineJobs` has returned.
@@ -51,11 +56,10 @@ extension Kernel {
         }
         let began = stopwatch()
         server.machine = job.machine
-        switch job.work {
-        case .apply(let batch):
+        if var batch = job.batch.take() {
             let term = leadingTerm(of: server)
-            finish(batch, for: server, isNewLeader: term != nil && term != loan.leadingTerm)
-        case .queries(let queries):
+            finish(&batch, for: server, isNewLeader: term != nil && term != loan.leadingTerm)
+        } else if let queries = job.queries {
             finish(queries, of: server)
             compareIfNamed(server)
         }

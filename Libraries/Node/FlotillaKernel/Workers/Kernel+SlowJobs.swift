@@ -6,14 +6,39 @@ import NIOCore
 
 /// Confines a slow or endless job on a worker thread to its own member.
 extension Kernel {
-    /// The unapplied work above which a leader rejects commands.
+    /// The unapplied work above which a leader rejects commands, and the age at which a job blocks its member.
     private static let backlogLimit = Duration.seconds(2)
+    /// The number of endless queries after which a member runs no more queries, so that one cluster cannot use up the
+    /// threads.
+    private static let endlessQueriesMax = 4
 
-    /// Returns an error if the leader's state machine is too far behind to accept more commands.
-    func refusalForBacklog(of server: HostedServer) -> FlotillaError? {
-        let backlog = Duration.nanoseconds(server.pace.entryNanoseconds) * (server.core.lastIndex - server.applied)
-        guard max(backlog, workers.loan(of: server.flow)?.age ?? .zero) > Self.backlogLimit else { return nil }
-        return FlotillaError(.busy, "the state machine of \(server.creation.id) is more than 2 seconds behind")
+    /// Returns whether the member's job has been running for so long that work for the whole node must not wait for it.
+    func isBlockedByJob(_ server: HostedServer) -> Bool {
+        server.isLent && workers.loan(of: server.flow)?.age ?? .zero > Self.backlogLimit
+    }
+
+    /// Returns how many more commands the leader's state machine can accept without falling too far behind.
+    func freeBacklog(of server: HostedServer) -> Int {
+        guard usesWorkers(server) else { return .max }
+        guard !isBlockedByJob(server) else { return 0 }
+        let limit = Self.backlogLimit.wholeNanoseconds / UInt64(max(1, server.pace.entryNanoseconds))
+        return max(0, max(1, Int(limit)) - (server.core.lastIndex - server.applied))
+    }
+
+    func backlogIsFull(_ server: HostedServer) -> FlotillaError {
+        FlotillaError(.busy, "the state machine of \(server.creation.id) is 2 seconds behind")
+    }
+
+    /// Returns an error if too many earlier queries of the member have never returned.
+    func refusalForEndlessQueries(of server: HostedServer) -> FlotillaError? {
+        guard usesWorkers(server),
+            workers.stuckJobs(for: configuration.machineCallLimit)
+                .count(where: { $0.call == ApplyMark.Range(.query, of: server.uid) }) >= Self.endlessQueriesMax
+        else { return nil }
+        return FlotillaError(
+            .refused,
+            "\(server.creation.id) runs no more queries, because \(Self.endlessQueriesMax) queries have never returned. "
+                + "Correct the state machine, and restart the process")
     }
 
     /// Returns whether commands of `bytes` must wait until the member's job has ended. Near a capacity limit, the state
@@ -30,12 +55,14 @@ extension Kernel {
         output.overdueMachineJobs += workers.age(by: time, limit: configuration.machineCallLimit)
         for loan in workers.loans {
             guard let server = servers[flow: loan.flow] else { continue }
-            if case .queries(let queries) = loan.job.work, loan.age >= SlowQueryNotice.finalAfter, !loan.isClientTold {
+            if let queries = loan.job.queries, loan.age >= SlowQueryNotice.finalAfter, !loan.isClientTold {
                 loan.isClientTold = true
                 let link = queries.currentFrame.link
                 link.write { $0.writeImmutableBuffer(SlowQueryNotice(server: server.uid, isFinal: true).frame) }
                 if link.isOpen { markDirty(link) }
             }
+            // The deletion of the member's cluster may be waiting for the job.
+            if server.core.endIndex != nil { markDirty(server) }
             if loan.age >= configuration.machineCallLimit { halt(server, overdueIn: loan.job) }
         }
         workers.restarts = workers.restarts.filter { uid in
@@ -48,7 +75,7 @@ extension Kernel {
     private func halt(_ server: HostedServer, overdueIn job: MachineJob) {
         let cause = "\(job.call.call) has taken longer than machineCallLimit"
         var remedy = "'flotilla server restart \(server.creation.id)' retries"
-        if case .queries(let queries) = job.work {
+        if let queries = job.queries {
             remedy = "the member restarts"
             let frame = queries.currentFrame
             let error = FlotillaError(.refused, "in the state machine of \(server.creation.id), \(cause)")

@@ -7,40 +7,36 @@ import FlotillaWire
 /// The unchecked `Sendable` conformance is safe because only one thread uses a job at a time: the worker thread during
 /// `run`, and the event loop before and afterwards.
 package final class MachineJob: @unchecked Sendable {
-    enum Work {
-        case apply(ApplyBatch)
-        case queries(QueryRun)
-    }
-
     /// The time after which a job makes no further call.
     static let nanoseconds: UInt64 = 5_000_000
     /// The size of the replies or results after which a job makes no further call.
     static let outputBytes = 1 << 20
 
-    let work: Work
+    /// The work, which is either a batch of entries or queries.
+    var batch: ApplyBatch?
+    let queries: QueryRun?
     let machine: HostedMachine
     /// The member and its entries or queries, for attributing a crash or a slow call.
     package let call: ApplyMark.Range
     /// How long `run` took.
     private(set) var spent: UInt64 = 0
 
-    init(_ work: Work, on machine: HostedMachine, of uid: ServerUID) {
-        self.work = work
-        self.machine = machine
-        call =
-            switch work {
-            case .apply(let batch): ApplyMark.Range(uid: uid, indexes: batch.plan.first...batch.plan.last)
-            case .queries: ApplyMark.Range(.query, of: uid)
-            }
+    init(_ batch: consuming ApplyBatch, on machine: HostedMachine, of uid: ServerUID) {
+        call = ApplyMark.Range(uid: uid, indexes: batch.plan.first...batch.plan.last)
+        self.batch = consume batch
+        (queries, self.machine) = (nil, machine)
+    }
+
+    init(_ queries: QueryRun, on machine: HostedMachine, of uid: ServerUID) {
+        call = ApplyMark.Range(.query, of: uid)
+        (self.queries, self.machine) = (queries, machine)
     }
 
     /// Runs the application's code. A job of queries may be returned to the kernel after a trap in this method.
     package func run(stopwatch: () -> UInt64) {
         let began = stopwatch()
-        switch work {
-        case .apply(let batch): batch.run(on: machine, for: Self.nanoseconds, stopwatch: stopwatch)
-        case .queries(let queries): queries.run(on: machine, for: Self.nanoseconds, stopwatch: stopwatch)
-        }
+        queries?.run(on: machine, for: Self.nanoseconds, stopwatch: stopwatch)
+        batch?.run(on: machine, for: Self.nanoseconds, stopwatch: stopwatch)
         spent = stopwatch() - began
     }
 }

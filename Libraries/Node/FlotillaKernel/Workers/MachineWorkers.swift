@@ -87,8 +87,9 @@ struct MachineWorkers {
         }
     }
 
+    /// Returns the abandoned jobs that are older than `limit`.
+    func stuckJobs(for limit: Duration) -> [MachineJob] { abandoned.compactMap { $0.age >= limit ? $0.job : nil } }
+
     /// Returns whether all threads, including the replacements, run jobs that are older than `limit`.
-    func areAllStuck(for limit: Duration) -> Bool {
-        abandoned.count { $0.age >= limit } >= count + Self.replacementsMax
-    }
+    func areAllStuck(for limit: Duration) -> Bool { stuckJobs(for: limit).count >= count + Self.replacementsMax }
 }

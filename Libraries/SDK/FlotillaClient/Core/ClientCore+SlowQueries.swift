@@ -55,7 +55,7 @@ extension ClientCore {
     func slowQueryError(_ code: FlotillaError.Code, _ reason: String, at server: ServerID?) -> FlotillaError {
         FlotillaError(
             code,
-            "\(reason). A query of this client has blocked that node for over a second, so this query was not resent",
+            "\(reason). A query of this client has been running there for over a second, so this query was not resent",
             leader: server)
     }
 }
