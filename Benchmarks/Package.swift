@@ -51,6 +51,13 @@ let package = Package(
             ],
             path: "Neighbours", swiftSettings: swift),
         .executableTarget(
+            name: "workers",
+            dependencies: [
+                "ThreeNodes", .product(name: "NIOPosix", package: "swift-nio"),
+                .product(name: "Flotilla", package: "flotilla"), .product(name: "FlotillaNode", package: "flotilla"),
+            ],
+            path: "Workers", swiftSettings: swift),
+        .executableTarget(
             name: "trees",
             dependencies: [
                 "ThreeNodes", .product(name: "NIOPosix", package: "swift-nio"),

@@ -111,23 +111,4 @@ import ThreeNodes
         let shown = [times.count / 2, times.count * 99 / 100, times.count - 1].map { times[$0] / .milliseconds(1) }
         print("\(name): \(times.count) commands,", String(format: "p50 %.1f, p99 %.1f, max %.1f ms", arguments: shown))
     }
-
-    /// - Returns: how many calls were answered.
-    static func keepBusy(
-        _ tasks: Int, until end: ContinuousClock.Instant, _ call: @escaping @Sendable () async throws -> Void
-    ) async throws -> Int {
-        try await withThrowingTaskGroup(of: Int.self) { group in
-            for _ in 0..<tasks {
-                group.addTask {
-                    var done = 0
-                    while ContinuousClock.now < end {
-                        try await call()
-                        done += 1
-                    }
-                    return done
-                }
-            }
-            return try await group.reduce(0, +)
-        }
-    }
 }

@@ -21,10 +21,10 @@ package struct ThreeNodes: Sendable {
     /// - Parameter directory: The parent of the nodes' data directories. It must be on a real disk, and is deleted
     ///   afterwards.
     package static func run<Value: Sendable>(
-        in directory: String, machines: MachineRegistry = .shipped, compares: Bool = true,
+        in directory: String, machines: MachineRegistry = .shipped, compares: Bool = true, machineThreads: Int = 0,
         _ body: @Sendable (ThreeNodes) async throws -> Value
     ) async throws -> Value {
-        let nodes = try await ThreeNodes(in: directory, machines, compares: compares)
+        let nodes = try await ThreeNodes(in: directory, machines, compares: compares, machineThreads: machineThreads)
         do {
             let value = try await body(nodes)
             try await nodes.end()
@@ -36,7 +36,7 @@ package struct ThreeNodes: Sendable {
         }
     }
 
-    private init(in directory: String, _ machines: MachineRegistry, compares: Bool) async throws {
+    private init(in directory: String, _ machines: MachineRegistry, compares: Bool, machineThreads: Int) async throws {
         var machines = machines
         machines.register(HallByHand.self, as: "by-hand")
         machines.register(CodableHall.self, as: "codable")
@@ -51,6 +51,7 @@ package struct ThreeNodes: Sendable {
             var configuration = NodeConfiguration(
                 name: name, listen: NodeAddress(host: "127.0.0.1", port: 0), dataDirectory: "\(directory)/\(name)")
             if !compares { configuration.kernel.comparedEntries = 0 }
+            configuration.kernel.machineThreads = machineThreads
             let node = FlotillaNode(configuration: configuration, machines: machines, logger: logger)
             nodes.append(node)
             running.append(Task { try await node.run() })
