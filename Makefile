@@ -3,14 +3,15 @@
 SHELL := /bin/bash -euo pipefail
 .DEFAULT_GOAL := help
 .PHONY: api-check bench bench-check bench-codecs bench-create bench-neighbours bench-peers bench-states \
-	bench-trees benchmarks build chaos check clean cluster compose-test demo docs etcd-clients etcd-fuzz \
+	bench-trees bench-workers benchmarks build chaos check clean cluster compose-test demo docs etcd-clients etcd-fuzz \
 	etcd-messages fleet format help install lint models mutants package page-test pieces programs shop simulate \
 	simulate-coverage soak test test-all test-build test-clocked test-debug test-deployment test-end-to-end \
 	test-etcd test-external test-fleet test-outside test-pieces test-programs test-released test-repeat test-soak \
-	test-sources test-system test-tools test-units test-warnings test-worlds
+	test-sources test-system test-threads test-tools test-units test-warnings test-worlds
 
 SOURCES := Package.swift Libraries Services Examples Tests Benchmarks/Package.swift Benchmarks/Sources Benchmarks/Codecs Benchmarks/Trees \
-	Benchmarks/Creation Benchmarks/Halls Benchmarks/Neighbours Benchmarks/States Benchmarks/ThreeNodes
+	Benchmarks/Creation Benchmarks/Halls Benchmarks/Neighbours Benchmarks/States Benchmarks/ThreeNodes \
+	Benchmarks/Workers
 SEEDS ?= 1..10000
 WORLDS ?= $(if $(filter 1,$(FLOTILLA_TEST_ALL)),300,50)
 # Where `make install` puts things; DESTDIR stands for the root of the system.
@@ -230,6 +231,8 @@ test-released:
 
 test-worlds:
 	$(IN_BACKGROUND) $(QUICK)/flotilla-simulate --seeds 1..$(WORLDS)
+	# With worker threads.
+	$(IN_BACKGROUND) $(QUICK)/flotilla-simulate --seeds 1000001..$$((1000000 + $(WORLDS) / 2))
 
 test-pieces:
 	# Without those of the gateway, whose release build would take a quarter of an hour.
@@ -290,6 +293,12 @@ etcd-fuzz:
 	FLOTILLA_TEST_SECONDS=$${FLOTILLA_TEST_SECONDS:-600} $(PYTHON_TESTS) test_fuzz
 	FLOTILLA_TEST_SECONDS=$${FLOTILLA_TEST_SECONDS:-600} $(MAKE) --no-print-directory test FILTER=SnapshotFileTests
 
+test-threads:
+	ops/need-packages $(LIBRARIES)
+	FLOTILLA_TARGETS=FlotillaNodeTests swift build --sanitize thread --build-tests --scratch-path .build/threads
+	TSAN_OPTIONS=halt_on_error=1 .build/threads/debug/flotillaPackageTests.xctest --testing-library swift-testing \
+		--filter MachineThreadsTests
+
 page-test:
 	ops/need-packages $(LIBRARIES) chromium fonts-liberation python3
 	Tests/scripts/build-tests
@@ -316,7 +325,7 @@ bench-check: build pieces
 	ops/need-packages binutils
 	Benchmarks/scripts/bench-check --gateway $(FLAGS)
 
-bench-codecs bench-create bench-neighbours bench-states bench-trees: bench-%:
+bench-codecs bench-create bench-neighbours bench-states bench-trees bench-workers: bench-%:
 	ops/need-packages $(LIBRARIES)
 	if [ -f Package.resolved ]; then cp Package.resolved Benchmarks; fi
 	swift build -c release $(PIECES) --product $(*:create=creation)

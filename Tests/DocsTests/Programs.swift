@@ -68,7 +68,9 @@ enum Programs {
     }
 
     static func limitCalls(at own: String, among hosts: [String]) throws -> StoreService {
-        let store = try StoreService(at: own, among: hosts, in: "data", machines: .shipped(and: Usernames.self)) {
+        let store = try StoreService(
+            at: own, among: hosts, in: "data", machines: .shipped(and: Usernames.self), machineThreads: 16
+        ) {
             $0.kernel.machineCallLimit = .seconds(10)
         }
         return store

@@ -11,7 +11,8 @@ struct ShopServer: AsyncParsableCommand {
     @Option(help: "The directory for this process's data.") var data: String
 
     func run() async throws {
-        let store = try StoreService(at: at, among: among, in: data, machines: .shipped(and: Shop.self))
+        let store = try StoreService(
+            at: at, among: among, in: data, machines: .shipped(and: Shop.self), machineThreads: 8)
         var app = Application(router: routes(store), configuration: .init(address: .hostname(port: port)))
         // On SIGTERM, the web server stops first, and then these services stop in reverse order.
         app.addServices(store, Background(store: store, work: dispatch), Background(store: store, work: ship))
