@@ -2,6 +2,7 @@
 typedef struct thread { long number; } *pthread_t;
 int pthread_create(pthread_t _Nullable *_Nonnull, const void *_Nullable, void *_Nullable (*_Nonnull)(void *_Nonnull), void *_Nullable);
 int pthread_join(pthread_t _Nonnull, void *_Nullable *_Nullable);
+int pthread_detach(pthread_t _Nonnull);
 
 extern const int errno;
 #define ENOTSUP 1
