@@ -1,8 +1,8 @@
 import FlotillaConsensus
 import FlotillaMachine
+import FlotillaStorage
 import FlotillaWire
 import NIOCore
-import Synchronization
 
 /// The unanswered queries of one frame. Only the event loop uses this class.
 final class QueryFrame {
@@ -24,7 +24,7 @@ final class QueryRun {
     let context: QueryContext
     private let queries: [QueryBatch.Cursor]
     /// The position in `frames` of the query that is running. The event loop reads the value if a query is slow.
-    private let position = Atomic(0)
+    private let progress = CallProgress()
     /// The outcomes of the first queries, each with the length of its result in `bytes`.
     private(set) var outcomes: [(evaluation: Kernel.Evaluation, length: Int)] = []
     private(set) var bytes = ByteBuffer()
@@ -37,7 +37,7 @@ final class QueryRun {
         queries = frames.map(\.queries)
     }
 
-    var currentFrame: QueryFrame { frames[position.load(ordering: .relaxed)] }
+    var currentFrame: QueryFrame { frames[progress.position] }
 
     /// Evaluates queries until all are answered, `limit` nanoseconds have passed, or the results are large. Uses
     /// nothing that the event loop owns.
@@ -47,7 +47,7 @@ final class QueryRun {
         // A query that traps may leave its buffer in any state, so no query writes to `bytes`.
         var result = ByteBuffer()
         for frame in queries.indices {
-            position.store(frame, ordering: .relaxed)
+            progress.advance(to: frame)
             var rest = queries[frame]
             while let query = rest.next()?.query {
                 result.clear()
