@@ -10,7 +10,7 @@ SHELL := /bin/bash -euo pipefail
 	test-sources test-system test-threads test-tools test-units test-warnings test-worlds
 
 SOURCES := Package.swift Libraries Services Examples Tests Benchmarks/Package.swift Benchmarks/Sources Benchmarks/Codecs Benchmarks/Trees \
-	Benchmarks/Creation Benchmarks/Halls Benchmarks/Neighbours Benchmarks/States Benchmarks/ThreeNodes \
+	Benchmarks/Creation Benchmarks/Embedded Benchmarks/Halls Benchmarks/Neighbours Benchmarks/States Benchmarks/ThreeNodes \
 	Benchmarks/Workers
 SEEDS ?= 1..10000
 WORLDS ?= $(if $(filter 1,$(FLOTILLA_TEST_ALL)),300,50)
@@ -307,8 +307,9 @@ page-test:
 compose-test:
 	Tests/scripts/compose-test
 
-bench: build ## measures three local nodes (FLAGS=--quick)
-	ops/need-packages python3
+bench: ## measures three local nodes (FLAGS=--quick)
+	ops/need-packages $(LIBRARIES) python3
+	FLOTILLA_TARGETS=$(FLEET),EmbeddedHost swift build -c release
 	Benchmarks/scripts/bench $(FLAGS)
 
 bench-peers: build
@@ -333,5 +334,6 @@ bench-codecs bench-create bench-neighbours bench-states bench-trees bench-worker
 
 benchmarks: programs pieces test-build
 	ops/need-packages binutils $(PEERS)
+	swift build -c release --static-swift-stdlib --product EmbeddedHost
 	swift build -c release $(PIECES)
 	Benchmarks/scripts/save-benchmarks $(FLAGS)

@@ -395,6 +395,8 @@ let testTargets: [Target] = [
             "Flotilla", "FlotillaSecurity", "FlotillaTestNode", "LockWorker", "TenantHost", nioCore, nioPosix,
             "LeaseUser", "Discovery", "FlotillaEtcdCommand",
         ]),
+    // An application with an embedded node, for `make bench`.
+    program("EmbeddedHost", in: "Benchmarks/Embedded", ["FlotillaEmbeddedKit", nioCore]),
     // An application with an embedded node, for the soak test.
     program("TenantHost", in: "Tests/TenantHost", ["Flotilla", "FlotillaEmbedded", "FlotillaKernel"]),
     // A program that holds locks or works on a queue, for the soak test.
