@@ -209,4 +209,55 @@ import Testing
         fleet.settle()
         #expect(fleet.notes[2]?.last == .readReady(token: 2, index: 6))
     }
+
+    /// Completes a round with the reply of member 3 while another query waits, so that the next round starts at once.
+    private func startFollowingRound(_ fleet: Fleet) {
+        fleet.step(1, .read(token: 1))
+        fleet.flush(1)
+        fleet.step(1, .read(token: 2))
+        fleet.deliverRound()
+        for reply in fleet.removeMessages({ $0.message.isReadRoundReply }) where reply.from == 3 {
+            fleet.deliver(reply)
+        }
+        fleet.flush(1)
+    }
+
+    private func askedMembers(_ fleet: Fleet) -> [Int] { fleet.network.filter(\.message.isReadRound).map(\.to) }
+
+    @Test func `under load, a round asks only the majority that completed the previous round`() {
+        let fleet = elected()
+        startFollowingRound(fleet)
+        #expect(askedMembers(fleet) == [3])
+        #expect(fleet.notes[1]?.count == 1, "the reply to the previous round does not count again")
+        fleet.settle()
+        #expect(fleet.notes[1]?.last == .readReady(token: 2, index: 1))
+        fleet.step(1, .read(token: 3))
+        fleet.flush(1)
+        #expect(askedMembers(fleet) == [2, 3], "after a pause")
+    }
+
+    @Test func `a round asks the other voters if the quickest voter is silent for two milliseconds`() {
+        let fleet = elected()
+        startFollowingRound(fleet)
+        fleet.loses = { $0.to == 3 }
+        fleet.settle()
+        #expect(fleet.notes[1]?.count == 1)
+        fleet.advance(by: .milliseconds(2))
+        fleet.settle()
+        #expect(fleet.notes[1]?.last == .readReady(token: 2, index: 1))
+    }
+
+    @Test func `under lasting load, one round in 64 asks all voters`() {
+        let fleet = elected()
+        startFollowingRound(fleet)
+        var counts: [Int] = []
+        for token in 3..<UInt64(3 + 128) {
+            counts.append(askedMembers(fleet).count)
+            fleet.step(1, .read(token: token))
+            fleet.deliverRound()
+            if let first = fleet.removeMessages({ $0.message.isReadRoundReply }).first { fleet.deliver(first) }
+            fleet.flush(1)
+        }
+        #expect(counts.count { $0 == 2 } == 2 && counts.count { $0 == 1 } == 126)
+    }
 }

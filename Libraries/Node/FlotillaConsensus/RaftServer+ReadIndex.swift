@@ -52,9 +52,13 @@ extension RaftServer {
     /// On a leader, starts a round of leadership confirmation for all waiting reads, unless a round is already in
     /// flight. Reads that arrive during a round wait for the next round, because the current round's replies may
     /// predate them.
+    ///
+    /// A round whose reads have waited for the previous round first asks only the majority that completed that round.
+    /// The time decides only whom the leader asks, and never whether a round is complete.
     mutating func startReadRound(now: Instant, actions: inout Actions) {
         guard !reads.isOut, !reads.waiting.isEmpty else { return }
-        reads.start(now: now)
+        let isAnsweredEnough = isMajority { $0.isUp && reads.answered.contains($0.uid) }
+        reads.start(now: now, isAnsweredEnough: isAnsweredEnough)
         guard !finishReadRound(actions: &actions) else { return }
         for position in peers.indices { repeatReadRound(to: position, actions: &actions) }
     }
@@ -66,20 +70,21 @@ extension RaftServer {
         guard reads.isOut else { return nil }
         let isOpen = peers.contains { [answered = reads.answered] in $0.isVoter && $0.isUp && !answered.contains($0.uid)
         }
-        return isOpen ? reads.sentAt + settings.electionTimeout : nil
+        guard isOpen else { return nil }
+        return reads.sentAt + (reads.quickest.isEmpty ? settings.electionTimeout : ReadRounds.quickReplyTime)
     }
 
     /// On a leader, resends the current read round to all reachable voters that have not replied.
     mutating func repeatReadRound(now: Instant, actions: inout Actions) {
-        reads.sentAt = now
+        reads.widen(now: now)
         for position in peers.indices { repeatReadRound(to: position, actions: &actions) }
     }
 
     /// On a leader, sends the current read round, if any, to the peer at `position` if that peer is a reachable voter
-    /// and has not replied.
+    /// whose reply the round awaits.
     func repeatReadRound(to position: Int, actions: inout Actions) {
         let peer = peers[position]
-        guard reads.isOut, peer.isVoter, peer.isUp, !reads.answered.contains(peer.uid) else { return }
+        guard peer.isVoter, peer.isUp, reads.awaits(peer.uid) else { return }
         actions.append(.send(.readRound(ReadRound(term: term, round: reads.number)), to: peer.uid))
     }
 

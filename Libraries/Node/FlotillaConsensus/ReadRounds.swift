@@ -11,6 +11,11 @@ struct ReadRounds: Sendable {
         case follower(ServerUID, id: UInt64)
     }
 
+    /// How long a round waits for the quickest voters before it asks the other voters too.
+    static let quickReplyTime = Duration.milliseconds(2)
+    /// One in this many rounds asks all voters, because another voter may have become quicker.
+    static let comparisonInterval: UInt64 = 64
+
     struct Read: Sendable {
         var origin: Origin
         var index: LogIndex
@@ -26,7 +31,9 @@ struct ReadRounds: Sendable {
     /// The members that have replied to the current round.
     private(set) var answered: [ServerUID] = []
     /// The time at which the leader last sent the current round's requests for leadership confirmation.
-    var sentAt: Instant = .zero
+    private(set) var sentAt: Instant = .zero
+    /// The members whose replies completed the previous round, or none if the leader must ask all voters.
+    private(set) var quickest: [ServerUID] = []
 
     /// Whether a round of leadership confirmation is in progress.
     var isOut: Bool { !serving.isEmpty }
@@ -37,12 +44,29 @@ struct ReadRounds: Sendable {
     mutating func add(_ origin: Origin, index: LogIndex) { waiting.append(Read(origin: origin, index: index)) }
 
     /// Starts a round for all waiting reads.
-    mutating func start(now: Instant) {
+    ///
+    /// - Parameter isAnsweredEnough: Whether the members in `answered` can also complete the new round.
+    mutating func start(now: Instant, isAnsweredEnough: Bool) {
         precondition(!isOut && !waiting.isEmpty, "a read round without need")
         number &+= 1
         swap(&serving, &waiting)
+        swap(&quickest, &answered)
         answered.removeAll(keepingCapacity: true)
+        if !isAnsweredEnough || number % Self.comparisonInterval == 0 {
+            quickest.removeAll(keepingCapacity: true)
+        }
         sentAt = now
+    }
+
+    /// Makes the current round ask all voters.
+    mutating func widen(now: Instant) {
+        quickest.removeAll(keepingCapacity: true)
+        sentAt = now
+    }
+
+    /// Returns whether the current round asks this voter, and has no reply from the voter yet.
+    func awaits(_ server: ServerUID) -> Bool {
+        isOut && !answered.contains(server) && (quickest.isEmpty || quickest.contains(server))
     }
 
     /// Records a member's reply to a round.
@@ -57,6 +81,8 @@ struct ReadRounds: Sendable {
     /// Ends the current round and returns its reads.
     mutating func finish() -> [Read] {
         defer { serving = [] }
+        // After a pause, ask all voters. That gives a single read the lowest latency.
+        if waiting.isEmpty { answered.removeAll(keepingCapacity: true) }
         return serving
     }
 
