@@ -26,19 +26,42 @@ enum CodedValue {
         return show(UnsafeRawBufferPointer(writer.bytes.values))
     }
 
+    /// Appends the encoding of `value` to a buffer, or a marker that every decoder rejects if the value cannot be
+    /// encoded.
+    @_specialize(where Value == Bool) @_specialize(where Value == Int) @_specialize(where Value == String)
+    static func append<Value: Encodable>(_ value: Value, to buffer: inout ByteBuffer) {
+        do {
+            let fits = try write(value) { bytes -> Bool in
+                guard buffer.writerIndex + bytes.count <= Int(UInt32.max) else { return false }
+                buffer.writeRaw(bytes)
+                return true
+            }
+            guard fits else { throw UnwritableValue(reason: "\(Value.self) does not fit into a buffer of 4 GiB") }
+        } catch {
+            EncodingFailures.report(error)
+            buffer.writeBytes(mark + [ItemKind.undefined])
+        }
+    }
+
+    /// Returns whether the next value of `reader` is a null, provided that the value is well-formed.
+    static func isNull(in reader: borrowing WireReader) -> Bool {
+        reader.withUnreadBytes { $0.count > mark.count && $0[mark.count] == ItemKind.null }
+    }
+
     /// Decodes one value from `reader`, and advances the reader past the value.
     ///
     /// - Parameter strictly: Whether to throw if the encoding has a field or an element that `Value` does not decode.
+    @_specialize(where Value == Bool) @_specialize(where Value == Int) @_specialize(where Value == String)
     static func read<Value: Codable>(
         from reader: inout WireReader, strictly: Bool
     ) throws(WireError) -> Value {
         var length = 0
         let isOld = reader.isOfUncheckedEntry
         let unknown = reader.unknownFields
-        let value = try reader.rest.withUnsafeReadableBytes { (bytes) throws(WireError) in
+        let value = try reader.withUnreadBytes { (bytes) throws(WireError) in
             try read(Value.self, from: bytes, strictly: strictly, unknown, takesNullForAbsent: isOld, length: &length)
         }
-        _ = try reader.slice(length)
+        try reader.skip(length)
         return value
     }
 
@@ -66,6 +89,7 @@ enum CodedValue {
     ///
     /// - Parameter length: Receives the encoded length of the value. Returning a tuple would be slow, because the
     ///   runtime would look up the generic tuple's type metadata on every call.
+    @inline(__always)
     private static func read<Value: Codable>(
         _ type: Value.Type, from bytes: UnsafeRawBufferPointer, strictly: Bool, _ unknown: WireReader.UnknownFields,
         takesNullForAbsent: Bool, length: inout Int
@@ -87,7 +111,7 @@ enum CodedValue {
     private static func open(
         _ bytes: UnsafeRawBufferPointer, for type: any Any.Type, countsUnread: Bool, takesNullForAbsent: Bool = false
     ) throws(WireError) -> ValueSource {
-        guard bytes.starts(with: mark) else {
+        guard bytes.count >= mark.count, bytes[0] == 0xd9, bytes.number(at: 1, size: 2) == tag else {
             throw WireError(.malformed, "\(type) can't be read: another codec than Codable wrote the bytes")
         }
         let rest = UnsafeRawBufferPointer(rebasing: bytes[mark.count...])

@@ -27,9 +27,16 @@ struct FieldPlaces {
 
     /// Returns the keys of the map in encoded order, omitting names that are not a valid `Key`.
     func names<Key: CodingKey>(in source: ValueSource) -> [Key] {
+        // An enum has one key, and an array literal needs the fewest lookups of type metadata.
+        if count == 1 {
+            guard let key = Key(stringValue: String(decoding: source.name(at: place(0)), as: UTF8.self)) else {
+                return []
+            }
+            return [key]
+        }
         // Allocate the full capacity first, because growing an array of a generic type looks up type metadata several
         // times.
-        [Key](unsafeUninitializedCapacity: count) { names, found in
+        return [Key](unsafeUninitializedCapacity: count) { names, found in
             for index in 0..<count {
                 let name = String(decoding: source.name(at: place(index)), as: UTF8.self)
                 guard let key = Key(stringValue: name) else { continue }

@@ -35,19 +35,7 @@ public protocol FlotillaCodable: WireCodable, Codable {
 
 extension FlotillaCodable {
     /// Appends the value's encoding to a buffer, or a marker that every decoder rejects if the value cannot be encoded.
-    public func encode(into buffer: inout ByteBuffer) {
-        do {
-            let fits = try CodedValue.write(self) { bytes -> Bool in
-                guard buffer.writerIndex + bytes.count <= Int(UInt32.max) else { return false }
-                buffer.writeBytes(bytes)
-                return true
-            }
-            guard fits else { throw UnwritableValue(reason: "\(Self.self) does not fit into a buffer of 4 GiB") }
-        } catch {
-            EncodingFailures.report(error)
-            buffer.writeBytes(CodedValue.mark + [ItemKind.undefined])
-        }
-    }
+    public func encode(into buffer: inout ByteBuffer) { CodedValue.append(self, to: &buffer) }
 
     /// Decodes a value and skips unknown fields, except in a query, where an unknown field is an error.
     public init(from reader: inout WireReader) throws(WireError) {

@@ -55,7 +55,9 @@ struct ItemCheck {
     }
 
     private func precedes(_ left: Range<Int>, _ right: Range<Int>) -> Bool {
-        bytes[left].lexicographicallyPrecedes(bytes[right])
+        // The first byte of a short name contains its length, and so usually decides.
+        let (first, second) = (bytes[left.lowerBound], bytes[right.lowerBound])
+        return first != second ? first < second : bytes[left].lexicographicallyPrecedes(bytes[right])
     }
 
     /// Returns the length or element count `number`. Throws if the bytes after `position` cannot hold that many

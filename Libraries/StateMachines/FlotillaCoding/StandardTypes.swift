@@ -1,5 +1,6 @@
 import FlotillaMachine
 import FlotillaWire
+import NIOCore
 
 // Conformances for standard library types that are often used as commands, replies, queries and query results.
 //
@@ -18,7 +19,23 @@ extension Int64: FlotillaCodable {
     public init(strictlyFrom reader: inout WireReader) throws(WireError) { try self.init(from: &reader) }
 }
 
-extension Optional: WireCodable where Wrapped: FlotillaCodable {}
+extension Optional: WireCodable where Wrapped: FlotillaCodable {
+    /// Appends the same bytes as for the wrapped value, or a null.
+    public func encode(into buffer: inout ByteBuffer) {
+        if let value = self { CodedValue.append(value, to: &buffer) } else { CodedValue.append(self, to: &buffer) }
+    }
+
+    /// Decodes a null or the wrapped value.
+    public init(from reader: inout WireReader) throws(WireError) {
+        // Decoding the wrapped type directly saves a container. After a failure, decode again, so that the error names
+        // the optional type.
+        if !CodedValue.isNull(in: reader), let value = try? CodedValue.read(from: &reader, strictly: false) as Wrapped {
+            self = .some(value)
+        } else {
+            self = try CodedValue.read(from: &reader, strictly: false) as Self
+        }
+    }
+}
 extension Optional: FlotillaCodable where Wrapped: FlotillaCodable {}
 
 extension Array: WireCodable where Element: FlotillaCodable {}

@@ -14,10 +14,10 @@ final class ValueSource {
     /// The number of fields and list elements that have not been decoded yet. Maintained only if `countsUnread` is set.
     private(set) var unread: Int
     private let countsUnread: Bool
-    /// A bitmap over the first 64 byte offsets, in which a set bit marks the start of a decoded field or element. Most
-    /// commands fit into 64 bytes, and so need no allocated bitmap.
+    /// A bitmap over the first 64 byte offsets, in which a set bit marks the start of a decoded field or element. In
+    /// most commands, all fields start there.
     private var firstMarks: UInt64 = 0
-    /// The continuation of the bitmap `firstMarks`, for byte offsets from 64 on.
+    /// The continuation of the bitmap `firstMarks`, for byte offsets from 64 on. Allocated on first use.
     private var marks: [UInt64] = []
     /// Whether a field of type `T??` that holds `.some(nil)` is read as `nil`. Releases before 0.3 did so, and the
     /// commands of their logs must keep their meaning.
@@ -32,7 +32,6 @@ final class ValueSource {
         self.bytes = bytes
         self.unread = unread ?? 0
         countsUnread = unread != nil
-        if countsUnread, bytes.count > 64 { marks = [UInt64](repeating: 0, count: bytes.count / 64) }
     }
 
     /// Drops the pointer to the bytes after decoding, so that a decoder that a type has retained cannot read invalid
@@ -47,6 +46,7 @@ final class ValueSource {
             guard firstMarks & bit == 0 else { return }
             firstMarks |= bit
         } else {
+            if marks.isEmpty { marks = [UInt64](repeating: 0, count: bytes.count / 64) }
             guard marks[position / 64 - 1] & bit == 0 else { return }
             marks[position / 64 - 1] |= bit
         }
@@ -55,7 +55,7 @@ final class ValueSource {
 
     /// Returns whether the field or list element at offset `position` has been decoded. Requires `countsUnread`.
     func isMarked(_ position: Int) -> Bool {
-        (position < 64 ? firstMarks : marks[position / 64 - 1]) & 1 << UInt64(position % 64) != 0
+        (position < 64 ? firstMarks : marks.isEmpty ? 0 : marks[position / 64 - 1]) & 1 << UInt64(position % 64) != 0
     }
 
     // MARK: Items

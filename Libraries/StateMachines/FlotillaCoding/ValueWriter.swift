@@ -1,15 +1,11 @@
 import NIOCore
-import Synchronization
 
 /// Encodes a value as deterministic CBOR.
 ///
 /// Bytes are appended in the order in which the type encodes them, and each container records which bytes belong to it.
 /// When the type's `encode(to:)` returns, its containers are sorted: fields by name, and elements of unordered
 /// collections by their encoded bytes.
-///
-/// The type is `@unchecked Sendable` because a writer has one user at a time: `acquire()` removes the shared spare
-/// writer under a lock.
-final class ValueWriter: @unchecked Sendable {
+final class ValueWriter {
     /// The maximum nesting depth of containers. Unlimited nesting would overflow the stack and crash the process.
     static let depthMax = 64
     /// The error text for a value that exceeds `depthMax`.
@@ -30,20 +26,11 @@ final class ValueWriter: @unchecked Sendable {
 
     // MARK: Memory
 
-    /// A cached, unused writer. Most values are short, so allocating a new writer's lists would take longer than
-    /// encoding.
-    private static let spare = Mutex<ValueWriter?>(nil)
     /// A writer is not cached for reuse if one of its main buffers has grown beyond this number of bytes.
     private static let spareBytesMax = 64 << 10
 
-    /// Returns an empty writer, reusing the spare writer if possible.
-    static func acquire() -> ValueWriter {
-        let found = spare.withLockIfAvailable { spare -> ValueWriter? in
-            defer { spare = nil }
-            return spare
-        }
-        return found.flatMap { $0 } ?? ValueWriter()
-    }
+    /// Returns an empty writer, reusing the thread's spare writer if possible.
+    static func acquire() -> ValueWriter { SpareWriter.take() ?? ValueWriter() }
 
     /// Caches this writer for reuse by `acquire()`, unless its buffers are too large. The caller must not use the
     /// writer afterwards.
@@ -52,7 +39,7 @@ final class ValueWriter: @unchecked Sendable {
             return
         }
         bytes.remove(from: 0)
-        _ = Self.spare.withLockIfAvailable { $0 = self }
+        SpareWriter.keep(self)
     }
 
     // MARK: Values

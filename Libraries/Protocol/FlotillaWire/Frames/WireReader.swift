@@ -50,6 +50,21 @@ public struct WireReader: Sendable {
     @inlinable
     public var remaining: Int { unread.readableBytes }
 
+    /// Calls `body` with the unread bytes, without retaining their storage or advancing the reader.
+    @inlinable @inline(__always)
+    package func withUnreadBytes<Outcome, Failure>(
+        _ body: (UnsafeRawBufferPointer) throws(Failure) -> Outcome
+    ) throws(Failure) -> Outcome {
+        try unread.withUnsafeReadableBytes(body)
+    }
+
+    /// Advances the reader by `count` bytes.
+    @inlinable
+    package mutating func skip(_ count: Int) throws(WireError) {
+        guard count <= remaining else { throw Self.truncated(count, left: remaining) }
+        unread.moveReaderIndex(forwardBy: count)
+    }
+
     /// Reads a little-endian integer, as written by `ByteBuffer.writeLittle(_:)`.
     @inlinable @inline(__always)
     public mutating func integer<Number: FixedWidthInteger>(
