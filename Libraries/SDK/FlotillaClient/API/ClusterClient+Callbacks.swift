@@ -13,7 +13,8 @@ extension ClusterClient {
         _ item: ByteBuffer, consistency: QueryConsistency?, deadline: NIODeadline,
         _ complete: @escaping @Sendable (Result<RawResult, any Error>) -> Void
     ) {
-        let ticket = client.submissions.nextNumber()
-        submit(item, consistency.map { OperationKind($0) } ?? .command, ticket: ticket, deadline: deadline, complete)
+        client.submit(
+            item, consistency.map { OperationKind($0) } ?? .command, route: route,
+            ticket: client.submissions.nextNumber(), deadline: deadline, for: .callback(Caller.Callback(complete)))
     }
 }

@@ -49,6 +49,7 @@ extension ClusterClient {
     }
 
     /// Encodes a query in the format of the client's submission queue.
+    @usableFromInline
     package func item(after entry: AppliedEntry?, of encode: (inout ByteBuffer) -> Void) -> ByteBuffer {
         var item = ByteBufferAllocator().buffer(capacity: 256)
         QueryBatch.append(correlation: 0, after: entry, into: &item) { encode(&$0) }

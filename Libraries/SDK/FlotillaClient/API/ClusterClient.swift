@@ -16,6 +16,15 @@ public struct CommandResult<Reply: Sendable>: Sendable {
     public var server: ServerUID
     /// The name of the leader that replied, or `nil` if the client does not know the name.
     public var leader: ServerID?
+
+    @inlinable
+    init(reply: Reply, index: LogIndex, term: Term, server: ServerUID, leader: ServerID?) {
+        self.reply = reply
+        self.index = index
+        self.term = term
+        self.server = server
+        self.leader = leader
+    }
 }
 
 extension CommandResult: Equatable where Reply: Equatable {}
@@ -38,13 +47,13 @@ public struct ClusterClient<Machine: StateMachine>: Sendable {
     public let client: FlotillaClient
     /// The name of the cluster.
     public let name: ClusterName
-    var route: Int
+    @usableFromInline var route: Int
     /// The name of the state machine that the cluster must run, or `nil` to skip the check.
     @usableFromInline let machine: String?
     /// The ID that the cluster must have. Set by `pinned()`.
     package internal(set) var identity: ClusterID?
     /// Called when a command or a query begins and ends.
-    package var observer: (any OperationObserver)?
+    @usableFromInline package var observer: (any OperationObserver)?
 
     /// Opens the client's session with the cluster in advance.
     ///
@@ -86,7 +95,7 @@ public struct ClusterClient<Machine: StateMachine>: Sendable {
     ///   - **Unknown.** The code is `outcomeUnknown` if no reply arrived before the deadline or before the session
     ///     expired. The error's `leader` is the member to which the command was sent. The code is `halted` if the state
     ///     machine has failed.
-    @discardableResult
+    @discardableResult @inlinable
     public func process(
         _ command: Machine.Command, timeout: Duration? = nil
     ) async throws -> CommandResult<Machine.Reply> {
@@ -94,14 +103,15 @@ public struct ClusterClient<Machine: StateMachine>: Sendable {
     }
 
     /// Encodes a command in the format of the client's submission queue.
+    @inlinable
     package func item(of encode: (inout ByteBuffer) -> Void) -> ByteBuffer {
         var item = ByteBufferAllocator().buffer(capacity: 512)
         CommandItem.append(hasSession: client.configuration.exactlyOnce, into: &item) { encode(&$0) }
         return item
     }
 
-    @inline(__always)
-    package func process(item: ByteBuffer, timeout: Duration?) async throws -> CommandResult<Machine.Reply> {
+    @inlinable @inline(__always)
+    package func process(item: consuming ByteBuffer, timeout: Duration?) async throws -> CommandResult<Machine.Reply> {
         let raw = try await submit(item, .command, timeout)
         return CommandResult(
             reply: try decodeReply(raw.reply, as: Machine.Reply.self, what: "the command was applied, but its reply"),
@@ -117,10 +127,12 @@ public struct ClusterClient<Machine: StateMachine>: Sendable {
     ///   - consistency: How current the result must be. The default is linearizable.
     ///   - timeout: The time limit for the whole call, or `nil` to use ``ClientConfiguration/timeout``.
     /// - Throws: `FlotillaError` if the query fails or times out, or `CancellationError` if the task is cancelled.
+    @inlinable
     public func query(
         _ query: Machine.Query, consistency: QueryConsistency = .consistent, timeout: Duration? = nil
     ) async throws -> Machine.Answer {
-        try await ask(query, consistency: consistency, timeout: timeout).answer
+        let raw = try await submit(item(after: nil) { query.encode(into: &$0) }, OperationKind(consistency), timeout)
+        return try decode(raw.reply, as: Machine.Answer.self, what: "the result")
     }
 
     /// Runs a local query on the member on the given node and returns the result.
@@ -134,45 +146,10 @@ public struct ClusterClient<Machine: StateMachine>: Sendable {
         try await ask(query, on: node, timeout: timeout).answer
     }
 
-    func submit(_ item: ByteBuffer, _ kind: OperationKind, _ timeout: Duration?) async throws -> RawResult {
-        try Task.checkCancellation()
-        let observed = observer?.begin(isQuery: kind.isQuery, on: name)
-        let ticket = client.submissions.nextNumber()
-        let deadline = client.deadline(timeout)
-        let result = await withTaskCancellationHandler {
-            await withUnsafeContinuation { (continuation: UnsafeContinuation<Result<RawResult, any Error>, Never>) in
-                submit(item, kind, ticket: ticket, deadline: deadline) { continuation.resume(returning: $0) }
-                // Check for cancellation again. If the cancellation handler ran before the operation was submitted, the
-                // handler found nothing to cancel.
-                if Task.isCancelled { client.cancel(ticket) }
-            }
-        } onCancel: {
-            client.cancel(ticket)
-        }
-        if let observed { observed.end(result.failure) }
-        return try result.get()
-    }
-
-    func submit(
-        _ item: ByteBuffer, _ kind: OperationKind, ticket: UInt64, deadline: NIODeadline,
-        _ complete: @escaping Caller.Complete
-    ) {
-        let waiter = SubmissionQueue.Waiter(
-            route: route, kind: kind, item: item, sink: .caller(Caller(complete)), correlation: ticket,
-            deadline: deadline)
-        let admission = client.submissions.submitOrWait(waiter)
-        if case .accepted(let wake) = admission {
-            if wake { client.wake() }
-        } else {
-            complete(.failure(admission.refusal))
-        }
-    }
-}
-
-extension Result {
-    /// The error of a failure, or `nil` for a success.
-    fileprivate var failure: Failure? {
-        if case .failure(let error) = self { error } else { nil }
+    @inlinable @inline(__always)
+    func submit(_ item: consuming ByteBuffer, _ kind: OperationKind, _ timeout: Duration?) async throws -> RawResult {
+        guard let observer else { return try await client.submit(item, kind, route: route, timeout) }
+        return try await client.submit(item, kind, route: route, timeout, observedBy: observer, on: name)
     }
 }
 
@@ -189,6 +166,7 @@ func decode<Value: WireCodable>(
 
 /// Decodes the reply to an applied command. Throws `replyGone` on failure, because `malformed` would tell the caller
 /// that the command was not applied.
+@inlinable
 func decodeReply<Reply: WireCodable>(
     _ bytes: ByteBuffer, as type: Reply.Type, what: StaticString
 ) throws(FlotillaError) -> Reply {
@@ -205,12 +183,5 @@ extension SubmissionQueue.Admission {
         case .tooLarge: FlotillaError(.tooLarge, "a command or a query has more than \(Limits.commandBytesMax) bytes")
         case .shutDown: FlotillaError(.shuttingDown, "the client was shut down")
         }
-    }
-}
-
-extension FlotillaClient {
-    /// Cancels the command or query with the given ticket.
-    func cancel(_ ticket: UInt64) {
-        eventLoop.execute { [core] in core.value.cancel(ticket) }
     }
 }

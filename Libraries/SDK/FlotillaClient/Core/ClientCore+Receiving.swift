@@ -34,7 +34,9 @@ extension ClientCore: NodeConnectionDelegate {
         let connection = connection.number
         var answered = 0
         var answeredBytes = 0
+        var isHolding = false
         defer {
+            if isHolding { wakeUps.release(for: self) }
             counters.answered += UInt64(answered)
             releaseAtEndOfTurn(answered, bytes: answeredBytes)
         }
@@ -65,6 +67,10 @@ extension ClientCore: NodeConnectionDelegate {
             }
             if operation.serial > 0 { cluster?.session.close(operation.serial, of: operation.session) }
             if let caller = operation.caller {
+                if !isHolding, count >= WakeUpHolder.resultsMin, case .task = caller {
+                    isHolding = true
+                    wakeUps.hold()
+                }
                 // `visit` has checked that the reply lies within the body.
                 let bytes = body.getSlice(at: reply.lowerBound, length: reply.count) ?? ByteBuffer()
                 caller.resume(

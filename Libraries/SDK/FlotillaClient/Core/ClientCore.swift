@@ -39,6 +39,7 @@ final class ClientCore {
     /// first.
     var quickestNode: NodeAddress?
     let submissions: SubmissionQueue
+    let wakeUps: WakeUpHolder
     let eventLoop: any EventLoop
     let logger: Logger
     /// The TLS settings for new connections, or `nil` if TLS is not used or the certificates are not loaded yet.
@@ -109,6 +110,7 @@ final class ClientCore {
         self.configuration = configuration
         self.endpoints = endpoints
         self.submissions = submissions
+        wakeUps = WakeUpHolder(submissions, on: eventLoop)
         self.security = security
         self.eventLoop = eventLoop
         logger = configuration.logger

@@ -52,23 +52,36 @@ enum OperationKind: Int, Sendable, CaseIterable {
 }
 
 /// The result of a command or query, with the state machine's reply still encoded.
+@usableFromInline
 package struct RawResult: Sendable {
-    package var reply: ByteBuffer
-    package var index: LogIndex
-    package var term: Term
-    var server: ServerUID
-    package var leader: ServerID?
+    @usableFromInline package var reply: ByteBuffer
+    @usableFromInline package var index: LogIndex
+    @usableFromInline package var term: Term
+    @usableFromInline var server: ServerUID
+    @usableFromInline package var leader: ServerID?
 }
 
-/// The completion handler of one command or query. The closure is wrapped in a class, so that a `Slot` stores only one
-/// pointer.
-final class Caller: Sendable {
+/// The task or the callback that waits for one command or query.
+enum Caller: Sendable {
     typealias Complete = @Sendable (Result<RawResult, any Error>) -> Void
 
-    /// Delivers the operation's result to the caller. Must be called exactly once.
-    let resume: Complete
+    /// Wraps a closure, so that a `Slot` stores only one pointer.
+    final class Callback: Sendable {
+        let complete: Complete
 
-    init(_ resume: @escaping Complete) { self.resume = resume }
+        init(_ complete: @escaping Complete) { self.complete = complete }
+    }
+
+    case task(UnsafeContinuation<RawResult, any Error>)
+    case callback(Callback)
+
+    /// Delivers the operation's result to the caller. Must be called exactly once.
+    func resume(_ result: consuming Result<RawResult, any Error>) {
+        switch self {
+        case .task(let continuation): continuation.resume(with: result)
+        case .callback(let callback): callback.complete(result)
+        }
+    }
 }
 
 /// The receiver of an operation's result.

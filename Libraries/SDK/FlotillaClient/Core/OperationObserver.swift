@@ -2,6 +2,7 @@ import FlotillaWire
 
 /// Observes the commands and queries that tasks await, for tracing and metrics. Operations of pipelines are not
 /// observed, to keep pipelines fast.
+@usableFromInline
 package protocol OperationObserver: Sendable {
     /// Called when a command or query begins.
     ///
@@ -10,6 +11,7 @@ package protocol OperationObserver: Sendable {
 }
 
 /// An operation that is being observed.
+@usableFromInline
 package protocol ObservedOperation: Sendable {
     /// Called once, when the operation has finished.
     ///

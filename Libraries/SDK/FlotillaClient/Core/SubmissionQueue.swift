@@ -65,7 +65,7 @@ final class SubmissionQueue: Sendable {
     fileprivate struct State: Sendable {
         var budget: Budget
         var isShutDown = false
-        var wakePending = false
+        var wakeUps = WakeUpGate()
         var closed: [SubmittedFrame] = []
         var building: [SubmittedFrame] = []
         /// The index in `building` of the frame for each route and operation kind, indexed by `place(route:kind:)`. An
@@ -82,25 +82,20 @@ final class SubmissionQueue: Sendable {
         var spares: [ByteBuffer] = []
         var spareBytes = 0
         var newPipelines: [NewPipeline] = []
-        var nextNumber: UInt64 = 1
     }
 
     /// The maximum total capacity of the buffers that are kept for reuse.
     private static let spareBytesMax = 4 * SubmittedFrame.byteTarget
 
     private let state: Mutex<State>
+    private let lastNumber = Atomic<UInt64>(1)
 
     init(countLimit: Int, byteLimit: Int) {
         state = Mutex(State(budget: Budget(countLimit: countLimit, byteLimit: byteLimit)))
     }
 
     /// Returns a number that is unique within this client.
-    func nextNumber() -> UInt64 {
-        state.withLock { state in
-            state.nextNumber += 1
-            return state.nextNumber
-        }
-    }
+    func nextNumber() -> UInt64 { lastNumber.add(1, ordering: .relaxed).newValue }
 
     /// Returns the number by which operations refer to a route, and assigns the number on first use.
     func route(_ key: RouteKey) -> Int {
@@ -154,7 +149,7 @@ final class SubmissionQueue: Sendable {
                 refusal = state.building[position].fill(from: &accepted, to: count, in: &state.budget, write)
                 state.endRun(at: position, sink, deadline)
             }
-            return (accepted, accepted > 0 && state.wakeNeeded(), refusal)
+            return (accepted, accepted > 0 && state.wakeUps.isWakeUpNeeded(mayWait: false), refusal)
         }
     }
 
@@ -171,14 +166,21 @@ final class SubmissionQueue: Sendable {
             } else {
                 state.waiters.append(waiter)
             }
-            return .accepted(wake: state.wakeNeeded())
+            let isOfTask = if case .caller(.task) = waiter.sink { true } else { false }
+            return .accepted(wake: state.wakeUps.isWakeUpNeeded(mayWait: isOfTask))
         }
     }
+
+    /// Holds back the wake-ups for tasks' operations until `releaseWakeUps` is called.
+    func holdWakeUps() { state.withLock { $0.wakeUps.hold() } }
+
+    /// Returns whether the caller must wake the event loop for operations that were held back.
+    func releaseWakeUps() -> Bool { state.withLock { $0.wakeUps.release() && !$0.isShutDown } }
 
     /// Removes and returns everything that was submitted since the last call.
     func drain() -> Drained {
         state.withLock { state in
-            state.wakePending = false
+            state.wakeUps.drained()
             state.building.removeAll { $0.items.isEmpty }
             let frames = state.closed.isEmpty ? state.building : state.closed + state.building
             (state.closed, state.building) = ([], [])
@@ -210,7 +212,7 @@ final class SubmissionQueue: Sendable {
             state.budget.openBytes -= bytes
             precondition(
                 state.budget.openCount >= 0 && state.budget.openBytes >= 0, "more operations finished than were open")
-            state.wakePending = true
+            state.wakeUps.expectDrain()
             while let waiter = state.waiters.first, state.budget.has(waiter.item.readableBytes) {
                 state.waiters.removeFirst()
                 state.admit(waiter)
@@ -332,12 +334,6 @@ extension SubmissionQueue.State {
         budget.acquire(waiter.item.readableBytes)
         building[position].append(waiter.item, correlation: waiter.correlation)
         endRun(at: position, waiter.sink, waiter.deadline)
-    }
-
-    /// Returns whether the caller must wake the event loop. Returns `true` only once between two calls of `drain`.
-    fileprivate mutating func wakeNeeded() -> Bool {
-        defer { wakePending = true }
-        return !wakePending
     }
 }
 

@@ -94,6 +94,8 @@ struct SubmittedFrame: Sendable {
     /// Records the result sink and the deadline of the operations that were added since the previous call.
     mutating func endRun(_ sink: Sink, _ deadline: NIODeadline) {
         guard items.count > runs.last?.end ?? 0 else { return }
+        // Callers that await their results submit one operation per run.
+        if runs.count == 1 { runs.reserveCapacity(items.capacity) }
         runs.append(SubmittedRun(sink: sink, deadline: deadline, end: items.count))
     }
 

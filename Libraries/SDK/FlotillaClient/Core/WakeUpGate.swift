@@ -1,0 +1,40 @@
+/// Decides when a submission must wake the client's event loop.
+///
+/// One wake-up covers all operations that are submitted before the event loop drains the queue. When the event loop
+/// resumes many tasks at once, most of them are about to submit another operation. The gate then holds back the
+/// wake-up until those tasks have run, so that their operations share one frame.
+struct WakeUpGate {
+    /// The number of held operations that wake the event loop, so that the node has work while further tasks run.
+    static let heldOperationsMax = 256
+
+    private var isPending = false
+    /// The number of operations that wait for the end of the hold, or `nil` if there is no hold.
+    private var held: Int?
+
+    /// Returns whether the caller must wake the event loop for a new operation.
+    ///
+    /// - Parameter mayWait: Whether the operation may wait for the end of a hold.
+    mutating func isWakeUpNeeded(mayWait: Bool) -> Bool {
+        guard !isPending else { return false }
+        if mayWait, let count = held, count + 1 < Self.heldOperationsMax {
+            held = count + 1
+            return false
+        }
+        isPending = true
+        return true
+    }
+
+    /// Records that the event loop will drain the queue without a wake-up.
+    mutating func expectDrain() { isPending = true }
+
+    /// Records that the event loop has taken all operations.
+    mutating func drained() {
+        isPending = false
+        if held != nil { held = 0 }
+    }
+
+    mutating func hold() { held = held ?? 0 }
+
+    /// Ends a hold, and returns whether the caller must wake the event loop.
+    mutating func release() -> Bool { (held.take() ?? 0) > 0 && isWakeUpNeeded(mayWait: false) }
+}
