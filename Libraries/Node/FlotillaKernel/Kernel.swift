@@ -174,6 +174,7 @@ public final class Kernel {
     let answerBudget: AnswerBudget
     var waitingWork = WaitingWork()
     var rechecks = Rechecks()
+    var decodedCommandKeepers = DecodedCommandKeepers()
 
     // MARK: Clocks
 

@@ -17,6 +17,9 @@ public struct Effects: Sendable {
     @usableFromInline var isReplyWithheld = false
     /// Replies from `reply(to:_:)` that have not been stored in their clients' sessions yet.
     @usableFromInline var lateReplies: [(index: LogIndex, reply: ByteBuffer)] = []
+    /// The leader's `DecodedCommands` while a batch is applied. The cache travels here, because the signature of
+    /// `applyRun` is public.
+    @usableFromInline var decodedCommands: (any AnyObject & Sendable)?
 
     /// The commands that were skipped because they could not be decoded.
     package private(set) var skipped: [(index: LogIndex, reason: WireError)] = []

@@ -39,6 +39,17 @@ open class HostedMachine {
         throw WireError(.malformed, "there is no machine that could read it")
     }
 
+    /// Validates a command like `check(_:at:)`, and may keep the decoded command until its entry is applied. The
+    /// caller must append an entry with `header` if the command is valid.
+    open func check(
+        _ command: ByteBuffer, at version: MachineVersion, keepingFor header: EntryHeader
+    )
+        throws(WireError)
+    { try check(command, at: version) }
+
+    /// Frees the memory for decoded commands if no command is kept, and returns whether that memory is free.
+    open func releaseDecodedCommands() -> Bool { true }
+
     /// Returns whether the given state machine version can decode `command`.
     open func canRead(_ command: ByteBuffer, at version: MachineVersion) -> Bool {
         (try? check(command, at: version)) != nil
@@ -54,6 +65,14 @@ open class HostedMachine {
     ) throws(WireError) -> PendingRead? {
         preconditionFailure("a hosted machine must answer queries")
     }
+
+    /// Runs an encoded query whose result is in one log entry, if that entry is in memory.
+    ///
+    /// - Parameter entry: Returns the log entry at an index, or `nil` if the entry is not in memory.
+    /// - Returns: Whether the result was appended to `buffer`. Otherwise, the query needs `answer(_:at:into:)`.
+    open func answerFromMemory(
+        _ query: ByteBuffer, entry: (LogIndex) -> ByteBuffer?, into buffer: inout ByteBuffer
+    ) -> Bool { false }
 
     /// Supports long polling for watches. If `query` asks to wait for changes and there are none yet, returns the query
     /// to run after further entries have been applied. Returns `nil` if `query` must run immediately.
@@ -151,6 +170,7 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
     /// The hosted state machine, which holds the replicated state.
     @usableFromInline var machine: Machine
     @usableFromInline var table = SessionTable()
+    @usableFromInline var decoded: DecodedCommands<Machine.Command>?
     private var aux: Machine.Aux
     /// The timers for the state machine's deadlines. Set only while the member is the leader and the state machine
     /// conforms to `MachineWithDeadlines`.
@@ -162,6 +182,7 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
     private var lost: LostFields?
 
     private let watched = Machine.self as? any MachineWithWatches.Type
+    private let withValuesInLog = Machine.self as? any MachineWithValuesInLog.Type
     private let withHistory = Machine.self as? any MachineWithHistory.Type
 
     /// The current state, for queries that run in the node's own process.
@@ -184,7 +205,11 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
     ) throws(MachineFailure) -> (index: LogIndex, term: Term) {
         let start = effects.list.count
         deadlineTimers?.noteTimeouts(in: entries)
-        defer { deadlineTimers?.note(effects, from: start) }
+        if let decoded { effects.decodedCommands = decoded }
+        defer {
+            effects.decodedCommands = nil
+            deadlineTimers?.note(effects, from: start)
+        }
         return try machine.applyRun(entries, version: &version, sessions: &table, replies: &replies, effects: &effects)
     }
 
@@ -193,6 +218,21 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
     public override func check(_ command: ByteBuffer, at version: MachineVersion) throws(WireError) {
         var reader = WireReader(command)
         _ = try Machine.readCommand(from: &reader, at: version)
+    }
+
+    public override func check(
+        _ command: ByteBuffer, at version: MachineVersion, keepingFor header: EntryHeader
+    )
+        throws(WireError)
+    {
+        var reader = WireReader(command)
+        if decoded == nil { decoded = DecodedCommands() }
+        decoded?.keep(try Machine.readCommand(from: &reader, at: version), of: header)
+    }
+
+    public override func releaseDecodedCommands() -> Bool {
+        if decoded?.count == 0 { decoded = nil }
+        return decoded == nil
     }
 
     @inlinable
@@ -212,6 +252,10 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
     ) throws(WireError) -> PendingRead? {
         try machine.answerQuery(query, at: context, into: &buffer)
     }
+
+    public override func answerFromMemory(
+        _ query: ByteBuffer, entry: (LogIndex) -> ByteBuffer?, into buffer: inout ByteBuffer
+    ) -> Bool { withValuesInLog?.answerFromMemory(query, in: self, entry: entry, into: &buffer) ?? false }
 
     public override func queryToRepeat(for query: ByteBuffer) -> ByteBuffer? {
         watched?.queryToRepeat(for: query, in: self)
@@ -261,6 +305,7 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
 
     public override func entered(_ role: MachineRole, effects: inout Effects) {
         let start = effects.list.count
+        decoded = nil
         machine.entered(role, effects: &effects)
         deadlineTimers = role == .leader && Machine.self is any MachineWithDeadlines.Type ? DeadlineTimers() : nil
         deadlineTimers?.note(effects, from: start)
@@ -352,6 +397,14 @@ package protocol MachineWithScans {}
 package protocol MachineWithWatches {
     /// See `HostedMachine.queryToRepeat(for:)`.
     static func queryToRepeat(for query: ByteBuffer, in host: HostedMachine) -> ByteBuffer?
+}
+
+/// A state machine that keeps its values in the Raft log, and can answer its commonest query without a `PendingRead`.
+package protocol MachineWithValuesInLog {
+    /// See `HostedMachine.answerFromMemory(_:entry:into:)`.
+    static func answerFromMemory(
+        _ query: ByteBuffer, in host: HostedMachine, entry: (LogIndex) -> ByteBuffer?, into buffer: inout ByteBuffer
+    ) -> Bool
 }
 
 /// A state machine that retains old revisions, and can discard them when its node needs to free space.

@@ -48,7 +48,8 @@ public struct ReadEntries: Sendable {
         indexes.firstIndex(of: index).flatMap { payloads[$0] }
     }
 
-    private static func payload(of entry: ByteBuffer, at index: LogIndex) -> ByteBuffer? {
+    /// Returns the command in an encoded log entry, or `nil` if the entry is not a command or has a different index.
+    package static func payload(of entry: ByteBuffer, at index: LogIndex) -> ByteBuffer? {
         let found = entry.withUnsafeReadableBytes { bytes -> (start: Int, length: Int)? in
             guard bytes.count >= EntryHeader.byteCount, let base = bytes.baseAddress,
                 let header = EntryHeader.loadTrusted(from: base), header.kind == .command, header.index == index,

@@ -70,7 +70,7 @@ extension StateMachine {
         do {
             guard
                 let reply = try apply(
-                    entries, command.start, command.length, mark: header.mark, at: context, effects: &effects)
+                    entries, command.start, command.length, of: header, at: context, effects: &effects)
             else {
                 replies?.append(.unreadable)
                 return
@@ -115,7 +115,7 @@ extension StateMachine {
     ///   leader has validated.
     @inlinable
     mutating func apply(
-        _ entries: ByteBuffer, _ start: Int, _ length: Int, mark: UInt16, at context: ApplyContext,
+        _ entries: ByteBuffer, _ start: Int, _ length: Int, of header: EntryHeader, at context: ApplyContext,
         effects: inout Effects
     ) throws -> Reply? {
         let direct = entries.withUnsafeReadableBytes { bytes in
@@ -124,10 +124,13 @@ extension StateMachine {
                 UnsafeRawBufferPointer(rebasing: bytes[start..<start + length]), at: context, effects: &effects)
         }
         if let direct { return direct }
-        guard let payload = entries.getSlice(at: start, length: length) else { return nil }
         // Trust the leader's validation only if it used the version that is active at this entry. A leader whose code
         // lacks the cluster's version may have validated the command against another version.
-        let isChecked = mark == EntryHeader.mark(checkedAt: context.machineVersion)
+        let isChecked = header.mark == EntryHeader.mark(checkedAt: context.machineVersion)
+        if isChecked, let command = (effects.decodedCommands as? DecodedCommands<Command>)?.take(for: header) {
+            return try apply(command, at: context, effects: &effects)
+        }
+        guard let payload = entries.getSlice(at: start, length: length) else { return nil }
         var reader = WireReader(command: payload, isChecked: isChecked)
         let command: Command
         do { command = try Self.readCommand(from: &reader, at: context.machineVersion) } catch {

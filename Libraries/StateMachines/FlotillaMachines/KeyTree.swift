@@ -21,10 +21,21 @@ struct KeyTree: Sendable {
     /// Returns the key with the location of its value, or `nil` if the tree does not contain the key.
     func pair(for key: KeyValue.Key) -> KeyPair? {
         key.bytes.withUnsafeBytes { bytes in
-            var node = root
-            while !node.isLeaf { node = node.children[node.childPosition(for: bytes)] }
+            let node = leaf(for: bytes)
             return node.row.exactPosition(of: bytes).map { node.pair(at: $0) }
         }
+    }
+
+    /// Returns the location of a key's value, or `nil` if the tree does not contain the key.
+    func place(of key: UnsafeRawBufferPointer) -> ValuePlace? {
+        let node = leaf(for: key)
+        return node.row.exactPosition(of: key).map { node.places[$0] }
+    }
+
+    private func leaf(for key: UnsafeRawBufferPointer) -> Node {
+        var node = root
+        while !node.isLeaf { node = node.children[node.childPosition(for: key)] }
+        return node
     }
 
     /// The highest key; `nil` in an empty tree.

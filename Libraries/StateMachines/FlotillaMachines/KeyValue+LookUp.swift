@@ -26,6 +26,31 @@ extension KeyValue {
     }
 }
 
+extension KeyValue: MachineWithValuesInLog {
+    /// Answers a `get` by copying the key and the value from their log entry, without any allocation.
+    package static func answerFromMemory(
+        _ query: ByteBuffer, in host: HostedMachine, entry: (LogIndex) -> ByteBuffer?, into buffer: inout ByteBuffer
+    ) -> Bool {
+        query.withUnsafeReadableBytes { query in
+            guard let key = Query.keyOfGet(in: query), let host = host as? MachineHost<KeyValue> else { return false }
+            guard let place = host.state.pairs.place(of: key) else {
+                Answer.notFound.encode(into: &buffer)
+                return true
+            }
+            guard let entry = entry(place.index), let command = ReadEntries.payload(of: entry, at: place.index)
+            else { return false }
+            return command.withUnsafeReadableBytes { command in
+                guard let put = Command.plainPut(in: command), put.valueLength == place.length,
+                    put.key.elementsEqual(key)
+                else { return false }
+                let keyAndValue = command[1..<9 + key.count + Int(place.length)]
+                Answer.encodeItem(UnsafeRawBufferPointer(rebasing: keyAndValue), at: place.index, into: &buffer)
+                return true
+            }
+        }
+    }
+}
+
 extension KeyPair {
     /// Extracts this key's item from the encoded command that stored the value. The value shares memory with `command`.
     ///

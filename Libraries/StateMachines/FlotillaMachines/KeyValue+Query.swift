@@ -82,6 +82,14 @@ extension KeyValue.Query {
         case let tag: throw WireError(.malformed, "unknown query \(tag) of a key-value machine")
         }
     }
+
+    /// Returns the key of an encoded `get` without copying the key, or `nil` for any other bytes.
+    static func keyOfGet(in bytes: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
+        guard bytes.count >= 5, bytes[0] == Tag.get,
+            UInt32(littleEndian: bytes.loadUnaligned(fromByteOffset: 1, as: UInt32.self)) == bytes.count - 5
+        else { return nil }
+        return UnsafeRawBufferPointer(rebasing: bytes[5...])
+    }
 }
 
 extension KeyValue.Answer {
@@ -127,6 +135,19 @@ extension KeyValue.Answer {
             guard let count = Int(exactly: number) else { throw WireError(.malformed, "a count of \(number) keys") }
             self = .count(count)
         case let tag: throw WireError(.malformed, "unknown answer \(tag) of a key-value machine")
+        }
+    }
+
+    /// Appends the encoding of an `item`.
+    ///
+    /// - Parameter keyAndValue: The key and the value, each preceded by its length, as in an encoded `put`.
+    static func encodeItem(_ keyAndValue: UnsafeRawBufferPointer, at index: LogIndex, into buffer: inout ByteBuffer) {
+        let end = 1 + keyAndValue.count
+        buffer.writeInPlace(atMost: end + 8) { target in
+            target.storeBytes(of: Tag.item, as: UInt8.self)
+            UnsafeMutableRawBufferPointer(rebasing: target[1..<end]).copyMemory(from: keyAndValue)
+            target.storeBytes(of: index.rawValue.littleEndian, toByteOffset: end, as: UInt64.self)
+            return end + 8
         }
     }
 }

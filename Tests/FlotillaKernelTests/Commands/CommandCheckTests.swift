@@ -1,11 +1,11 @@
 import FlotillaConsensus
-import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
 import NIOCore
 import Testing
 
 @testable import FlotillaKernel
+@testable import FlotillaMachine
 
 private protocol Code {
     static var versions: ClosedRange<MachineVersion> { get }
@@ -91,6 +91,19 @@ private struct Till<Release: Code>: StateMachine {
         #expect(client.rejection(sent[5])?.message.hasSuffix("no field 'amount -2'") == true)
         #expect(server.core.lastIndex == before + 2)
         #expect(try mark(at: before + 2, of: server) == EntryHeader.mark(checkedAt: 0))
+    }
+
+    @Test func `the leader keeps the valid commands of a long frame until it applies them`() throws {
+        try fleet.start("c", machine: "till", on: [1, 2, 3])
+        let (server, node) = try fleet.servingLeader()
+        let client = fleet.client(of: fleet[node])
+        let amounts: [Int64] = (1...30).map { $0 % 3 == 0 ? -1 : $0 }
+        let sent = client.submit(amounts.map(TestClient.addition), to: server.uid)
+        try #require(fleet.run { client.number(sent[28]) != nil })
+        let valid = amounts.filter { $0 > 0 }
+        #expect(sent.compactMap(client.number) == valid.indices.map { valid[...$0].reduce(0, +) })
+        let host = try #require(server.machine as? MachineHost<Till<Original>>)
+        #expect(host.decoded?.count == 0)
     }
 
     @Test func `a member halts at a marked command that it cannot decode, and resumes after a rollback`() throws {

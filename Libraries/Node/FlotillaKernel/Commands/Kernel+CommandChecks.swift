@@ -42,9 +42,17 @@ extension Kernel {
 
     /// Returns the error with which the leader rejects a command that it cannot decode at `version`, or `nil` if the
     /// command is valid.
-    func refusal(ofCommand command: ByteBuffer, at version: MachineVersion, by server: HostedServer) -> FlotillaError? {
+    ///
+    /// - Parameter header: The header of the command's entry, if the state machine should keep the decoded command.
+    func refusal(
+        ofCommand command: ByteBuffer, at version: MachineVersion, by server: HostedServer,
+        keepingFor header: EntryHeader? = nil
+    ) -> FlotillaError? {
         do throws(WireError) {
-            try server.call(.commandDecoding) { machine throws(WireError) in try machine.check(command, at: version) }
+            try server.call(.commandDecoding) { machine throws(WireError) in
+                guard let header else { return try machine.check(command, at: version) }
+                try machine.check(command, at: version, keepingFor: header)
+            }
         } catch {
             return unreadable(command, because: error, by: server)
         }

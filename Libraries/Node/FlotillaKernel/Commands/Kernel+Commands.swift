@@ -62,6 +62,8 @@ extension Kernel {
         let items: ByteBuffer
         let check: CommandCheck
         let knowsSessions: Bool
+        /// Whether the state machine keeps the decoded commands until it applies them.
+        let keepsDecoded: Bool
         /// The errors for the items that failed an earlier check, keyed by byte offset.
         let refusals: [Int: FlotillaError]?
         var appended: [AppendedItem] = []
@@ -85,6 +87,8 @@ extension Kernel {
         let check = commandCheck(of: server)
         var intake = Intake(
             items: items, check: check, knowsSessions: knowsSessions(server),
+            keepsDecoded: server.mayTrap && check.mark != 0 && !usesWorkers(server)
+                && decodedCommandKeepers.admits(server.machine, commands: count),
             refusals: mustRehearse(for: server) || capacity.gate.isNearLimit(adding: items.readableBytes)
                 || usesWorkers(server) && count > freeBacklog(of: server)
                 ? refusals(in: items, count: count, at: check.version, of: server, on: link) : nil)
@@ -271,20 +275,21 @@ extension Kernel {
                     break
                 }
                 let correlation = UInt64(littleEndian: item.loadUnaligned(fromByteOffset: 8, as: UInt64.self))
+                let place = start + taken
+                var header = EntryHeader(
+                    kind: .command, bodyLength: UInt32(truncatingIfNeeded: length), index: place, term: term,
+                    time: time, bodyChecksum: checksum)
                 if !machine.recognizes(UnsafeRawBufferPointer(rebasing: body[prefix...])) {
                     let offset = intake.items.readerIndex + next + CommandBatch.itemByteCount + prefix
                     let command = intake.items.getSlice(at: offset, length: length - prefix) ?? ByteBuffer()
-                    if let error = refusal(ofCommand: command, at: intake.check.version, by: server) {
+                    let kept = intake.keepsDecoded ? header : nil
+                    if let error = refusal(ofCommand: command, at: intake.check.version, by: server, keepingFor: kept) {
                         intake.refused.append((correlation, error))
                         next += CommandBatch.itemByteCount + length
                         last = last.previous
                         continue
                     }
                 }
-                let place = start + taken
-                var header = EntryHeader(
-                    kind: .command, bodyLength: UInt32(truncatingIfNeeded: length), index: place, term: term,
-                    time: time, bodyChecksum: checksum)
                 header.mark = mark
                 header.store(to: target + used)
                 UnsafeMutableRawBufferPointer(start: target + used + EntryHeader.byteCount, count: length)

@@ -86,7 +86,8 @@ extension Kernel {
         let context = queryContext(of: server)
         var timer = StepTimer(began: began)
         answer(&queries, of: ticket, at: context, from: server, to: link) { query, buffer in
-            Evaluation(of: query, by: server.machine, at: context, into: &buffer)
+            server.machine.answerFromMemory(query, entry: { server.table.entry(at: $0) }, into: &buffer)
+                ? .answered : Evaluation(of: query, by: server.machine, at: context, into: &buffer)
         } isOver: {
             link.isChoked || timer.isOver(by: stopwatch)
         }

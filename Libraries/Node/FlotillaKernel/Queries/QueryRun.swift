@@ -45,7 +45,9 @@ final class QueryRun {
         defer { hasReturned = true }
         var timer = StepTimer(began: stopwatch(), limit: limit)
         // A query that traps may leave its buffer in any state, so no query writes to `bytes`.
-        var result = ByteBuffer()
+        var result = ByteBufferAllocator().buffer(capacity: 1 << 10)
+        bytes.reserveCapacity(16 << 10)
+        outcomes.reserveCapacity(64)
         for frame in queries.indices {
             progress.advance(to: frame)
             var rest = queries[frame]

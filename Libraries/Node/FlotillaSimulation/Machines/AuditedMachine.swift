@@ -135,6 +135,13 @@ final class AuditedMachine: WrappedMachine {
         return try machine.answer(query, at: context, into: &buffer)
     }
 
+    override func answerFromMemory(
+        _ query: ByteBuffer, entry: (LogIndex) -> ByteBuffer?, into buffer: inout ByteBuffer
+    ) -> Bool {
+        // Only `answer` simulates the duration of a query.
+        ledger.queryNanoseconds == 0 && machine.answerFromMemory(query, entry: entry, into: &buffer)
+    }
+
     override var versions: ClosedRange<MachineVersion> { runnable }
 
     // MARK: Snapshots

@@ -12,9 +12,18 @@ package class WrappedMachine: HostedMachine {
     package override func check(_ command: ByteBuffer, at version: MachineVersion) throws(WireError) {
         try machine.check(command, at: version)
     }
+    package override func check(
+        _ command: ByteBuffer, at version: MachineVersion, keepingFor header: EntryHeader
+    )
+        throws(WireError)
+    { try machine.check(command, at: version, keepingFor: header) }
+    package override func releaseDecodedCommands() -> Bool { machine.releaseDecodedCommands() }
     package override func answer(
         _ query: ByteBuffer, at context: QueryContext, into buffer: inout ByteBuffer
     ) throws(WireError) -> PendingRead? { try machine.answer(query, at: context, into: &buffer) }
+    package override func answerFromMemory(
+        _ query: ByteBuffer, entry: (LogIndex) -> ByteBuffer?, into buffer: inout ByteBuffer
+    ) -> Bool { machine.answerFromMemory(query, entry: entry, into: &buffer) }
     package override func queryToRepeat(for query: ByteBuffer) -> ByteBuffer? { machine.queryToRepeat(for: query) }
     package override func entered(_ role: MachineRole, effects: inout Effects) {
         machine.entered(role, effects: &effects)
