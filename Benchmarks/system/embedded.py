@@ -26,7 +26,8 @@ class Host:
         self.log = Path(f"{directory}.log")
         command = [os.path.join(fleet.BIN, "EmbeddedHost"), address, ",".join(addresses), str(directory), codec]
         with self.log.open("w") as log:
-            self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True)
+            self.process = subprocess.Popen(
+                command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True)
 
     def send(self, line: str) -> None:
         print(line, file=self.process.stdin, flush=True)
