@@ -295,7 +295,10 @@ etcd-fuzz:
 
 test-threads:
 	ops/need-packages $(LIBRARIES)
-	FLOTILLA_TARGETS=FlotillaNodeTests swift build --sanitize thread --build-tests --scratch-path .build/threads
+	mkdir -p .build/threads
+	clang -c -fPIC Tests/scripts/mutex-annotations.c -o .build/threads/mutex-annotations.o
+	FLOTILLA_TARGETS=FlotillaNodeTests swift build --sanitize thread --build-tests --scratch-path .build/threads \
+		-Xlinker "$(CURDIR)/.build/threads/mutex-annotations.o"
 	TSAN_OPTIONS=halt_on_error=1 .build/threads/debug/flotillaPackageTests.xctest --testing-library swift-testing \
 		--filter MachineThreadsTests
 
