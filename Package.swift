@@ -92,6 +92,10 @@ func tests(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
         swiftSettings: common + unoptimisedInTests)
 }
 
+/// Modules whose code is inlined into programs that import a `…Kit` module. SwiftPM recompiles such a program after a
+/// change only if the modules are direct dependencies.
+let inlinedModules: [Target.Dependency] = ["FlotillaClient", "FlotillaMachine", "FlotillaWire"]
+
 // The libraries are listed in dependency order: each library imports only libraries that precede it.
 let libraries: [Target] = [
     .target(name: "CFlotilla", path: "Libraries/Support/CFlotilla", cSettings: [.define("_GNU_SOURCE")]),
@@ -396,7 +400,7 @@ let testTargets: [Target] = [
             "LeaseUser", "Discovery", "FlotillaEtcdCommand",
         ]),
     // An application with an embedded node, for `make bench`.
-    program("EmbeddedHost", in: "Benchmarks/Embedded", ["FlotillaEmbeddedKit", nioCore]),
+    program("EmbeddedHost", in: "Benchmarks/Embedded", inlinedModules + ["FlotillaEmbeddedKit", nioCore]),
     // An application with an embedded node, for the soak test.
     program("TenantHost", in: "Tests/TenantHost", ["Flotilla", "FlotillaEmbedded", "FlotillaKernel"]),
     // A program that holds locks or works on a queue, for the soak test.
@@ -444,7 +448,7 @@ let releasedApplications: [Target] = [
     released(
         "Bakery", at: "710bbee",
         ["FlotillaEmbedded", "FlotillaCoding", "FlotillaFoundation", "FlotillaResult", hashTrees, logging]),
-    released("Ferry", at: "b712b1e", ["FlotillaTestKit", logging]),
+    released("Ferry", at: "b712b1e", inlinedModules + ["FlotillaTestKit", logging]),
 ]
 
 // MARK: The package
