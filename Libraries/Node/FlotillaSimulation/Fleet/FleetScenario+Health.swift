@@ -15,11 +15,26 @@ extension FleetScenario {
         guard check.obstacles.isEmpty else { return world.report.count("stops that can-stop refuses") }
         world.report.count("stops that can-stop approves")
         let working = clusters.filter { probe.works($0, for: 2) }
+        let filling = hostsThatRepairsFill()
         for host in hosts { world.computers[host].kill("can-stop has approved") }
-        expectWrites(in: working, probe, else: .safeStop, after: "the stop of \(hosts.map { "n\($0 + 1)" })")
+        let cause = "the stop of \(hosts.map { "n\($0 + 1)" })"
+        expectWrites(in: working, probe, else: .safeStop, after: cause) { cluster in
+            // A repair may use a node's reserve, and the node's clusters then reject new data with or without the stop.
+            probe.lacksCapacity(cluster)
+                && oracle.configurations[cluster]?.voters.compactMap(truth.host).contains(where: filling.contains)
+                    == true
+        }
         for host in hosts { world.computers[host].start() }
         _ = world.serve(hosts)
         world.wait(FleetTruth.noticeTime)
+    }
+
+    /// Returns the hosts that are receiving a new member of some cluster, and whose disks no other program has filled.
+    private func hostsThatRepairsFill() -> Set<Int> {
+        let newcomers = clusters.compactMap { oracle.configurations[$0] }.flatMap { configuration in
+            configuration.members.filter { !configuration.voters.contains($0) }
+        }
+        return Set(newcomers.compactMap(truth.host)).subtracting(truth.fullHosts)
     }
 
     /// Lets another program fill the disks of some hosts, and then stops nodes or makes a cluster smaller.
@@ -58,7 +73,8 @@ extension FleetScenario {
     }
 
     private func expectWrites(
-        in clusters: [ClusterID], _ probe: HealthProbe, else rule: Violation.Rule, after cause: String
+        in clusters: [ClusterID], _ probe: HealthProbe, else rule: Violation.Rule, after cause: String,
+        hasOtherCause: (ClusterID) -> Bool = { _ in false }
     ) {
         probe.forgetSuccesses()
         var waiting = clusters
@@ -66,6 +82,9 @@ extension FleetScenario {
             waiting.removeAll { probe.works($0) }
             return waiting.isEmpty
         }
-        if let failing = waiting.first { world.fail(rule, "clients fail after \(cause): \(world.state(of: failing))") }
+        // Give the latest round of requests time to be answered.
+        if !waiting.isEmpty { _ = world.advance(for: FleetTruth.second) { waiting.allSatisfy(hasOtherCause) } }
+        guard let failing = waiting.first(where: { !hasOtherCause($0) }) else { return }
+        world.fail(rule, "clients fail after \(cause)\(probe.refusals(of: failing)): \(world.state(of: failing))")
     }
 }

@@ -58,6 +58,16 @@ final class HealthProbe {
         world.scheduler.after(FleetTruth.second) { [weak self] in self?.run() }
     }
 
+    /// Describes why the latest requests to a cluster were rejected, for the text of a violation.
+    func refusals(of cluster: ClusterID) -> String {
+        (records[cluster]?.requests ?? []).compactMap(client.refusal).map { " (\($0))" }.joined()
+    }
+
+    /// Returns whether the latest write to a cluster was rejected for lack of memory or disk space.
+    func lacksCapacity(_ cluster: ClusterID) -> Bool {
+        records[cluster]?.requests.contains { client.refusal($0)?.code == .noRoom } ?? false
+    }
+
     func close() { client.close() }
 
     private func probe(_ cluster: ClusterID) -> [UInt64] {
@@ -76,7 +86,7 @@ final class HealthProbe {
         record.contradictions = isMissed || isInvented ? record.contradictions + 1 : 0
         // One contradiction is no proof, because the cluster may have recovered since the last request.
         if isMissed, record.contradictions >= 3 {
-            let error = record.requests.compactMap(client.refusal).first.map { " (\($0))" } ?? ""
+            let error = refusals(of: cluster)
             world.fail(
                 .noFalseAllClear, "clients fail\(error), and health names no failure: \(world.state(of: cluster))")
         }
