@@ -61,6 +61,16 @@ import Testing
         #expect(messages == ["cluster kv rejects commands that add data: memory-max-bytes is reached on n3"])
     }
 
+    @Test mutating func `a replaced disk gives no disk space to the member that was lost with the old disk`() throws {
+        sighting.nodes[3]?.servers = []
+        sighting.leaveDisk(on: 2)
+        #expect(sighting.failures.isEmpty)
+        var old = Roster.Node(id: NodeID(high: 2, low: 3), name: try Sighting.name(3), address: Sighting.address(3))
+        old.mark = .replaced
+        let observation = FleetObservation(nodes: Array(sighting.nodes.values), silent: [], roster: Roster([old]))
+        #expect(FleetHealth(ObservedFleet(observation)).failures.map(\.code) == [.noRoom])
+    }
+
     @Test mutating func `an application's cluster fails on a full node only once it has rejected a command`() {
         sighting.leaveMemory(on: 2)
         sighting.nodes[1]?.servers[0].machine = "seats"

@@ -90,8 +90,15 @@ package struct ObservedFleet: Sendable {
     )
         -> MemberFitness
     {
-        var fitness = fitness(on: seat.node, of: cluster, ledFrom: leader.id.node)
         let server = cluster.server(on: seat.node)
+        // The member was lost with its node's earlier data directory. The leader regards that node as down, whatever
+        // capacity the new data directory has.
+        if server == nil,
+            observation.roster?.nodes.contains(where: { $0.name == seat.node && $0.mark == .replaced }) == true
+        {
+            return .absent
+        }
+        var fitness = fitness(on: seat.node, of: cluster, ledFrom: leader.id.node)
         let follows = server?.term == leader.term && server?.leader?.node == leader.id.node
         fitness.isReached = fitness.isReached && (seat.node == leader.id.node || seat.isUp && follows)
         return fitness
