@@ -15,15 +15,17 @@ enum CodedValue {
     static func write<Outcome>(
         _ value: some Encodable, _ show: (UnsafeRawBufferPointer) -> Outcome
     ) throws -> Outcome {
-        var writer = ValueWriter.acquire()
-        defer {
-            // Reuse the writer only if nothing else references it. A type that has retained its encoder could still
-            // write to the writer.
-            if isKnownUniquelyReferenced(&writer) { writer.giveBack() }
+        try ThreadSpares.use { spares in
+            let writer = spares.takeWriter()
+            writer.bytes.append(.tag, tag)
+            do { try writer.append(value, depth: 0) } catch {
+                spares.keep(consume writer)
+                throw error
+            }
+            let outcome = show(UnsafeRawBufferPointer(writer.bytes.values))
+            spares.keep(consume writer)
+            return outcome
         }
-        writer.bytes.append(.tag, tag)
-        try writer.append(value, depth: 0)
-        return show(UnsafeRawBufferPointer(writer.bytes.values))
     }
 
     /// Appends the encoding of `value` to a buffer, or a marker that every decoder rejects if the value cannot be

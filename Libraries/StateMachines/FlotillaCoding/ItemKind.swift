@@ -13,8 +13,8 @@ enum ItemKind: UInt8 {
     /// Extracts the major type from the initial byte of a CBOR item.
     @inline(__always)
     init(of first: UInt8) {
-        // The fallback is never used, because all eight values of three bits are cases.
-        self = ItemKind(rawValue: first >> 5) ?? .simple
+        // All eight values of three bits are cases, in order. The compiler does not inline `init(rawValue:)`.
+        self = unsafeBitCast(first >> 5, to: ItemKind.self)
     }
 
     /// The values of an initial byte's lower five bits which indicate that an argument of 1, 2, 4 or 8 bytes follows.
@@ -45,8 +45,10 @@ extension ScratchList<UInt8> {
     /// Appends the initial byte `first`, followed by the low `size` bytes of `number` in big-endian order.
     mutating func append(_ first: UInt8, _ number: UInt64, size: Int) {
         append(first)
-        for shift in stride(from: 8 * (size - 1), through: 0, by: -8) {
-            append(UInt8(truncatingIfNeeded: number >> UInt64(shift)))
+        // Copying eight bytes and removing the excess is faster than a copy of variable length.
+        withUnsafeBytes(of: (number &<< UInt64(truncatingIfNeeded: 64 - 8 * size)).bigEndian) {
+            append(contentsOf: $0.assumingMemoryBound(to: UInt8.self))
         }
+        remove(from: count - 8 + size)
     }
 }

@@ -21,11 +21,13 @@ extension Int64: FlotillaCodable {
 
 extension Optional: WireCodable where Wrapped: FlotillaCodable {
     /// Appends the same bytes as for the wrapped value, or a null.
+    @_specialize(where Wrapped == Int) @_specialize(where Wrapped == String)
     public func encode(into buffer: inout ByteBuffer) {
         if let value = self { CodedValue.append(value, to: &buffer) } else { CodedValue.append(self, to: &buffer) }
     }
 
     /// Decodes a null or the wrapped value.
+    @_specialize(where Wrapped == Int) @_specialize(where Wrapped == String)
     public init(from reader: inout WireReader) throws(WireError) {
         // Decoding the wrapped type directly saves a container. After a failure, decode again, so that the error names
         // the optional type.

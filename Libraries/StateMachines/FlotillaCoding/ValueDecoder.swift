@@ -10,7 +10,8 @@ struct ValueDecoder: Decoder {
     var userInfo: [CodingUserInfoKey: Any] { [:] }
 
     func container<Key: CodingKey>(keyedBy type: Key.Type) throws -> KeyedDecodingContainer<Key> {
-        KeyedDecodingContainer(FieldsDecoder<Key>(source: source, fields: try FieldPlaces(source, at: start)))
+        let head = try DecodedMap.Head(in: source, at: start)
+        return try ThreadSpares.use { try $0.container(keyedBy: type, for: head, in: source) }
     }
 
     func unkeyedContainer() throws -> any UnkeyedDecodingContainer { try ListDecoder(source, at: start) }
@@ -21,33 +22,39 @@ struct ValueDecoder: Decoder {
 /// The keyed decoding container for a CBOR map. One generic `decode` method covers all value types, and the compiler
 /// specialises the method for each primitive type.
 struct FieldsDecoder<Key: CodingKey>: KeyedDecodingContainerProtocol {
-    let source: ValueSource
-    let fields: FieldPlaces
+    let map: DecodedMap
+
+    @inline(never)
+    static func container(of map: DecodedMap) -> KeyedDecodingContainer<Key> { KeyedDecodingContainer(Self(map: map)) }
 
     var codingPath: [any CodingKey] { [] }
-    var allKeys: [Key] { fields.names(in: source) }
+    var allKeys: [Key] { map.keys() }
 
-    func contains(_ key: Key) -> Bool { fields.value(of: key.stringValue, in: source) != nil }
+    func contains(_ key: Key) -> Bool { map.value(of: key.stringValue) != nil }
 
-    func decodeNil(forKey key: Key) throws -> Bool { source.isNull(at: try place(of: key)) }
+    func decodeNil(forKey key: Key) throws -> Bool { try map.withSource { $0.isNull(at: try place(of: key)) } }
 
     @inline(__always)
     func decode<Value: Decodable>(_ type: Value.Type, forKey key: Key) throws -> Value {
-        try source.value(type, at: try place(of: key))
+        let place = try place(of: key)
+        return try map.withSource { try $0.value(type, at: place) }
     }
 
     /// Decodes an optional field. For a field of type `T??`, an absent field is decoded as `nil` and a null as
     /// `.some(nil)`, unless `takesNullForAbsent` is set.
     func decodeIfPresent<Value: Decodable>(_ type: Value.Type, forKey key: Key) throws -> Value? {
-        guard let place = fields.value(of: key.stringValue, in: source) else { return nil }
-        if source.isNull(at: place), source.takesNullForAbsent || !(type is any AnyOptional.Type) { return nil }
-        return try source.value(type, at: place)
+        guard let place = map.value(of: key.stringValue) else { return nil }
+        return try map.withSource { source in
+            if source.isNull(at: place), source.takesNullForAbsent || !(type is any AnyOptional.Type) { return nil }
+            return try source.value(type, at: place)
+        }
     }
 
     func nestedContainer<Inner: CodingKey>(
         keyedBy type: Inner.Type, forKey key: Key
     ) throws -> KeyedDecodingContainer<Inner> {
-        try ValueDecoder(source: source, start: try place(of: key)).container(keyedBy: type)
+        let place = try place(of: key)
+        return try map.withSource { try ValueDecoder(source: $0, start: place).container(keyedBy: type) }
     }
 
     func nestedUnkeyedContainer(forKey key: Key) throws -> any UnkeyedDecodingContainer {
@@ -55,22 +62,24 @@ struct FieldsDecoder<Key: CodingKey>: KeyedDecodingContainerProtocol {
     }
 
     func superDecoder() throws -> any Decoder {
-        guard let place = fields.value(of: "super", in: source) else { throw source.mismatch("no field 'super'") }
-        return ValueDecoder(source: source, start: place)
+        try map.withSource { source in
+            guard let place = map.value(of: "super") else { throw source.mismatch("no field 'super'") }
+            return ValueDecoder(source: source, start: place)
+        }
     }
 
     func superDecoder(forKey key: Key) throws -> any Decoder {
-        ValueDecoder(source: source, start: try place(of: key))
+        try map.withSource { ValueDecoder(source: $0, start: try place(of: key)) }
     }
 
     private func place(of key: Key) throws -> Int {
-        guard let place = fields.value(of: key.stringValue, in: source) else { throw missing(key) }
+        guard let place = map.value(of: key.stringValue) else { throw missing(key) }
         return place
     }
 
     @inline(never)
     private func missing(_ key: Key) -> any Error {
-        let place = ErrorPlace(position: fields.start)
+        let place = ErrorPlace(position: map.start)
         return DecodingError.keyNotFound(
             key, .init(codingPath: [], debugDescription: "no such field", underlyingError: place))
     }

@@ -12,7 +12,7 @@ struct ValueEncoder: Encoder {
 
     func container<Key: CodingKey>(keyedBy type: Key.Type) -> KeyedEncodingContainer<Key> {
         writer.begin(.map, at: place, depth: depth)
-        return KeyedEncodingContainer(FieldsEncoder<Key>(writer: writer, place: place, depth: depth + 1))
+        return ThreadSpares.use { $0.container(keyedBy: type, at: place, depth: depth + 1, in: writer) }
     }
 
     func unkeyedContainer() -> any UnkeyedEncodingContainer {
@@ -28,24 +28,30 @@ struct ValueEncoder: Encoder {
 /// The keyed encoding container, which writes a CBOR map. One generic `encode` method covers all value types, and the
 /// compiler specialises the method for each primitive type.
 struct FieldsEncoder<Key: CodingKey>: KeyedEncodingContainerProtocol {
-    let writer: ValueWriter
-    let place: Int
-    /// The nesting depth of the map's values.
-    let depth: Int
+    let map: EncodedMap
+
+    @inline(never)
+    static func container(of map: EncodedMap) -> KeyedEncodingContainer<Key> { KeyedEncodingContainer(Self(map: map)) }
 
     var codingPath: [any CodingKey] { [] }
 
     @inline(__always)
     mutating func encode<Value: Encodable>(_ value: Value, forKey key: Key) throws {
-        let start = begin(key)
-        do { try writer.append(value, depth: depth) } catch { throw writer.addingPlace(to: error, key: key, in: place) }
-        writer.close(from: start, in: place)
+        try map.withWriter { writer in
+            let start = writer.append(name: key.stringValue)
+            do { try writer.append(value, depth: map.depth) } catch {
+                throw writer.addingPlace(to: error, key: key, in: map.place)
+            }
+            writer.close(from: start, in: map.place)
+        }
     }
 
     mutating func encodeNil(forKey key: Key) {
-        let start = begin(key)
-        writer.bytes.append(ItemKind.null)
-        writer.close(from: start, in: place)
+        map.withWriter { writer in
+            let start = writer.append(name: key.stringValue)
+            writer.bytes.append(ItemKind.null)
+            writer.close(from: start, in: map.place)
+        }
     }
 
     mutating func nestedContainer<Inner: CodingKey>(
@@ -60,16 +66,12 @@ struct FieldsEncoder<Key: CodingKey>: KeyedEncodingContainerProtocol {
 
     mutating func superEncoder(forKey key: Key) -> any Encoder { inner(key.stringValue) }
 
-    private func begin(_ key: Key) -> Int {
-        let start = writer.bytes.count
-        writer.append(text: key.stringValue)
-        return start
-    }
-
+    @inline(__always)
     private func inner(_ name: String) -> ValueEncoder {
-        let start = writer.bytes.count
-        writer.append(text: name)
-        return ValueEncoder(writer: writer, place: writer.makePlace(from: start, in: place), depth: depth)
+        map.withWriter { writer in
+            let place = writer.makePlace(from: writer.append(name: name), in: map.place)
+            return ValueEncoder(writer: writer, place: place, depth: map.depth)
+        }
     }
 }
 

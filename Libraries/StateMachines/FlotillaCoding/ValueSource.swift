@@ -13,7 +13,7 @@ final class ValueSource {
     private(set) var bytes: UnsafeRawBufferPointer
     /// The number of fields and list elements that have not been decoded yet. Maintained only if `countsUnread` is set.
     private(set) var unread: Int
-    private let countsUnread: Bool
+    private var countsUnread: Bool
     /// A bitmap over the first 64 byte offsets, in which a set bit marks the start of a decoded field or element. In
     /// most commands, all fields start there.
     private var firstMarks: UInt64 = 0
@@ -35,8 +35,12 @@ final class ValueSource {
     }
 
     /// Drops the pointer to the bytes after decoding, so that a decoder that a type has retained cannot read invalid
-    /// memory.
-    func close() { bytes = UnsafeRawBufferPointer(start: nil, count: 0) }
+    /// memory. Also frees the marks, because a spare container retains its last source.
+    func close() {
+        bytes = UnsafeRawBufferPointer(start: nil, count: 0)
+        countsUnread = false
+        if !marks.isEmpty { marks = [] }
+    }
 
     /// Records that the field or list element at offset `position` has been decoded. Repeated calls have no effect.
     func mark(_ position: Int) {

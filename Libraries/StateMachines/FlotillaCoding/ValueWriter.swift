@@ -26,20 +26,13 @@ final class ValueWriter {
 
     // MARK: Memory
 
-    /// A writer is not cached for reuse if one of its main buffers has grown beyond this number of bytes.
+    /// A writer is not reused if one of its main buffers has grown beyond this number of bytes.
     private static let spareBytesMax = 64 << 10
 
-    /// Returns an empty writer, reusing the thread's spare writer if possible.
-    static func acquire() -> ValueWriter { SpareWriter.take() ?? ValueWriter() }
-
-    /// Caches this writer for reuse by `acquire()`, unless its buffers are too large. The caller must not use the
-    /// writer afterwards.
-    func giveBack() {
-        guard max(bytes.reservedBytes, ordered.reservedBytes, elements.reservedBytes) <= Self.spareBytesMax else {
-            return
-        }
+    /// Empties the writer, and returns whether its buffers are small enough for reuse.
+    func prepareForReuse() -> Bool {
         bytes.remove(from: 0)
-        SpareWriter.keep(self)
+        return max(bytes.reservedBytes, ordered.reservedBytes, elements.reservedBytes) <= Self.spareBytesMax
     }
 
     // MARK: Values
@@ -103,8 +96,15 @@ final class ValueWriter {
         if depth == 0, ordered.reservedBytes > Self.spareBytesMax { ordered = ScratchList() }
     }
 
-    func append(text: String) {
-        var text = text
+    /// Appends the name of a field, and returns the offset of the field.
+    @inline(__always)
+    func append(name: consuming String) -> Int {
+        let start = bytes.count
+        append(text: name)
+        return start
+    }
+
+    func append(text: consuming String) {
         text.withUTF8 { text in
             bytes.append(.text, UInt64(text.count))
             bytes.append(contentsOf: text)
