@@ -103,7 +103,7 @@ public struct ClusterClient<Machine: StateMachine>: Sendable {
     }
 
     /// Encodes a command in the format of the client's submission queue.
-    @inlinable
+    @inlinable @inline(never)
     package func item(of encode: (inout ByteBuffer) -> Void) -> ByteBuffer {
         var item = ByteBufferAllocator().buffer(capacity: 512)
         CommandItem.append(hasSession: client.configuration.exactlyOnce, into: &item) { encode(&$0) }
@@ -112,8 +112,12 @@ public struct ClusterClient<Machine: StateMachine>: Sendable {
 
     @inlinable @inline(__always)
     package func process(item: consuming ByteBuffer, timeout: Duration?) async throws -> CommandResult<Machine.Reply> {
-        let raw = try await submit(item, .command, timeout)
-        return CommandResult(
+        try Self.commandResult(of: try await submit(consume item, .command, timeout))
+    }
+
+    @inlinable @inline(never)
+    static func commandResult(of raw: consuming RawResult) throws -> CommandResult<Machine.Reply> {
+        CommandResult(
             reply: try decodeReply(raw.reply, as: Machine.Reply.self, what: "the command was applied, but its reply"),
             index: raw.index, term: raw.term, server: raw.server, leader: raw.leader)
     }
@@ -132,7 +136,12 @@ public struct ClusterClient<Machine: StateMachine>: Sendable {
         _ query: Machine.Query, consistency: QueryConsistency = .consistent, timeout: Duration? = nil
     ) async throws -> Machine.Answer {
         let raw = try await submit(item(after: nil) { query.encode(into: &$0) }, OperationKind(consistency), timeout)
-        return try decode(raw.reply, as: Machine.Answer.self, what: "the result")
+        return try Self.answer(in: raw.reply)
+    }
+
+    @inlinable @inline(never)
+    static func answer(in bytes: ByteBuffer) throws -> Machine.Answer {
+        try decode(bytes, as: Machine.Answer.self, what: "the result")
     }
 
     /// Runs a local query on the member on the given node and returns the result.
@@ -148,8 +157,28 @@ public struct ClusterClient<Machine: StateMachine>: Sendable {
 
     @inlinable @inline(__always)
     func submit(_ item: consuming ByteBuffer, _ kind: OperationKind, _ timeout: Duration?) async throws -> RawResult {
-        guard let observer else { return try await client.submit(item, kind, route: route, timeout) }
-        return try await client.submit(item, kind, route: route, timeout, observedBy: observer, on: name)
+        guard hasObserver else { return try await client.submit(consume item, kind, route: route, timeout) }
+        return try await submitObserved(consume item, kind, timeout)
+    }
+
+    @inlinable @inline(never)
+    var hasObserver: Bool { observer != nil }
+
+    /// Submits an encoded operation, waits for its result, and reports the operation to the observer.
+    @usableFromInline
+    func submitObserved(
+        _ item: consuming ByteBuffer, _ kind: OperationKind, _ timeout: Duration?
+    ) async throws -> RawResult {
+        try Task.checkCancellation()
+        let observed = observer?.begin(isQuery: kind.isQuery, on: name)
+        do {
+            let result = try await client.submit(item, kind, route: route, timeout)
+            observed?.end(nil)
+            return result
+        } catch {
+            observed?.end(error)
+            throw error
+        }
     }
 }
 

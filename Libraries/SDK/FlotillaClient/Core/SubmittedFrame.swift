@@ -1,3 +1,4 @@
+import FlotillaMemory
 import FlotillaWire
 import NIOCore
 
@@ -88,7 +89,9 @@ struct SubmittedFrame: Sendable {
     mutating func append(_ item: ByteBuffer, correlation: UInt64) {
         items.append(
             SubmittedItem(correlation: correlation, offset: buffer.writerIndex, length: item.readableBytes))
-        buffer.writeImmutableBuffer(item)
+        buffer.writeRaw(item)
+        // The next item is written under the queue's lock, so prefetch its memory.
+        MemoryRange(of: buffer, from: buffer.writerIndex, bytes: min(item.readableBytes, 512)).prefetch()
     }
 
     /// Records the result sink and the deadline of the operations that were added since the previous call.
