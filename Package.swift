@@ -355,7 +355,7 @@ let testTargets: [Target] = [
         "FlotillaClientTests",
         [
             "FlotillaClient", "FlotillaMachine", "FlotillaMachines", "FlotillaDNS", "FlotillaWire",
-            "FlotillaTestNode", nioCore, nioPosix,
+            "FlotillaTestNode", nioCore, nioEmbedded, nioPosix,
         ]),
     tests(
         "FlotillaTests",

@@ -1,3 +1,5 @@
+import NIOCore
+import NIOEmbedded
 import Testing
 
 @testable import FlotillaClient
@@ -37,5 +39,44 @@ import Testing
         #expect(wakeUps(&gate, for: 2, mayWait: false) == [1])
         gate.drained()
         #expect(wakeUps(&gate, for: 300) == [WakeUpGate.heldOperationsMax])
+    }
+
+    private func waiter(_ continuation: UnsafeContinuation<RawResult, any Error>) -> SubmissionQueue.Waiter {
+        SubmissionQueue.Waiter(
+            route: 0, kind: .localQuery, item: ByteBuffer(repeating: 0, count: 12), sink: .caller(.task(continuation)),
+            correlation: 1, deadline: .distantFuture)
+    }
+
+    @Test func `a hold that no task ends lasts exactly its timeout, even if an earlier hold has set the timer`() async {
+        let queue = SubmissionQueue(countLimit: 10, byteLimit: 1_000)
+        _ = try? await withUnsafeThrowingContinuation { continuation in
+            let loop = EmbeddedEventLoop()
+            let holder = WakeUpHolder(queue, on: loop)
+            var drains = 0
+            holder.hold { drains += 1 }
+            #expect(!queue.releaseWakeUps())
+            loop.advanceTime(by: .milliseconds(1))
+            holder.hold { drains += 1 }
+            _ = queue.submitOrWait(waiter(continuation))
+            loop.advanceTime(by: WakeUpHolder.timeout - .nanoseconds(1))
+            holder.hold { drains += 1 }
+            #expect(drains == 0)
+            loop.advanceTime(by: .nanoseconds(1))
+            #expect(drains == 1)
+            continuation.resume(throwing: CancellationError())
+        }
+    }
+
+    @Test func `released capacity needs a drain during a hold only if operations wait for capacity`() async {
+        let queue = SubmissionQueue(countLimit: 1, byteLimit: 1_000)
+        _ = try? await withUnsafeThrowingContinuation { continuation in
+            #expect(queue.holdWakeUps())
+            _ = queue.submitOrWait(waiter(continuation))
+            #expect(!queue.release(count: 0, bytes: 0))
+            _ = queue.submitOrWait(waiter(continuation))
+            #expect(queue.release(count: 1, bytes: 12))
+            #expect(queue.drain().frames.map(\.items.count) == [2])
+            continuation.resume(throwing: CancellationError())
+        }
     }
 }

@@ -176,6 +176,10 @@ final class ClientCore {
         if isLate { failEverything() }
         rejectMismatches(taken.frames)
         if !taken.isIdle { ensureSweep() }
+        flushMarkedClusters()
+    }
+
+    private func flushMarkedClusters() {
         let waiting = clustersToFlush
         clustersToFlush.removeAll(keepingCapacity: true)
         for cluster in waiting { cluster.isMarkedForFlush = false }
@@ -276,7 +280,7 @@ final class ClientCore {
         guard freedCount > 0 || hasWaiterGivenUp || !dirtyPipelines.isEmpty else { return }
         hasWaiterGivenUp = false
         while let cluster = clustersWithAbandoned.popLast() { dropAbandoned(of: cluster) }
-        submissions.release(count: freedCount, bytes: freedBytes)
+        let mustDrain = submissions.release(count: freedCount, bytes: freedBytes)
         freedCount = 0
         freedBytes = 0
         let dirty = dirtyPipelines
@@ -285,6 +289,6 @@ final class ClientCore {
             record.flush()
             if record.isOver { pipelines[record.number] = nil }
         }
-        drain()
+        if mustDrain { drain() } else { flushMarkedClusters() }
     }
 }

@@ -171,8 +171,9 @@ final class SubmissionQueue: Sendable {
         }
     }
 
-    /// Holds back the wake-ups for tasks' operations until `releaseWakeUps` is called.
-    func holdWakeUps() { state.withLock { $0.wakeUps.hold() } }
+    /// Holds back the wake-ups for tasks' operations until `releaseWakeUps` is called. Returns `false` if the
+    /// wake-ups were already held back.
+    func holdWakeUps() -> Bool { state.withLock { $0.wakeUps.hold() } }
 
     /// Returns whether the caller must wake the event loop for operations that were held back.
     func releaseWakeUps() -> Bool { state.withLock { $0.wakeUps.release() && !$0.isShutDown } }
@@ -184,10 +185,10 @@ final class SubmissionQueue: Sendable {
             state.building.removeAll { $0.items.isEmpty }
             let frames = state.closed.isEmpty ? state.building : state.closed + state.building
             (state.closed, state.building) = ([], [])
-            if let size = frames.lazy.map(\.buffer.writerIndex).max(), let count = frames.lazy.map(\.items.count).max()
-            {
+            if !frames.isEmpty {
+                let size = frames.reduce(0) { max($0, $1.buffer.writerIndex) }
                 state.capacity = min(SubmittedFrame.byteTarget, max(512, size.nextPowerOfTwo))
-                state.itemCapacity = count
+                state.itemCapacity = frames.reduce(0) { max($0, $1.items.count) }
             }
             let pipelines = state.newPipelines
             state.newPipelines = []
@@ -204,19 +205,23 @@ final class SubmissionQueue: Sendable {
         }
     }
 
-    /// Releases the capacity of completed operations, and admits waiting operations in order of arrival. The caller
-    /// must call `drain` afterwards, because submissions do not wake the event loop until then.
-    func release(count: Int, bytes: Int) {
+    /// Releases the capacity of completed operations, and admits waiting operations in order of arrival.
+    ///
+    /// - Returns: Whether the caller must call `drain`, because submissions do not wake the event loop until then.
+    ///   During a hold, draining would split the resumed tasks' operations into several frames.
+    func release(count: Int, bytes: Int) -> Bool {
         state.withLock { state in
             state.budget.openCount -= count
             state.budget.openBytes -= bytes
             precondition(
                 state.budget.openCount >= 0 && state.budget.openBytes >= 0, "more operations finished than were open")
+            if state.waiters.isEmpty, state.wakeUps.isHolding { return false }
             state.wakeUps.expectDrain()
             while let waiter = state.waiters.first, state.budget.has(waiter.item.readableBytes) {
                 state.waiters.removeFirst()
                 state.admit(waiter)
             }
+            return true
         }
     }
 

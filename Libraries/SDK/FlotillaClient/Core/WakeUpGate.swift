@@ -24,6 +24,9 @@ struct WakeUpGate {
         return true
     }
 
+    /// Whether the end of a hold will wake the event loop for every operation in the queue.
+    var isHolding: Bool { held != nil && !isPending }
+
     /// Records that the event loop will drain the queue without a wake-up.
     mutating func expectDrain() { isPending = true }
 
@@ -33,7 +36,13 @@ struct WakeUpGate {
         if held != nil { held = 0 }
     }
 
-    mutating func hold() { held = held ?? 0 }
+    /// Starts a hold, and returns `false` if the gate was already holding.
+    @discardableResult
+    mutating func hold() -> Bool {
+        guard held == nil else { return false }
+        held = 0
+        return true
+    }
 
     /// Ends a hold, and returns whether the caller must wake the event loop.
     mutating func release() -> Bool { (held.take() ?? 0) > 0 && isWakeUpNeeded(mayWait: false) }

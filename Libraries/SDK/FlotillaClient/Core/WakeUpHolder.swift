@@ -5,11 +5,12 @@ final class WakeUpHolder {
     /// The fewest results in a frame for which a hold saves more than it costs.
     static let resultsMin = 8
     /// The longest hold, which matters if the resumed tasks are slow or the thread pool is blocked.
-    private static let timeout = TimeAmount.milliseconds(1)
+    static let timeout = TimeAmount.milliseconds(2)
 
     private let submissions: SubmissionQueue
     private let eventLoop: any EventLoop
-    private var isTimerSet = false
+    /// The time at which the latest hold must end, or `nil` if no timer is set.
+    private var deadline: NIODeadline?
 
     init(_ submissions: SubmissionQueue, on eventLoop: any EventLoop) {
         self.submissions = submissions
@@ -17,7 +18,14 @@ final class WakeUpHolder {
     }
 
     /// Starts a hold. Call this method before resuming tasks, and `release(for:)` afterwards.
-    func hold() { submissions.holdWakeUps() }
+    ///
+    /// - Parameter drain: Called if the hold times out while operations wait.
+    func hold(orAfterTimeout drain: @escaping () -> Void) {
+        guard submissions.holdWakeUps() else { return }
+        let end = eventLoop.now + Self.timeout
+        // Most holds end long before the timeout, so consecutive holds share one timer.
+        if exchange(&deadline, with: end) == nil { setTimer(at: end, drain) }
+    }
 
     /// Ends the hold when the tasks that were resumed so far have run.
     func release(for core: ClientCore) {
@@ -25,11 +33,13 @@ final class WakeUpHolder {
         Task.detached { [submissions, core = NIOLoopBoundBox(core, eventLoop: eventLoop)] in
             if submissions.releaseWakeUps() { core.eventLoop.execute { core.value.drain() } }
         }
-        guard !isTimerSet else { return }
-        isTimerSet = true
-        eventLoop.assumeIsolated().scheduleTask(in: Self.timeout) {
-            self.isTimerSet = false
-            if self.submissions.releaseWakeUps() { core.drain() }
+    }
+
+    private func setTimer(at time: NIODeadline, _ drain: @escaping () -> Void) {
+        eventLoop.assumeIsolated().scheduleTask(deadline: time) { [self] in
+            if let deadline, deadline > time { return setTimer(at: deadline, drain) }
+            deadline = nil
+            if submissions.releaseWakeUps() { drain() }
         }
     }
 }
