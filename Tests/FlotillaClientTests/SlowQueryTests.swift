@@ -56,4 +56,22 @@ import Testing
             #expect(sum == 0 && second.value == 1)
         }
     }
+
+    @Test func `the end of a hold does not resend a query whose node is still the leader`() async throws {
+        try await Bench.with(nodes: 1) { _ in
+        } scripts: { [first] cluster in
+            let leader = cluster.leads(Adder(), on: cluster.nodes[0])
+            return [
+                { received in
+                    guard case .queries(let server, _, _) = received else { return leader(received) }
+                    first.change { $0 += 1 }
+                    return [.bytes(SlowQueryNotice(server: server, isFinal: false).frame)]
+                }
+            ]
+        } _: { bench in
+            // The hold ends after two seconds.
+            #expect(await code { _ = try await bench.adder.query(Nothing(), timeout: .seconds(3)) } == .timeout)
+            #expect(first.value == 1)
+        }
+    }
 }

@@ -13,7 +13,7 @@ extension ClientCore {
             if hasLeft, !moveToNextSession(number) { continue }
             table[number].generation &+= 1
             table[number].state = .queued
-            table[number].heldUntil = .distantPast
+            table[number].endHold()
             counters.retries += 1
             let kind = table[number].kind
             let frame = retryFrame(

@@ -4,8 +4,8 @@ import NIOCore
 /// Keeps a slow query from being resent. Such a query blocks its node, which then looks like a failed node, and the
 /// query would block each new leader in turn.
 extension ClientCore {
-    /// How long queries are held after a first notice. If neither a result nor the final notice arrives in this time,
-    /// the node has failed.
+    /// How long queries are held after a first notice. A node that is still blocked sends the final notice
+    /// within this time.
     private static let holdingTime = TimeAmount(SlowQueryNotice.finalAfter * 2)
 
     /// Holds all queries that wait for the member on this connection. The queries behind a slow query are likely to be
@@ -19,14 +19,18 @@ extension ClientCore {
         }
         guard !notice.isFinal else { return }
         eventLoop.assumeIsolated().scheduleTask(deadline: end) { [self] in
-            resend(table.open { $0.isSent && $0.isHeld && $0.heldUntil <= end })
+            let ended = table.open { $0.isSent && $0.isHeld && $0.heldUntil <= end }
+            let postponed = ended.filter { table[$0].isResendPostponed }
+            for number in ended { table[number].endHold() }
+            resend(postponed)
             drain()
         }
     }
 
-    /// Returns the sent operations that may be resent.
+    /// Returns the sent operations that may be resent now. The others are resent when their hold ends.
     func excludingHeld(_ numbers: [Int]) -> [Int] {
         extendHolds(to: numbers)
+        for number in numbers where table[number].isHeld { table[number].isResendPostponed = true }
         return numbers.filter { !table[$0].isHeld }
     }
 

@@ -32,6 +32,8 @@ struct Slot {
     var isSealed = false
     /// Whether an earlier attempt to send the command may have been applied, although its response will never arrive.
     var isUncertain = false
+    /// Whether the query would have been resent, if it were not held.
+    var isResendPostponed = false
     /// The time until which a query is not resent to another member, because its node has reported a slow query.
     var heldUntil = NIODeadline.distantPast
     private var lastRefusal: Refusal?
@@ -81,8 +83,10 @@ struct Slot {
         serial = 0
         isSealed = false
         isUncertain = false
-        heldUntil = .distantPast
+        endHold()
     }
+
+    mutating func endHold() { (heldUntil, isResendPostponed) = (.distantPast, false) }
 
     /// Writes a command's session ID, serial number and checksum into its encoded bytes.
     ///
