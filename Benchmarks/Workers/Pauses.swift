@@ -81,12 +81,14 @@ extension Workers {
                         try await ContinuousClock().measure { _ = try await counter.add(1, timeout: timeout) }
                     }.value
                     seen.longestPause.withLock { $0 = max($0, pause) }
+                    // The writers only detect pauses, and must not be a load themselves.
                     try await Task.sleep(for: .milliseconds(20))
                 }
             }
         }
         @Sendable func hold() async throws {
             seen.held.add(1, ordering: .relaxed)
+            // Hold the lock or lease until the task is cancelled.
             try await Task.sleep(for: .seconds(3_600))
         }
         for number in 0..<15 {

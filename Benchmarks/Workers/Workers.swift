@@ -41,6 +41,7 @@ import ThreeNodes
             let counters = try await [
                 others.start("counter", of: Counter.self), nodes.start("counter", of: Counter.self),
             ]
+            // The second fleet also fills its write-ahead log files first.
             try await Task.sleep(for: .seconds(2))
             var times: [[Duration]] = [[], []]
             for round in 0..<10_000 {
@@ -138,6 +139,7 @@ import ThreeNodes
                 frames.writeFrame(request.frameType, correlation: number) { request.encodeBody(into: &$0) }
             }
             try await channel.writeAndFlush(frames)
+            // Nothing reads the responses, so give the leader time to append the entries before counting them.
             try await Task.sleep(for: .milliseconds(100))
         }
         return channel
