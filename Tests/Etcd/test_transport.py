@@ -5,6 +5,7 @@ import itertools
 import re
 import subprocess
 import unittest
+from pathlib import Path
 
 from grpc_client import DATA, PING, Connection, curl, encode, framed
 from hosts import ROOT, FlotillaHosts, run, until
@@ -59,7 +60,8 @@ class TransportTests(unittest.TestCase):
         self.node.suspend()
         self.assertEqual(curl(self.url, "KV/Put", {1: b"a"}, "grpc-timeout: 100m"), (4, "context deadline exceeded"))
         self.assertEqual(curl(self.url, "KV/Put", {1: b"a"}, "grpc-timeout: soon")[0], 3)
-        self.assertEqual(self.client.request("POST", "/v3/kv/put", '{"key":"YQ=="}', **{"Grpc-Timeout": "9m"})[0], 504)
+        status, body = self.client.request("POST", "/v3/kv/put", '{"key":"YQ=="}', **{"Grpc-Timeout": "9m"})
+        self.assertEqual(status, 504, body + Path(f"/proc/{self.node.process.pid}/status").read_text()[:100])
         run("etcdctl", "--endpoints", self.url, "--command-timeout=3s", "put", "a", "b", status=1)
         run("curl", "--max-time", 3, "-d", '{"key":"YQ=="}', f"{self.url}/v3/kv/put", status=28)
         rules = (ROOT / "ops/prometheus/flotilla.rules.yml").read_text()
