@@ -15,7 +15,16 @@ func lending<Input: Sendable, Output: Sendable>(
     // Swift 6.2 crashes if `withoutActuallyEscaping` receives a `nonisolated(nonsending)` closure, so this function
     // takes the actor as a parameter.
     func call(_ input: Input, on _: isolated (any Actor)?) async throws -> Output { try await closure(input) }
-    return try await withoutActuallyEscaping(call) { closure in
+    return try await lending(escaping: call, on: actor, to: body)
+}
+
+/// Implements `lending(_:on:to:)`, in which a debug build with Swift 6.2 cannot pass the local function to
+/// `withoutActuallyEscaping`.
+private func lending<Input: Sendable, Output: Sendable>(
+    escaping closure: (Input, isolated (any Actor)?) async throws -> Output, on actor: isolated (any Actor)?,
+    to body: @Sendable (@escaping @Sendable (Input) async throws -> Output) async throws -> Output
+) async throws -> Output {
+    try await withoutActuallyEscaping(closure) { closure in
         let lent = CallerClosure(closure)
         // Release the closure explicitly. A finished child task can retain its captures briefly, and
         // `withoutActuallyEscaping` would report that as an escape.
