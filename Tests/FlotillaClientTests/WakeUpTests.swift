@@ -49,6 +49,7 @@ import Testing
 
     @Test func `a hold that no task ends lasts exactly its timeout, even if an earlier hold has set the timer`() async {
         let queue = SubmissionQueue(countLimit: 10, byteLimit: 1_000)
+        // The continuation only makes the operation belong to a task, so its error is irrelevant.
         _ = try? await withUnsafeThrowingContinuation { continuation in
             let loop = EmbeddedEventLoop()
             let holder = WakeUpHolder(queue, on: loop)
@@ -69,6 +70,7 @@ import Testing
 
     @Test func `released capacity needs a drain during a hold only if operations wait for capacity`() async {
         let queue = SubmissionQueue(countLimit: 1, byteLimit: 1_000)
+        // The continuation only makes the operation belong to a task, so its error is irrelevant.
         _ = try? await withUnsafeThrowingContinuation { continuation in
             #expect(queue.holdWakeUps())
             _ = queue.submitOrWait(waiter(continuation))

@@ -24,14 +24,22 @@ final class DecodedMap {
     /// in order.
     private var next = 0
     private var cases = KnownCases()
+    /// Whether the map belongs to a spare container. Other maps would never use their `cases`.
+    private var hasMoved = false
 
     init(_ head: Head, in source: ValueSource) throws {
         self.source = source
-        try move(to: head, in: source)
+        try findFields(of: head, in: source)
     }
 
     func move(to head: Head, in source: ValueSource) throws {
         if self.source !== source { self.source = source }
+        hasMoved = true
+        try findFields(of: head, in: source)
+    }
+
+    @inline(__always)
+    private func findFields(of head: Head, in source: ValueSource) throws {
         (start, next) = (head.start, 0)
         places.remove(from: 0)
         var position = head.firstField
@@ -64,7 +72,7 @@ final class DecodedMap {
     /// Returns the keys of the map in encoded order, omitting names that are not a valid `Key`. `Key` must be the same
     /// type in every call.
     func keys<Key: CodingKey>() -> [Key] {
-        guard places.count == 1 else { return findKeys() }
+        guard hasMoved, places.count == 1 else { return findKeys() }
         let name = withSource { $0.name(at: places[0]) }
         if let known: [Key] = cases.keys(named: name) { return known }
         let keys: [Key] = findKeys()
