@@ -121,6 +121,14 @@ class Group:
         self.programs.append(Program(command, self.folder / f"{name}.log", **options))
         return self.programs[-1]
 
+    def empty_disk(self) -> str:
+        """Returns the path of a new file system, whose free space does not depend on the host's disk."""
+        place = tempfile.mkdtemp(dir=self.folder)
+        mount = 'mount -t tmpfs -o size=2g tmpfs "$0" && echo mounted && exec sleep infinity'
+        owner = self.start("disk", "unshare", "-rm" if os.geteuid() else "-m", "sh", "-c", mount, place)
+        until("the disk is mounted", lambda: owner.output() == "mounted\n")
+        return f"/proc/{owner.process.pid}/root{place}"
+
     def client(self, host: int = 0) -> Client:
         return Client(self.urls[host])
 

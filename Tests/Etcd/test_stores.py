@@ -113,7 +113,8 @@ class StoreTests(unittest.TestCase):
             until("the new store is served", lambda: client.put("key", "new"))
 
     def test_a_gateway_is_ready_while_it_has_the_store_that_its_clients_know(self):
-        with FlotillaHosts(1) as hosts:
+        # A node keeps the files of a deleted cluster only while a fifth of its disk is free.
+        with Group() as group, FlotillaHosts(1, parent=group.empty_disk()) as hosts:
             pages = Client(f"http://{free_address()}")
             url, gateway = hosts.gateway("--cluster", "own", "--never-create", "--metrics-listen", pages.address)
             until("it names the cure", lambda: "flotilla cluster start own" in gateway.output())
