@@ -17,6 +17,18 @@ import Testing
 
     private let files = AsyncFiles()
 
+    @Test(arguments: [(0, 0, 900), (10, 10, 900), (10, 5, 500), (10, 0, 0)])
+    func `free space is reported in bytes even if inodes are scarcer`(inodes: Int, free: Int, blocks: Int) {
+        var disk = statvfs()
+        (disk.f_frsize, disk.f_blocks, disk.f_bavail) = (4_096, 1_000, 900)
+        (disk.f_files, disk.f_favail) = (numericCast(inodes), numericCast(free))
+        guard case .room(let freeBytes, let bytes) = PosixFileSystem.space(in: disk) else {
+            Issue.record("the result is not an amount of disk space")
+            return
+        }
+        #expect(freeBytes == blocks * 4_096 && bytes == 1_000 * 4_096)
+    }
+
     /// The C library packs directory entries back to back, and each entry is only as long as its name requires. Reading
     /// all of `d_name` could therefore cross into unmapped memory.
     @Test func `the name of a directory entry at the end of mapped memory is read without a crash`() throws {

@@ -40,7 +40,7 @@ public enum FileValue: Equatable, Sendable {
     /// The length of a file in bytes.
     case size(UInt64)
     /// The free and the total space of a disk in bytes. If the file system has a smaller fraction of free inodes than
-    /// of free blocks, the values are the free and total numbers of inodes instead.
+    /// of free blocks, the free space is reduced to the fraction of free inodes.
     case room(free: UInt64, of: UInt64)
     /// The names in a directory in ascending order, without `.` and `..`.
     case names([String])

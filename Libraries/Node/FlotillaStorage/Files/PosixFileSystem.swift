@@ -321,14 +321,17 @@ extension PosixFileSystem {
     private func room(of path: String) throws(SystemError) -> FileValue {
         var information = statvfs()
         try call { Int(statvfs(path, &information)) }
-        // Report inodes instead of bytes if inodes are scarcer, because many small files can use up the inodes before
-        // the blocks. File systems that don't count inodes report zero.
-        let (files, freeFiles) = (UInt64(information.f_files), UInt64(information.f_favail))
-        let (blocks, freeBlocks) = (UInt64(information.f_blocks), UInt64(information.f_bavail))
-        if files > 0, Double(freeFiles) / Double(files) < Double(freeBlocks) / Double(max(blocks, 1)) {
-            return .room(free: freeFiles, of: files)
+        return Self.space(in: information)
+    }
+
+    package static func space(in information: statvfs) -> FileValue {
+        let (blocks, block) = (UInt64(information.f_blocks), UInt64(information.f_frsize))
+        var freeBlocks = UInt64(information.f_bavail)
+        // Many small files can use up the inodes before the blocks. File systems that don't count inodes report zero.
+        if information.f_files > 0 {
+            let usable = Double(blocks) * Double(information.f_favail) / Double(information.f_files)
+            if usable < Double(freeBlocks) { freeBlocks = UInt64(usable) }
         }
-        let block = UInt64(information.f_frsize)
         return .room(free: freeBlocks &* block, of: blocks &* block)
     }
 
