@@ -1,4 +1,5 @@
 import FlotillaWire
+import Foundation
 import Testing
 
 @testable import FlotillaCoding
@@ -24,6 +25,23 @@ import Testing
             let written = bytes(of: Chain(1, next: Chain(2, next: Chain(3))))
             #expect(try CodedValue.read(Chain.self, from: written).numbers == [1, 2, 3])
         }
+    }
+
+    @Test func `a thread can use more key types than it keeps containers for`() async {
+        // Each `Numbered` type has its own `CodingKeys` type.
+        struct Numbered<Inner>: FlotillaCodable { let number: Int }
+        @Sendable func roundTrips<Inner>(_: Inner.Type, _ count: Int) -> [Int?] {
+            guard count > 0 else { return [] }
+            let read = try? CodedValue.read(Numbered<Inner>.self, from: bytes(of: Numbered<Inner>(number: count)))
+            return roundTrips(Numbered<Inner>.self, count - 1) + [read?.number]
+        }
+        // More types than the hash table has positions.
+        let count = 2 * SpareContainers<EncodedMap>.countMax + 1
+        // A thread of the pool would keep its full table for other tests.
+        let numbers = await withCheckedContinuation { continuation in
+            Thread.detachNewThread { continuation.resume(returning: roundTrips(Int.self, count)) }
+        }
+        #expect(numbers == Array(1...count))
     }
 
     @Test func `a retained decoding container does not read a later value`() throws {

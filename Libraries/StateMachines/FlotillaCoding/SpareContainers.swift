@@ -50,8 +50,9 @@ struct SpareContainers<Map: AnyObject> {
     class Spare {
         final let map: Map
         /// The address of the reference of which the container consists. If the standard library stores containers
-        /// differently, the address is `nil`, and the container is never reused.
-        fileprivate final var box: UnsafeMutablePointer<AnyObject>?
+        /// differently, the address is `nil`, and the container is never reused. The reference is optional,
+        /// because an unoptimised build would copy a plain `AnyObject` to check whether it is unique.
+        fileprivate final var box: UnsafeMutablePointer<AnyObject?>?
 
         fileprivate init(map: Map) { self.map = map }
 
@@ -71,7 +72,7 @@ struct SpareContainers<Map: AnyObject> {
             guard MemoryLayout<Container>.size == MemoryLayout<AnyObject>.size,
                 Mirror(reflecting: container).children.map({ type(of: $0.value) is AnyClass }) == [true]
             else { return }
-            box = UnsafeMutableRawPointer(self.container).assumingMemoryBound(to: AnyObject.self)
+            box = UnsafeMutableRawPointer(self.container).assumingMemoryBound(to: AnyObject?.self)
         }
 
         deinit { container.deinitialize(count: 1).deallocate() }
