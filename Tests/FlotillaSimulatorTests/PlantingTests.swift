@@ -66,7 +66,7 @@ struct PlantingTests {
         }
     }
 
-    @Test func `the copied sources contain the mutants and the switch, and no leftover files`() throws {
+    @Test func `the copied sources contain every target, the mutants and the switch, and no leftover files`() throws {
         let place = FileManager.default.temporaryDirectory.appending(path: "planting-\(UUID())").path(
             percentEncoded: false)
         defer { try? FileManager.default.removeItem(atPath: place) }
@@ -78,6 +78,10 @@ struct PlantingTests {
         #expect(FileManager.default.fileExists(atPath: "\(place)/\(PlantedSources.switchFile)"))
         #expect(
             FileManager.default.contentsEqual(atPath: "\(place)/Package.swift", andPath: Self.root + "Package.swift"))
+        let manifest = try String(contentsOfFile: Self.root + "Package.swift", encoding: .utf8)
+        let targetPaths = manifest.matches(of: /\b(?:in|path): "(\w+\/[\w\/-]+)"/).map(\.1)
+        #expect(!targetPaths.isEmpty)
+        #expect(targetPaths.filter { !FileManager.default.fileExists(atPath: "\(place)/\($0)") } == [])
         try "left over".write(toFile: "\(place)/Libraries/Old.swift", atomically: true, encoding: .utf8)
         try MutantFiles.copy(Self.root, to: place, with: planted)
         #expect(!FileManager.default.fileExists(atPath: "\(place)/Libraries/Old.swift"))
