@@ -181,12 +181,14 @@ struct RestoreCommand: ControlCommand {
     }
 
     private func restore(_ source: any RestoreSource, snapshot: Int64?, _ context: ControlContext) async throws {
+        // Inside the closure, these two calls crash the optimiser of Swift 6.3.1.
+        let (name, nodes) = (try newName(), try nodes())
         try await withClient(context) { client in
             let restoration = Restoration(
-                client: client, source: source, name: try newName(), nodes: try nodes(), raisesRevision: raise,
-                replaces: replace, report: { context.errors.line($0) })
+                client: client, source: source, name: name, nodes: nodes, raisesRevision: raise, replaces: replace,
+                report: { context.errors.line($0) })
             guard dryRun else { return try show(try await restoration.run(), of: source, snapshot: snapshot, context) }
-            try show(try await restoration.dryRun().needs, on: try nodes(), context)
+            try show(try await restoration.dryRun().needs, on: nodes, context)
         }
     }
 
