@@ -233,6 +233,11 @@ import Testing
         #expect(fleet.notes[1]?.last == .readReady(token: 2, index: 1))
         fleet.step(1, .read(token: 3))
         fleet.flush(1)
+        #expect(askedMembers(fleet) == [3], "although the read did not wait for the previous round")
+        fleet.settle()
+        fleet.advance(by: .milliseconds(2))
+        fleet.step(1, .read(token: 4))
+        fleet.flush(1)
         #expect(askedMembers(fleet) == [2, 3], "after a pause")
     }
 

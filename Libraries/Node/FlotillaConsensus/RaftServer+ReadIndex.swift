@@ -53,8 +53,8 @@ extension RaftServer {
     /// flight. Reads that arrive during a round wait for the next round, because the current round's replies may
     /// predate them.
     ///
-    /// A round whose reads have waited for the previous round first asks only the majority that completed that round.
-    /// The time decides only whom the leader asks, and never whether a round is complete.
+    /// A round that closely follows the previous round first asks only the majority that completed that round. The
+    /// time decides only whom the leader asks, and never whether a round is complete.
     mutating func startReadRound(now: Instant, actions: inout Actions) {
         guard !reads.isOut, !reads.waiting.isEmpty else { return }
         let isAnsweredEnough = isMajority { $0.isUp && reads.answered.contains($0.uid) }

@@ -52,7 +52,8 @@ struct ReadRounds: Sendable {
         swap(&serving, &waiting)
         swap(&quickest, &answered)
         answered.removeAll(keepingCapacity: true)
-        if !isAnsweredEnough || number % Self.comparisonInterval == 0 {
+        // Ask all voters after a pause, and on links that are too slow for any reply to be quick.
+        if !isAnsweredEnough || now >= sentAt + Self.quickReplyTime || number % Self.comparisonInterval == 0 {
             quickest.removeAll(keepingCapacity: true)
         }
         sentAt = now
@@ -81,8 +82,6 @@ struct ReadRounds: Sendable {
     /// Ends the current round and returns its reads.
     mutating func finish() -> [Read] {
         defer { serving = [] }
-        // After a pause, ask all voters. That gives a single read the lowest latency.
-        if waiting.isEmpty { answered.removeAll(keepingCapacity: true) }
         return serving
     }
 
