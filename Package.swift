@@ -153,7 +153,7 @@ let libraries: [Target] = [
         "FlotillaClient", in: "SDK",
         [
             "FlotillaDNS", "FlotillaSecurity", "FlotillaWire", "FlotillaMemory", "FlotillaMachine", "FlotillaMachines",
-            nioCore, nioPosix, deque, logging, lifecycle,
+            "CFlotilla", nioCore, nioPosix, deque, logging, lifecycle,
         ], settings: hot),
     library(
         "FlotillaStore", in: "SDK",

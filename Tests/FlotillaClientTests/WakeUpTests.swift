@@ -19,13 +19,13 @@ import Testing
 
     @Test func `the end of a hold wakes the event loop once, and only if operations wait`() {
         var gate = WakeUpGate()
-        gate.hold()
+        gate.hold(for: 8)
         #expect(wakeUps(&gate, for: 3).isEmpty)
-        gate.hold()
+        gate.hold(for: 8)
         let releases = [gate.release(), gate.release()]
         #expect(releases == [true, false])
         gate.drained()
-        gate.hold()
+        gate.hold(for: 8)
         #expect(wakeUps(&gate, for: 3).isEmpty)
         gate.drained()
         let isNeeded = gate.release()
@@ -35,10 +35,26 @@ import Testing
 
     @Test func `pipelines, callbacks and many operations do not wait for the end of a hold`() {
         var gate = WakeUpGate()
-        gate.hold()
+        gate.hold(for: 8)
         #expect(wakeUps(&gate, for: 2, mayWait: false) == [1])
         gate.drained()
         #expect(wakeUps(&gate, for: 300) == [WakeUpGate.heldOperationsMax])
+    }
+
+    @Test func `stragglers are expected only if nearly all resumed tasks have submitted an operation`() {
+        var gate = WakeUpGate()
+        for _ in 0..<2 {
+            gate.hold(for: 8)
+            gate.hold(for: 8)
+            let expecting = (1...17).filter { _ in !gate.isWakeUpNeeded(mayWait: true) && gate.expectsStragglers }
+            #expect(expecting == [14, 15])
+            _ = gate.release()
+            gate.drained()
+        }
+        gate.hold(for: 8)
+        #expect(wakeUps(&gate, for: 7).isEmpty)
+        _ = gate.release()
+        #expect(!gate.expectsStragglers, "after the hold")
     }
 
     private func waiter(_ continuation: UnsafeContinuation<RawResult, any Error>) -> SubmissionQueue.Waiter {
@@ -54,13 +70,13 @@ import Testing
             let loop = EmbeddedEventLoop()
             let holder = WakeUpHolder(queue, on: loop)
             var drains = 0
-            holder.hold { drains += 1 }
+            holder.hold(for: 8) { drains += 1 }
             #expect(!queue.releaseWakeUps())
             loop.advanceTime(by: .milliseconds(1))
-            holder.hold { drains += 1 }
+            holder.hold(for: 8) { drains += 1 }
             _ = queue.submitOrWait(waiter(continuation))
             loop.advanceTime(by: WakeUpHolder.timeout - .nanoseconds(1))
-            holder.hold { drains += 1 }
+            holder.hold(for: 8) { drains += 1 }
             #expect(drains == 0)
             loop.advanceTime(by: .nanoseconds(1))
             #expect(drains == 1)
@@ -72,7 +88,7 @@ import Testing
         let queue = SubmissionQueue(countLimit: 1, byteLimit: 1_000)
         // The continuation only makes the operation belong to a task, so its error is irrelevant.
         _ = try? await withUnsafeThrowingContinuation { continuation in
-            #expect(queue.holdWakeUps())
+            #expect(queue.holdWakeUps(for: 8))
             _ = queue.submitOrWait(waiter(continuation))
             #expect(!queue.release(count: 0, bytes: 0))
             _ = queue.submitOrWait(waiter(continuation))

@@ -69,7 +69,7 @@ extension ClientCore: NodeConnectionDelegate {
             if let caller = operation.caller {
                 if !isHolding, count >= WakeUpHolder.resultsMin, case .task = caller {
                     isHolding = true
-                    wakeUps.hold(orAfterTimeout: drain)
+                    wakeUps.hold(for: Int(count), orAfterTimeout: drain)
                 }
                 // `visit` has checked that the reply lies within the body.
                 let bytes = body.getSlice(at: reply.lowerBound, length: reply.count) ?? ByteBuffer()

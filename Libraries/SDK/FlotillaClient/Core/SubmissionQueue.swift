@@ -171,9 +171,12 @@ final class SubmissionQueue: Sendable {
         }
     }
 
-    /// Holds back the wake-ups for tasks' operations until `releaseWakeUps` is called. Returns `false` if the
-    /// wake-ups were already held back.
-    func holdWakeUps() -> Bool { state.withLock { $0.wakeUps.hold() } }
+    /// Holds back the wake-ups for tasks' operations while `count` tasks are resumed, until `releaseWakeUps` is called.
+    /// Returns `false` if the wake-ups were already held back.
+    func holdWakeUps(for count: Int) -> Bool { state.withLock { $0.wakeUps.hold(for: count) } }
+
+    /// Whether a few of the tasks for which the wake-ups are held back will probably still submit an operation.
+    var expectsStragglers: Bool { state.withLock { $0.wakeUps.expectsStragglers } }
 
     /// Returns whether the caller must wake the event loop for operations that were held back.
     func releaseWakeUps() -> Bool { state.withLock { $0.wakeUps.release() && !$0.isShutDown } }

@@ -10,11 +10,15 @@ struct WakeUpGate {
     private var isPending = false
     /// The number of operations that wait for the end of the hold, or `nil` if there is no hold.
     private var held: Int?
+    /// The number of tasks that were resumed during the latest hold, and the number of operations that tasks have
+    /// submitted since that hold began.
+    private var tasks = (resumed: 0, submitted: 0)
 
     /// Returns whether the caller must wake the event loop for a new operation.
     ///
     /// - Parameter mayWait: Whether the operation may wait for the end of a hold.
     mutating func isWakeUpNeeded(mayWait: Bool) -> Bool {
+        if mayWait { tasks.submitted += 1 }
         guard !isPending else { return false }
         if mayWait, let count = held, count + 1 < Self.heldOperationsMax {
             held = count + 1
@@ -27,6 +31,12 @@ struct WakeUpGate {
     /// Whether the end of a hold will wake the event loop for every operation in the queue.
     var isHolding: Bool { held != nil && !isPending }
 
+    /// Whether nearly all resumed tasks have submitted another operation, so that the others will probably do so too.
+    var expectsStragglers: Bool {
+        let missing = tasks.resumed - tasks.submitted
+        return isHolding && missing > 0 && missing <= tasks.resumed / 8
+    }
+
     /// Records that the event loop will drain the queue without a wake-up.
     mutating func expectDrain() { isPending = true }
 
@@ -36,11 +46,12 @@ struct WakeUpGate {
         if held != nil { held = 0 }
     }
 
-    /// Starts a hold, and returns `false` if the gate was already holding.
+    /// Starts a hold for `count` tasks, and returns `false` if the gate was already holding.
     @discardableResult
-    mutating func hold() -> Bool {
+    mutating func hold(for count: Int) -> Bool {
+        tasks.resumed += count
         guard held == nil else { return false }
-        held = 0
+        (held, tasks) = (0, (resumed: count, submitted: 0))
         return true
     }
 

@@ -1,3 +1,4 @@
+import CFlotilla
 import NIOCore
 
 /// Starts and ends the holds of the `WakeUpGate`. Used only on the client's event loop.
@@ -17,11 +18,11 @@ final class WakeUpHolder {
         self.eventLoop = eventLoop
     }
 
-    /// Starts a hold. Call this method before resuming tasks, and `release(for:)` afterwards.
+    /// Starts a hold. Call this method before resuming `count` tasks, and `release(for:)` afterwards.
     ///
     /// - Parameter drain: Called if the hold times out while operations wait.
-    func hold(orAfterTimeout drain: @escaping () -> Void) {
-        guard submissions.holdWakeUps() else { return }
+    func hold(for count: Int, orAfterTimeout drain: @escaping () -> Void) {
+        guard submissions.holdWakeUps(for: count) else { return }
         let end = eventLoop.now + Self.timeout
         // Most holds end long before the timeout, so consecutive holds share one timer.
         if exchange(&deadline, with: end) == nil { setTimer(at: end, drain) }
@@ -29,8 +30,11 @@ final class WakeUpHolder {
 
     /// Ends the hold when the tasks that were resumed so far have run.
     func release(for core: ClientCore) {
-        // The thread pool runs this task after the resumed tasks.
+        // The thread pool starts this task after the resumed tasks.
         Task.detached { [submissions, core = NIOLoopBoundBox(core, eventLoop: eventLoop)] in
+            // A pool thread that takes a task wakes a second thread, which often preempts the first thread and runs all
+            // other tasks. Let the first thread finish, or its operation needs a separate frame and read round.
+            if submissions.expectsStragglers { flotilla_yield() }
             if submissions.releaseWakeUps() { core.eventLoop.execute { core.value.drain() } }
         }
     }
