@@ -56,9 +56,7 @@ extension Checker {
             throw Violation(
                 .promise, "n\(host + 1) acknowledges entries in term \(term) while its disk says \(state)")
         }
-        // Check the snapshot index that `DurableLogs` has recorded, and not only the running member's snapshot. A
-        // member that was deleted in this event-loop turn is no longer running, although its snapshot was durable.
-        guard index > durable.snapshot(of: server), !isCovered(index, of: server, on: host) else { return }
+        guard index > durable.snapshot(of: server) else { return }
         let held = durable.line(of: server, at: index)
         // Compare the durable entry with the entry that the checker last saw at this index in the member's log, because
         // the member is acknowledging the entry in its log, and the disk may hold a different entry.

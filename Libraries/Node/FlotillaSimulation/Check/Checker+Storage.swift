@@ -72,11 +72,4 @@ extension Checker {
         }
         return lines
     }
-
-    /// Returns whether a member's newest durable snapshot covers `index`.
-    func isCovered(_ index: LogIndex, of uid: ServerUID, on host: Int) -> Bool {
-        let servers = world.computers[host].serving?.kernel?.hostedServers ?? []
-        guard let server = servers.first(where: { $0.uid == uid }) else { return false }
-        return index <= server.log.snapshots.newestSnapshot?.index ?? .zero
-    }
 }

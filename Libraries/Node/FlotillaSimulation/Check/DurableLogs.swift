@@ -17,8 +17,8 @@ struct DurableLogs {
     private struct Server {
         var hardState: HardState
         var lines: [LogLine]
-        /// The last index covered by the member's newest snapshot that was either recovered from disk or durably
-        /// recorded in the write-ahead log.
+        /// The last index covered by the member's newest snapshot that was either recovered from disk or named in a
+        /// record for the write-ahead log. A snapshot's file is durable before that record is submitted.
         var snapshot = LogIndex.zero
         /// The batches that are not yet durable, in submission order.
         var written: [Written] = []
@@ -61,7 +61,7 @@ struct DurableLogs {
             snapshot: server.snapshot.index)
     }
 
-    /// Records the new members and entries that were submitted to the write-ahead log.
+    /// Records the new members, entries and snapshots that were submitted to the write-ahead log.
     mutating func handedOver(_ records: [WALRecord]) {
         for record in records {
             switch record {
@@ -69,6 +69,7 @@ struct DurableLogs {
             case .entries(let run):
                 servers[run.uid]?.written.append(
                     Written(epoch: run.epoch, first: run.first, lines: LogLine.read(run.bytes)))
+            case .snapshotFloor(let uid, let index, _) where index > snapshot(of: uid): servers[uid]?.snapshot = index
             default: break
             }
         }
@@ -80,8 +81,7 @@ struct DurableLogs {
             switch notice {
             case .hardState(let uid, let state): servers[uid]?.hardState = state
             case .entries(let uid, let epoch, let through, _): landed(uid, epoch: epoch, through: through)
-            case .snapshotFloor(let uid, let index): servers[uid]?.snapshot = index
-            case .serverCreated, .serverDeleted, .peer, .fileClosed: break
+            case .snapshotFloor, .serverCreated, .serverDeleted, .peer, .fileClosed: break
             }
         }
     }
