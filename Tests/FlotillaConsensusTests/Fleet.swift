@@ -114,6 +114,12 @@ final class Fleet {
         if !heldDisks.contains(number) { sync(number) }
     }
 
+    func resign(_ number: Int) {
+        var actions = Actions()
+        servers[number]?.resign(now: now, actions: &actions)
+        carryOut(actions, at: number, entries: [])
+    }
+
     /// Calls `flush` on a member, and performs the resulting actions.
     func flush(_ number: Int) {
         guard let log = logs[number], servers[number] != nil else { return }

@@ -26,6 +26,22 @@ import Testing
         #expect(fleet[1].leader == nil)
     }
 
+    @Test func `a leader that resigns does not campaign before the other members`() {
+        let fleet = Fleet(3)
+        fleet.elect(1)
+        fleet.resign(1)
+        #expect(fleet[1].role == .follower)
+        #expect(fleet[1].deadline.map { $0 >= fleet.now + .milliseconds(2_500) } == true)
+    }
+
+    @Test func `a leader does not resign if the other voters need its vote`() {
+        let fleet = Fleet(3)
+        fleet.elect(1)
+        fleet.cut(1, from: [3])
+        fleet.resign(1)
+        #expect(fleet[1].role == .leader)
+    }
+
     @Test func `a leader remains leader while it is in contact with a majority`() {
         let fleet = Fleet(5)
         fleet.elect(1)

@@ -228,6 +228,15 @@ public struct RaftServer: Sendable {
         endStep(now: now, actions: &actions)
     }
 
+    /// Makes a leader step down and delay its next campaign, so that a member with a shorter log can be elected. Does
+    /// nothing unless the other reachable voters form a majority, because this member will not vote for such a log.
+    package mutating func resign(now: Instant, actions: inout Actions) {
+        guard role == .leader, isMajority(withSelf: false, \.isUp) else { return }
+        becomeFollower(in: term, now: now, actions: &actions)
+        electionDeadline = electionDeadline.map { $0 + settings.reluctance }
+        endStep(now: now, actions: &actions)
+    }
+
     // The next two overloads handle the most frequent events without the cost of constructing and copying an `Event`.
 
     /// Like `step` with `Event.message`.

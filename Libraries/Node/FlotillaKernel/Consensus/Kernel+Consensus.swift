@@ -12,6 +12,9 @@ extension Kernel {
         step(server) { $0.step(event, now: now, actions: &$1) }
     }
 
+    /// Makes a leader step down, provided that the other voters can elect a leader without it.
+    func resign(_ server: HostedServer) { step(server) { $0.resign(now: now, actions: &$1) } }
+
     @inline(__always)
     private func step(_ server: HostedServer, _ step: (inout RaftServer, inout Actions) -> Void) {
         var actions = acquireScratch()

@@ -26,6 +26,9 @@ extension Kernel {
             retryReadLater(error, for: server)
         default: haltUnreadable(error, for: server)
         }
+        // An uncommitted entry cannot be repaired, and no follower that lacks the entry can catch up for a transfer.
+        // Only a leader with a shorter log can then commit again.
+        if entry.index > server.core.commitIndex, server.handover.isExhausted(.cannotServe) { resign(server) }
     }
 
     /// Handles a failure to restore the state machine from a snapshot. A file system error is retried, and any other
