@@ -151,7 +151,8 @@ class MigrationTests(unittest.TestCase):
             writer = self.hosts.client(1)
             for number in itertools.takewhile(lambda _: not is_over.is_set(), itertools.count()):
                 with contextlib.suppress(Refused):
-                    writer.put(f"/leased/{number % 500}", lease=writer.call("lease/grant", TTL=2)["ID"])
+                    # Each key is overwritten only once, so that its last lease expires at any rate of writes.
+                    writer.put(f"/leased/{number // 2}", lease=writer.call("lease/grant", TTL=2)["ID"])
 
         def move():
             while not is_over.is_set():
