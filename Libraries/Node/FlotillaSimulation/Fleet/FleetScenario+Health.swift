@@ -15,24 +15,40 @@ extension FleetScenario {
         guard check.obstacles.isEmpty else { return world.report.count("stops that can-stop refuses") }
         world.report.count("stops that can-stop approves")
         let working = clusters.filter { probe.works($0, for: 2) }
-        let filling = hostsThatRepairsFill()
+        let repairs = pendingRepairs(independentOf: hosts)
         for host in hosts { world.computers[host].kill("can-stop has approved") }
         let cause = "the stop of \(hosts.map { "n\($0 + 1)" })"
         expectWrites(in: working, probe, else: .safeStop, after: cause) { cluster in
             // A repair may use a node's reserve, and the node's clusters then reject new data with or without the stop.
-            probe.lacksCapacity(cluster)
-                && oracle.configurations[cluster]?.voters.compactMap(truth.host).contains(where: filling.contains)
-                    == true
+            let voters = oracle.configurations[cluster]?.voters.compactMap(truth.host) ?? []
+            return probe.lacksCapacity(cluster) && !hostsFilled(by: repairs).isDisjoint(with: voters)
         }
         for host in hosts { world.computers[host].start() }
         _ = world.serve(hosts)
         world.wait(FleetTruth.noticeTime)
     }
 
-    /// Returns the hosts that are receiving a new member of some cluster, and whose disks no other program has filled.
-    private func hostsThatRepairsFill() -> Set<Int> {
-        let newcomers = clusters.compactMap { oracle.configurations[$0] }.flatMap { configuration in
-            configuration.members.filter { !configuration.voters.contains($0) }
+    /// Returns the voters of each cluster whose repair does not depend on `stopping`. Such a cluster is already adding a
+    /// member, or has an unreachable voter whose replacement those hosts lack the capacity for.
+    private func pendingRepairs(independentOf stopping: [Int]) -> [ClusterID: [Member]] {
+        let reachable = truth.running.filter(truth.isWellConnected)
+        var repairs: [ClusterID: [Member]] = [:]
+        for cluster in clusters {
+            guard let configuration = oracle.configurations[cluster] else { continue }
+            let voters = Array(configuration.voters)
+            let lacksVoter = voters.compactMap(truth.host).count(where: reachable.contains) < voters.count
+            let losesTarget = stopping.contains { truth.hasAmpleCapacity($0, for: cluster) }
+            if configuration.members.count > voters.count || lacksVoter && !losesTarget { repairs[cluster] = voters }
+        }
+        return repairs
+    }
+
+    /// Returns the hosts that have received a new member for one of `repairs`, and whose disks no other program has
+    /// filled.
+    private func hostsFilled(by repairs: [ClusterID: [Member]]) -> Set<Int> {
+        let newcomers = repairs.flatMap { cluster, voters in
+            (oracle.configurations[cluster]?.members ?? []).filter { member in !voters.contains { $0.uid == member.uid }
+            }
         }
         return Set(newcomers.compactMap(truth.host)).subtracting(truth.fullHosts)
     }
