@@ -33,12 +33,18 @@ extension World {
         return reached("start: \(stateOfClusters)", doServe)
     }
 
-    /// Introduces to the fleet each wiped node that started a member before it contacted the other nodes. Such a node
-    /// forms a fleet of its own until an operator introduces it.
+    /// Introduces to the fleet the wiped nodes that started a member before they contacted a node that had kept its
+    /// data. Such nodes form a separate fleet until an operator introduces them.
     func introduceUsedNewcomers(among nodes: [Int], _ trialClient: TrialClient) {
+        func usedDisks(knownTo host: Int) -> Set<NodeID> {
+            Set((computers[host].serving?.kernel?.roster.nodes ?? []).filter(\.isUsed).map(\.id))
+        }
         for host in nodes where computers[host].wasWiped {
-            let rows = computers[host].serving?.kernel?.roster.nodes.filter { !$0.id.isPlaceholder } ?? []
-            guard rows.count == 1, rows[0].isUsed, let other = nodes.first(where: { $0 != host }) else { continue }
+            let known = usedDisks(knownTo: host)
+            let strangers = nodes.filter {
+                !usedDisks(knownTo: $0).isEmpty && usedDisks(knownTo: $0).isDisjoint(with: known)
+            }
+            guard !known.isEmpty, let other = strangers.first else { continue }
             report.count("used nodes that an operator introduces")
             let meeting = ClientRequest.meetNode(
                 computers[other].name, computers[other].address, timeoutMilliseconds: 5_000)
