@@ -28,8 +28,8 @@ extension FleetScenario {
         world.wait(FleetTruth.noticeTime)
     }
 
-    /// Returns the voters of each cluster whose repair does not depend on `stopping`. Such a cluster is already adding a
-    /// member, or has an unreachable voter whose replacement those hosts lack the capacity for.
+    /// Returns the voters of each cluster whose repair does not depend on `stopping`. Such a cluster is already adding
+    /// a member, or has an unreachable voter for whose replacement those hosts lack capacity.
     private func pendingRepairs(independentOf stopping: [Int]) -> [ClusterID: [Member]] {
         let reachable = truth.running.filter(truth.isWellConnected)
         var repairs: [ClusterID: [Member]] = [:]
@@ -47,8 +47,7 @@ extension FleetScenario {
     /// filled.
     private func hostsFilled(by repairs: [ClusterID: [Member]]) -> Set<Int> {
         let newcomers = repairs.flatMap { cluster, voters in
-            (oracle.configurations[cluster]?.members ?? []).filter { member in !voters.contains { $0.uid == member.uid }
-            }
+            (oracle.configurations[cluster]?.members ?? []).filter { !voters.map(\.uid).contains($0.uid) }
         }
         return Set(newcomers.compactMap(truth.host)).subtracting(truth.fullHosts)
     }
