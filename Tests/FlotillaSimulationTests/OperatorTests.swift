@@ -11,6 +11,7 @@ struct OperatorTests {
         let world = World(Plan(seed: 1, options: options))
         defer { world.finish() }
         let (nodes, client) = ([0, 1, 2], TrialClient(world: world))
+        defer { client.close() }
         var random = Randomness.of("details", seed: 1)
         for computer in world.computers { computer.start() }
         try #require(world.advance(for: World.healLimit) { world.areConnected(nodes) })
