@@ -6,7 +6,7 @@ import Testing
 
 /// Tests that the current nodes and archiver work with the data directories and archives of earlier releases.
 @Suite(.serialized, .realProcesses) struct ReleasedDataTests {
-    static let releases = ["cce3636", "4a5ec97", "0712b7e", "710bbee", "b712b1e"]
+    static let releases = ["cce3636", "4a5ec97", "0712b7e", "710bbee", "b712b1e", "6784949"]
 
     private func with(
         _ release: String, _ body: (ArchiverStage, ReleasedFleet.Contents) async throws -> Void

@@ -10,7 +10,7 @@ struct ReleasedFramesTests {
 
     @Test(
         "Frames from a released version decode correctly and are encoded identically",
-        arguments: ["cce3636", "4a5ec97", "0712b7e", "710bbee", "b712b1e"])
+        arguments: ["cce3636", "4a5ec97", "0712b7e", "710bbee", "b712b1e", "6784949"])
     func frames(release: String) throws {
         let file = Self.folder.appendingPathComponent("\(release)/frames.txt")
         let lines = try String(contentsOf: file, encoding: .utf8).split(separator: "\n")

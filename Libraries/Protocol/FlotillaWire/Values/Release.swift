@@ -17,7 +17,7 @@ public struct Release: Comparable, Sendable, CustomStringConvertible {
     }
 
     /// The release of this library. Nodes of release 0.1 do not report their release.
-    public static let current = Release(major: 0, minor: 6)
+    public static let current = Release(major: 0, minor: 7)
     /// The patch number of this release. Nodes do not exchange this number, because patch releases change no format or
     /// protocol.
     package static let currentPatch = 0
