@@ -28,6 +28,8 @@ CLOCKED := DocsTests FlotillaTests FlotillaArchiveTests FlotillaClientTests Flot
 	FlotillaExporterTests FlotillaNodeTests FlotillaSecurityTests FlotillaStoreTests
 # Swift suites that need programs from TOOLS, or namespaces. They belong to `make test-system`.
 EXTERNAL := (EndToEnd|Security)Tests\.(ArchiverMetrics|EncryptedPages|Exporter|OpenSSL|Shop|SlowName|SmallDisk)Tests(/|$$)
+# Swift 6.4 has another default build system, whose file layout differs and which cannot link Foundation statically.
+RELEASE_BUILD := swift build -c release --build-system native
 # How the package in Benchmarks is built.
 PIECES := -debug-info-format none --disable-index-store --package-path Benchmarks --scratch-path .build/pieces
 # The programs of a fleet, without the gateway.
@@ -71,13 +73,13 @@ endif
 
 build: ## builds the programs and the examples, fully optimised, in .build/release
 	ops/need-packages $(LIBRARIES)
-	FLOTILLA_TARGETS=$(FLEET),FlotillaEtcdCommand,$(EXAMPLES) swift build -c release
+	FLOTILLA_TARGETS=$(FLEET),FlotillaEtcdCommand,$(EXAMPLES) $(RELEASE_BUILD)
 
 # These executables run on hosts without Swift.
 programs:
 	ops/need-packages $(LIBRARIES)
 	for program in flotilla flotilla-node flotilla-archiver flotilla-exporter flotilla-etcd; do \
-		swift build -c release --static-swift-stdlib --product "$$program"; \
+		$(RELEASE_BUILD) --static-swift-stdlib --product "$$program"; \
 	done
 
 package: programs ## builds and tests a Debian package in .build/packages
@@ -246,7 +248,7 @@ test-outside:
 
 simulate: ## runs simulated worlds with failing networks, disks and clocks (SEEDS=1..10000)
 	ops/need-packages $(LIBRARIES)
-	swift build -c release --product flotilla-simulate
+	$(RELEASE_BUILD) --product flotilla-simulate
 	@echo "commit $$(git describe --always --dirty 2>/dev/null || echo unknown)"
 	.build/release/flotilla-simulate --seeds $(SEEDS)
 
@@ -312,7 +314,7 @@ compose-test:
 
 bench: ## measures three local nodes (FLAGS=--quick)
 	ops/need-packages $(LIBRARIES) python3
-	FLOTILLA_TARGETS=$(FLEET),EmbeddedHost swift build -c release
+	FLOTILLA_TARGETS=$(FLEET),EmbeddedHost $(RELEASE_BUILD)
 	Benchmarks/scripts/bench $(FLAGS)
 
 bench-peers: build
@@ -323,7 +325,7 @@ pieces:
 	ops/need-packages $(LIBRARIES) python3 valgrind
 	# With the versions of the other builds.
 	if [ -f Package.resolved ]; then cp Package.resolved Benchmarks; fi
-	swift build -c release $(PIECES) --product pieces
+	$(RELEASE_BUILD) $(PIECES) --product pieces
 
 bench-check: build pieces
 	ops/need-packages binutils
@@ -332,11 +334,11 @@ bench-check: build pieces
 bench-codecs bench-create bench-neighbours bench-states bench-trees bench-workers: bench-%:
 	ops/need-packages $(LIBRARIES)
 	if [ -f Package.resolved ]; then cp Package.resolved Benchmarks; fi
-	swift build -c release $(PIECES) --product $(*:create=creation)
+	$(RELEASE_BUILD) $(PIECES) --product $(*:create=creation)
 	ulimit -Sn hard && .build/pieces/release/$(*:create=creation) $(FLAGS)
 
 benchmarks: programs pieces test-build
 	ops/need-packages binutils $(PEERS)
-	swift build -c release --static-swift-stdlib --product EmbeddedHost
-	swift build -c release $(PIECES)
+	$(RELEASE_BUILD) --static-swift-stdlib --product EmbeddedHost
+	$(RELEASE_BUILD) $(PIECES)
 	Benchmarks/scripts/save-benchmarks $(FLAGS)

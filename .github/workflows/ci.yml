@@ -47,6 +47,21 @@ jobs:
       - run: make demo
       - run: make test
 
+  newest-swift:
+    if: github.event_name == 'schedule'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    container:
+      image: swift:bookworm
+      options: --init
+    steps:
+      - run: apt-get update && apt-get install -y --no-install-recommends make
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: make test
+      - run: make programs
+
   macos:
     runs-on: macos-15
     timeout-minutes: 90

@@ -39,7 +39,7 @@ COPY . .
 RUN --mount=type=cache,id=flotilla-build,target=/src/.build,sharing=locked \
     SWIFT_DETERMINISTIC_HASHING=1 \
     FLOTILLA_TARGETS=FlotillaCommand,FlotillaNodeCommand,FlotillaArchiverCommand,FlotillaExporterCommand,FlotillaEtcdCommand \
-    swift build -c release --static-swift-stdlib -debug-info-format none \
+    swift build -c release --build-system native --static-swift-stdlib -debug-info-format none \
     && cd .build/release \
     && install -s -m 0755 -D -t /out flotilla flotilla-node flotilla-archiver flotilla-exporter flotilla-etcd
 
