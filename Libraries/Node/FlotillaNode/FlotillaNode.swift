@@ -114,7 +114,8 @@ public final class FlotillaNode: Service {
                 configuration, progress: { [logger] in logger.info("recovering: \($0)") },
                 applyMarkFailed: { [logger] in
                     logger.warning("a machine that traps may end this node more than twice: it can't be noted: \($0)")
-                })
+                },
+                restrictingFailed: { logger.warning("other users of this host may be able to read the data: \($0)") })
         }
         log(storage)
         return storage

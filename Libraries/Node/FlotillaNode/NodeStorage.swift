@@ -45,9 +45,11 @@ struct NodeStorage: Sendable {
     ///   - progress: Called once a second during recovery.
     ///   - applyMarkFailed: Called once, possibly long after this method returns, if the file of the `ApplyMark` cannot
     ///     be written.
+    ///   - restrictingFailed: Called if other users' access to existing files cannot be removed, for example because
+    ///     the file system has no permissions.
     static func open(
         _ configuration: NodeConfiguration, progress: @escaping @Sendable (RecoveryProgress) -> Void,
-        applyMarkFailed: @escaping @Sendable (any Error) -> Void
+        applyMarkFailed: @escaping @Sendable (any Error) -> Void, restrictingFailed: (FileSystemError) -> Void
     ) async throws -> NodeStorage {
         try configuration.kernel.validate()
         let zeroFillPace = ZeroFillPace()
@@ -59,6 +61,7 @@ struct NodeStorage: Sendable {
         let directory = try await DataDirectory.open(
             path: configuration.dataDirectory, walPath: configuration.walDirectory, name: configuration.name,
             newNodeID: .random(using: &generator), files: files)
+        do { try await directory.restrictAccess(files) } catch { restrictingFailed(error) }
         do {
             let settings = configuration.walSettings(in: directory.walPath)
             let began = flotilla_monotonic_nanoseconds()

@@ -56,7 +56,7 @@ static int read_page(int file, void *memory, size_t count) {
 }
 
 int flotilla_open_page(const char *path, void *memory, size_t count) {
-    int file = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0644);
+    int file = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (file < 0) return -1;
     struct page *page = malloc(sizeof *page);
     if (page == NULL || read_page(file, memory, count) != 0) {

@@ -21,16 +21,23 @@ struct NodeDirectory {
     }
 
     /// Whether the directory contains anything that a node creates.
-    var isOfANode: Bool { names.contains { isKnown($0) } }
+    var isOfANode: Bool { names.contains(where: Self.isKnown) }
 
     private var approvals: SettingsFile<[Approval]> { SettingsFile(.approvals, in: path, files: files) }
     private var roster: SettingsFile<Roster> { SettingsFile(.roster, in: path, files: files) }
 
-    private func isKnown(_ name: String) -> Bool {
+    /// Returns whether a node creates a file or directory with this name in its data directory.
+    static func isKnown(_ name: String) -> Bool {
         [
-            Self.lockName, NodeIdentity.Place.data.fileName, Self.logName, Self.serversName, ApplyMark.fileName,
-            DiscardedFiles.directoryName, approvals.format.name, roster.format.name,
+            lockName, NodeIdentity.Place.data.fileName, logName, serversName, ApplyMark.fileName,
+            DiscardedFiles.directoryName, SettingsFile.Format.approvals.name, SettingsFile.Format.roster.name,
         ].contains(name)
+    }
+
+    /// Returns whether a node creates a file with this name in the directory of its write-ahead log.
+    static func isOfLog(_ name: String) -> Bool {
+        WALFormat.sequence(ofFile: name) != nil
+            || [HighestFile.name, NodeIdentity.Place.writeAheadLog.fileName].contains(name)
     }
 
     /// Locks the directory if it has a lock file, so that no node can start on the directory during the examination.
@@ -139,7 +146,7 @@ struct NodeDirectory {
     }
 
     private func reportOtherFiles(_ log: inout FindingLog) {
-        for name in names where !isKnown(name) {
+        for name in names where !Self.isKnown(name) {
             let isTemporary = [
                 NodeIdentity.Place.data.fileName + ".tmp", approvals.format.unfinishedName,
                 roster.format.unfinishedName,

@@ -69,7 +69,7 @@ public final class PosixFileSystem: FileSystem {
         case .rename(let old, let new): try call { Int(systemRename(old, new)) }
         case .remove(let path): try call { Int(unlink(path)) }
         case .list(let path): return .names(try names(in: path))
-        case .makeDirectory(let path): try call { Int(mkdir(path, 0o755)) }
+        case .makeDirectory(let path): try call { Int(mkdir(path, PrivateFiles.directoryMode)) }
         case .removeDirectory(let path): try call { Int(rmdir(path)) }
         case .size(let path): return .size(try size(of: path))
         case .room(let path): return try room(of: path)
@@ -343,7 +343,7 @@ extension PosixFileSystem {
 }
 
 /// Calls the C library's `open`, which is shadowed by a method inside `PosixFileSystem`.
-private func systemOpen(_ path: String, _ flags: Int32) -> Int32 { open(path, flags, 0o644) }
+private func systemOpen(_ path: String, _ flags: Int32) -> Int32 { open(path, flags, PrivateFiles.fileMode) }
 
 /// Calls the C library's `close`, which is shadowed by a method inside `PosixFileSystem`.
 private func systemClose(_ descriptor: Int32) -> Int32 { close(descriptor) }

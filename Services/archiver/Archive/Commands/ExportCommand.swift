@@ -22,6 +22,12 @@ struct ExportCommand: ControlCommand {
         var bytes: Int64
     }
 
+    /// Returns the error for the system call that has just failed.
+    private static func failure(writing path: String) -> ControlFailure {
+        let reason = String(cString: strerror(errno))
+        return ControlFailure(ControlFailure.refused, "can't write \(path): \(reason)", code: .fileError)
+    }
+
     func execute(_ context: ControlContext) async throws {
         try await archive.withDatabase(context) { database in
             let found = try database.snapshot(snapshot)
@@ -29,18 +35,16 @@ struct ExportCommand: ControlCommand {
                 throw ControlFailure(ControlFailure.refused, "\(to) already exists")
             }
             let unfinished = to + ".tmp"
-            guard FileManager.default.createFile(atPath: unfinished, contents: nil),
-                let file = FileHandle(forWritingAtPath: unfinished)
-            else { throw ControlFailure(ControlFailure.refused, "can't write \(unfinished)", code: .fileError) }
+            // Never reuse the file of an interrupted export, which another user may own or have open.
+            unlink(unfinished)
+            let descriptor = open(unfinished, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, PrivateFiles.fileMode)
+            guard descriptor >= 0 else { throw Self.failure(writing: unfinished) }
+            let file = FileHandle(fileDescriptor: descriptor, closeOnDealloc: true)
             do {
                 try await ArchiveReader(database: database, snapshot: found).read { _, bytes, _ in
                     try file.write(contentsOf: Data(bytes.readableBytesView))
                 }
-                guard DurableSync.all(file.fileDescriptor) == 0 else {
-                    let reason = String(cString: strerror(errno))
-                    throw ControlFailure(
-                        ControlFailure.refused, "can't write \(unfinished): \(reason)", code: .fileError)
-                }
+                guard DurableSync.all(descriptor) == 0 else { throw Self.failure(writing: unfinished) }
                 try file.close()
                 try FileManager.default.moveItem(atPath: unfinished, toPath: to)
             } catch {

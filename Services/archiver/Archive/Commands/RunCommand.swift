@@ -64,6 +64,9 @@ struct RunCommand: ControlCommand {
                 certsDirectory: configuration.certsDirectory,
                 passwordFile: settings.text("web-password-file", webPasswordFile), logger: logger)
         let archive = try ArchiveDatabase(path: configuration.database, for: .archiving, keepsReserve: true)
+        for failure in ArchiveDatabase.restrictAccess(to: configuration.database) {
+            logger.warning("other users of this host may be able to read the archive: \(failure)")
+        }
         defer { try? archive.close() }
         let (counters, newSnapshots) = (ArchiverCounters(), Signal())
         let archiver = Archiver(

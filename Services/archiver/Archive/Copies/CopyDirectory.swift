@@ -1,3 +1,4 @@
+import FlotillaStorage
 import Foundation
 
 /// The staging directory next to an archive, in which off-site copies are written before they are uploaded. The
@@ -12,7 +13,7 @@ final class CopyDirectory: Sendable {
     init?(beside database: String) throws {
         path = database + ".copies"
         try FileManager.default.createDirectory(
-            atPath: path, withIntermediateDirectories: true, attributes: [.posixPermissions: 0o700])
+            atPath: path, withIntermediateDirectories: true, attributes: [.posixPermissions: PrivateFiles.directoryMode])
         descriptor = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         guard descriptor >= 0 else {
             throw ArchiveError(.notFound, "can't open the directory \(path): \(String(cString: strerror(errno)))")

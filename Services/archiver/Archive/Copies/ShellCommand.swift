@@ -8,9 +8,9 @@ struct ShellCommand {
     /// seconds that the systemd unit allows the archiver.
     var grace: Duration = .seconds(20)
 
-    /// The arguments of the child process. An outer shell redirects standard input and output, and then uses `exec` to
-    /// start the shell that runs `text`.
-    var arguments: [String] { ["/bin/sh", "-c", #"exec /bin/sh -c "$1" </dev/null >&2"#, "sh", text] }
+    /// The arguments of the child process. An outer shell redirects standard input and output, makes new files private,
+    /// and then uses `exec` to start the shell that runs `text`.
+    var arguments: [String] { ["/bin/sh", "-c", #"umask 077; exec /bin/sh -c "$1" </dev/null >&2"#, "sh", text] }
 
     /// Runs the command, and waits until the command and all processes that it started have exited. The command's
     /// standard input is `/dev/null`, and its output is redirected to standard error. Cancelling the task terminates

@@ -1,3 +1,4 @@
+import FlotillaStorage
 import Foundation
 import GRDB
 
@@ -94,12 +95,25 @@ package struct ArchiveDatabase: Sendable {
         if !creating || FileManager.default.fileExists(atPath: path) {
             try openForReading(path, allowingUnfinished: creating).close()
         }
+        // SQLite would create a file that every user can read. Its other files get the permissions of this file.
+        try PrivateFiles.create(path)
         let pool = try DatabasePool(path: path, configuration: configuration)
         // Every commit must be durable when it returns, but GRDB opens a pool with a weaker `synchronous` level.
         try pool.writeWithoutTransaction { db in try db.execute(sql: "PRAGMA synchronous = FULL") }
         try migrator.migrate(pool)
         if creating { try pool.write { try $0.execute(sql: additions) } }
         return pool
+    }
+
+    /// Removes other users' access to the files of an existing archive.
+    ///
+    /// - Returns: an error for each file that stays accessible, for example because another user owns the file.
+    static func restrictAccess(to path: String) -> [FileSystemError] {
+        let file = URL(filePath: path).resolvingSymlinksInPath().path(percentEncoded: false)
+        return ["", "-wal", "-shm"].compactMap { suffix in
+            do throws(FileSystemError) { try PrivateFiles.restrict(file + suffix) } catch { return error }
+            return nil
+        }
     }
 
     /// Opens an archive for reading, even if nothing can be written: on a read-only mount, or on a full disk.

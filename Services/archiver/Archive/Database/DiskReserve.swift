@@ -1,3 +1,4 @@
+import FlotillaStorage
 import Foundation
 
 /// Disk space that is set aside for deleting data from the archive, because SQLite needs free space even to delete.
@@ -70,7 +71,7 @@ struct DiskReserve: Sendable {
         var left = size - Self.size(of: path)
         guard left > 0 else { return 0 }
         var isFull: Bool { errno == ENOSPC || errno == EDQUOT }
-        let descriptor = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o644)
+        let descriptor = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, PrivateFiles.fileMode)
         guard descriptor >= 0 else {
             if isFull { return left }
             throw ArchiveError(errno: errno, "can't open \(path)")

@@ -42,7 +42,8 @@ struct OutputFile {
             // Resolve symbolic links, so that the export replaces the link's target and not the link.
             let path = URL(fileURLWithPath: path).resolvingSymlinksInPath().path
             // Copy the old file's permissions, so that users who could not read the old file can't read the new file.
-            let permissions = FilePermissions(rawValue: isThere ? status.st_mode & 0o777 : 0o666)
+            let permissions = FilePermissions(
+                rawValue: isThere ? PrivateFiles.restricted(status.st_mode & 0o777) : PrivateFiles.fileMode)
             let directory = URL(fileURLWithPath: path).deletingLastPathComponent().path
             if let file = UnnamedFile.openToName(in: directory, permissions: permissions.rawValue) {
                 place = .file(FileDescriptor(rawValue: file), path: path, unfinished: nil)
