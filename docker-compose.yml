@@ -23,7 +23,7 @@
 # FLOTILLA_ETCD_PORT         gateway port, both in the container and on the host (2379)
 # FLOTILLA_NEVER_CREATE      true prevents the gateway from creating an empty store (false)
 # FLOTILLA_MEMORY_MAX_BYTES  memory limit of each node and of the gateway; empty means no limit (4294967296)
-# FLOTILLA_TLS               accept, or off to disable encryption (accept)
+# FLOTILLA_TLS               accept, or off to disable encryption (accept, but only on a loopback address)
 # FLOTILLA_INTERVAL          seconds between the archiver's snapshots (as needed)
 # FLOTILLA_KEEP              number of snapshots that the archiver keeps per cluster (see docs/operate/backup.md)
 # FLOTILLA_LOG_LEVEL         log level (info)
@@ -50,14 +50,23 @@ x-flotilla: &flotilla
 x-node-command: &node-command
   - sh
   - -c
-  # A node that is re-created before `certs` has ever run, for example by `up --no-deps n1`, starts without TLS.
+  # A node that is re-created before `certs` has ever run, for example by `up --no-deps n1`, starts without TLS unless
+  # FLOTILLA_TLS is require.
   - |
+    case '${FLOTILLA_BIND:-127.0.0.1}' in
+      127.* | ::1 | '[::1]') ;;
+      *) [ -n '${FLOTILLA_TLS:-}' ] || {
+        echo "anyone who can reach ${FLOTILLA_BIND:-} could read, change and delete the data. Add ops/docker/encrypted.yml" \
+          "to require client certificates. To admit clients without certificates, set FLOTILLA_TLS to accept" >&2
+        exit 2
+      } ;;
+    esac
     if [ -e /etc/flotilla/certs/tls.crt ]; then
       export FLOTILLA_CERTS_DIR=/etc/flotilla/certs
       [ "$$FLOTILLA_TLS" = off ] || export FLOTILLA_ACCESS_FILE=/etc/flotilla/rights/access
     else
       echo "$$FLOTILLA_NAME has no certificate: run 'docker compose up certs', and restart it" >&2
-      unset FLOTILLA_TLS
+      [ "$$FLOTILLA_TLS" != accept ] || export FLOTILLA_TLS=off
     fi
     exec flotilla-node
 
@@ -202,6 +211,7 @@ services:
       FLOTILLA_ADVERTISE_CLIENT_URL: http://${FLOTILLA_ADVERTISE_HOST:-etcd}:${FLOTILLA_ETCD_PORT:-2379}
       # Containers and the host reach the gateway under different names.
       FLOTILLA_MEMBERS: dialled
+      FLOTILLA_PLAIN_CLIENTS: "true"
       FLOTILLA_METRICS_LISTEN: 0.0.0.0:9466
       FLOTILLA_NEVER_CREATE:
       FLOTILLA_MEMORY_MAX_BYTES: *memory

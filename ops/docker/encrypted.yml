@@ -38,6 +38,7 @@ services:
     environment:
       FLOTILLA_CERTS_DIR: /etc/flotilla/certs
       FLOTILLA_ACCESS_FILE: /etc/flotilla/rights/access
+      FLOTILLA_PLAIN_CLIENTS: "false"
       FLOTILLA_ADVERTISE_CLIENT_URL: https://${FLOTILLA_ADVERTISE_HOST:-etcd}:${FLOTILLA_ETCD_PORT:-2379}
     volumes: ["certs-etcd:/etc/flotilla/certs:ro", "./ops/rights:/etc/flotilla/rights:ro"]
 

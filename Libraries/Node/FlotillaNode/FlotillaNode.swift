@@ -291,6 +291,7 @@ public final class FlotillaNode: Service {
             runtime.value = created
             if configuration.handlesTraps { created.isolateTraps() }
             if let access = files.access { created.enforce(access) }
+            created.isUnprotected = files.isUnprotected
             created.showSecurity()
             created.resources = ResourceWatch(of: created, configuration, storage, threads, on: loop)
             created.uploads = configuration.kernel.memoryPlan.map { UploadBudget(limit: $0.uploads) }

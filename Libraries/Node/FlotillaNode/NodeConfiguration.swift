@@ -70,11 +70,12 @@ public struct NodeConfiguration: Sendable {
     /// files when they change.
     ///
     /// With the default, `nil`, connections are not encrypted, and any client that can reach the port has full access.
+    /// The node then starts only if it listens on a loopback address, or if ``tls`` is ``TLSMode/off``.
     public var certsDirectory: String?
     /// Whether the node accepts or requires TLS connections.
     ///
-    /// The default, `nil`, means ``TLSMode/require`` if ``certsDirectory`` is set, and ``TLSMode/off`` otherwise. Every
-    /// mode except `off` needs a `certsDirectory`.
+    /// The default, `nil`, means ``TLSMode/require`` if ``certsDirectory`` is set. Otherwise it means ``TLSMode/off``,
+    /// but only for a loopback address. Every mode except `off` needs a `certsDirectory`.
     public var tls: TLSMode?
     /// The path of a file that grants permissions to clients, based on the names in their certificates.
     ///

@@ -120,8 +120,7 @@ extension NodeRuntime {
 
     /// Logs warnings about missing TLS protection and about certificate problems, and updates the security metrics.
     func showSecurity() {
-        let isOpen = security?.mode != .require && !listening.isLoopback
-        if isOpen {
+        if isUnprotected {
             let advice = security == nil ? "set certs-dir" : "leave out tls=accept once everybody has certificates"
             logger.warning("anybody who reaches \(listening) can read, change and delete everything here: \(advice)")
         }
@@ -130,7 +129,7 @@ extension NodeRuntime {
         for note in credentials?.notes ?? [] { logger.warning("certs-dir: \(note)") }
         let expiry = max(0, credentials?.expiry.timeIntervalSince1970 ?? 0)
         securityValues = [
-            NamedValue("unprotected", isOpen ? 1 : 0),
+            NamedValue("unprotected", isUnprotected ? 1 : 0),
             NamedValue("certificate_expiry_timestamp_seconds", UInt64(expiry)),
         ]
     }

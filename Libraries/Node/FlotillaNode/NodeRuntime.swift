@@ -37,6 +37,8 @@ final class NodeRuntime {
     let listening: NodeAddress
     /// The node's TLS state, or `nil` if the node does not use TLS.
     let security: NodeSecurity?
+    /// Whether clients on other hosts can connect without a certificate.
+    var isUnprotected = false
     /// The security metrics. Together with `resourceValues`, these are the metrics that the kernel reports but does not
     /// measure itself.
     var securityValues: [NamedValue] = [] { didSet { kernel.hostValues = securityValues + resourceValues } }

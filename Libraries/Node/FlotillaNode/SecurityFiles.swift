@@ -6,6 +6,8 @@ import FlotillaWire
 /// A node's TLS certificates and access file, which are reloaded when they change.
 struct SecurityFiles: Sendable {
     let mode: TLSMode
+    /// Whether clients on other hosts can connect without a certificate.
+    let isUnprotected: Bool
     /// The TLS settings at startup, or `nil` in the mode `off`.
     let settings: TLSSettings?
     /// The clients' permissions at startup, or `nil` if every client has full access.
@@ -18,6 +20,7 @@ struct SecurityFiles: Sendable {
     /// Reads and validates the certificates and the access file that `configuration` specifies.
     init(_ configuration: NodeConfiguration) async throws(StorageError) {
         mode = configuration.tls ?? (configuration.certsDirectory == nil ? .off : .require)
+        isUnprotected = try Self.checkPort(configuration, mode)
         note = Self.note(configuration, mode)
         guard let directory = configuration.certsDirectory else {
             guard mode == .off else { throw StorageError(.setting, "tls is \(mode), which needs certs-dir") }
@@ -42,6 +45,14 @@ struct SecurityFiles: Sendable {
             try await WatchedFiles.access(path)
         }
         (access, accessFile) = mode == .off ? (nil, nil) : (rights, file)
+    }
+
+    private static func checkPort(_ configuration: NodeConfiguration, _ mode: TLSMode) throws(StorageError) -> Bool {
+        let clients: PortProtection.Clients =
+            mode == .require ? .verified : configuration.tls == nil ? .unverifiedByDefault : .unverifiedByChoice
+        let protection = PortProtection(
+            clients, requiring: "Set certs-dir (FLOTILLA_CERTS_DIR)", waiving: "set tls to off (FLOTILLA_TLS=off)")
+        do { return try protection.check(configuration.listen) } catch { throw StorageError(.setting, "listen: \(error)") }
     }
 
     private static func note(_ configuration: NodeConfiguration, _ mode: TLSMode) -> String? {

@@ -23,6 +23,9 @@ import Synchronization
 /// is created only after every listed node has confirmed that it has no store, because an unreachable node might hold
 /// your data.
 ///
+/// A node that other hosts can reach needs certificates. Set `FLOTILLA_CERTS_DIR` and `FLOTILLA_ACCESS_FILE` in the
+/// environment, or the equivalent settings in `configure`. On a network that you trust, set `FLOTILLA_TLS=off` instead.
+///
 /// If you have bootstrapped swift-metrics, the node publishes its metrics every 10 seconds.
 public final class StoreService: Service {
     /// A client for the store and for all other clusters of the fleet. The client is usable only while the service
@@ -68,10 +71,9 @@ public final class StoreService: Service {
         try machines.checkNames()
         let (configuration, own, all) = try Self.place(
             at: address, among: addresses ?? [address], in: directory, configure)
-        // Warn about Flotilla environment variables that have no effect, except for those whose values the application
+        // Warn about Flotilla environment variables that have no effect, except for a directory that the application
         // has passed in itself.
-        let taken = [configuration.certsDirectory, configuration.accessFile, configuration.tls?.rawValue, directory]
-        let environment = ProcessInfo.processInfo.environment.filter { !taken.contains($0.value) }
+        let environment = ProcessInfo.processInfo.environment.filter { $0.value != directory }
         for note in VariableReader.storeService.notes(on: environment) { logger.warning("\(VisibleText.line(note))") }
         self.machines = machines
         self.id = if let id { try ClusterName(id) } else { try Store.defaultID() }
@@ -175,6 +177,7 @@ public final class StoreService: Service {
             configuration.reservedPort = reserved
         }
         configuration.advertise = own
+        try configuration.readSecurity(from: ProcessInfo.processInfo.environment)
         configure(&configuration)
         if configuration.reservedPort?.address != configuration.listen { configuration.reservedPort = nil }
         guard configuration.listen.port > 0, all.allSatisfy({ $0.port > 0 }) else {

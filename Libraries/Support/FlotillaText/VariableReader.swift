@@ -45,7 +45,7 @@ package enum VariableReader: String, CaseIterable, Sendable {
                 "MAX_TXN_OPS", "MAX_REQUEST_BYTES",
             ]
         case .storeNode: ["LISTEN", "NAME", "DATA_DIR", "CERTS_DIR", "ACCESS_FILE", "TLS", "STORE_ID"]
-        case .storeService: ["STORE_ID"]
+        case .storeService: ["CERTS_DIR", "ACCESS_FILE", "TLS", "STORE_ID"]
         }
     }
 

@@ -65,14 +65,22 @@ package struct EtcdCommand: AsyncParsableCommand {
     var trustedCaFile: String?
     @Option(
         defaultAsFlag: "true", parsing: .next,
-        help: ArgumentHelp("Refuse to start unless the other options require client certificates.", valueName: "bool"))
+        help: ArgumentHelp(
+            """
+            With true, refuse to start unless the other options require client certificates. With false, admit clients \
+            without a certificate to ports that use --cert-file.
+            """, valueName: "bool"))
     var clientCertAuth: String?
     @Option(
         help: ArgumentHelp(
             "The minimum TLS version for clients: TLS1.2 or TLS1.3 (default TLS1.2).", valueName: "version"))
     var tlsMinVersion: String?
-    @Flag(help: "Serve clients without TLS, even if --certs-dir is set.") var plainClients = false
-    @Option(help: "A file with each client's permissions, in the same format as a node's access file.")
+    @Flag(help: "Serve clients without TLS, even on a network address or with --certs-dir.") var plainClients = false
+    @Option(
+        help: """
+            A file with each client's permissions, in the same format as a node's access file. Required if clients use \
+            the nodes' CA.
+            """)
     var accessFile: String?
     @Option(
         help: ArgumentHelp(

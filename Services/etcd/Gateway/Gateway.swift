@@ -66,7 +66,7 @@ final class Gateway: Service {
     }
 
     private func listen(on port: GatewaySettings.Port) async throws -> any Channel {
-        if !settings.clients.verifiesClients, !port.address.isLoopback {
+        if port.isUnprotected {
             logger.warning(
                 "anyone who reaches \(port.address) can read and change all keys, since clients need no certificates")
         }

@@ -20,7 +20,9 @@ final class GatewaySecurity: Service {
     private static let protocols = ["h2", "http/1.1"]
 
     private let source: Source
-    private let oldestVersion: PortTLS.Version
+    private let clients: ClientSecurity
+    /// The gateway's certificate for the nodes at startup, with the CAs that the nodes trust.
+    private let fleet: Credentials?
     private let accessFile: WatchedFiles<SecurityFile, AccessFile>?
     private let current: Mutex<PortTLS>
     /// The access file, and a cache of each client's permissions. Every call checks permissions, and the file can have
@@ -50,15 +52,30 @@ final class GatewaySecurity: Service {
             source = .fleet(fleet.files)
         default: return nil
         }
-        let tls = try PortTLS(credentials, oldest: settings.clients.oldestVersion, protocols: Self.protocols)
+        let tls = try Self.tls(credentials, settings.clients, fleet: fleet?.first)
         var access: (files: WatchedFiles<SecurityFile, AccessFile>, first: AccessFile)?
         if let path = settings.clients.accessFile {
             access = try await Self.reading("access-file") { try await WatchedFiles.access(path) }
         }
-        (oldestVersion, accessFile, self.logger) = (settings.clients.oldestVersion, access?.files, logger)
+        (clients, self.fleet, accessFile, self.logger) = (settings.clients, fleet?.first, access?.files, logger)
         current = Mutex(tls)
         rights = Mutex((access?.first, [:]))
         if let complaint = credentials.complaint { logger.error("\(complaint)") }
+    }
+
+    /// Throws if the gateway would give its own permissions to certificates that the nodes block or restrict.
+    private static func tls(
+        _ credentials: PortCredentials, _ clients: ClientSecurity, fleet: Credentials?
+    ) throws -> PortTLS {
+        if clients.accessFile == nil, let fleet, credentials.admitsClients(of: fleet) {
+            throw ServiceSettingError(
+                "access-file",
+                """
+                it is required, because clients use the nodes' CA. Without it, a certificate that the nodes block could \
+                read and write all keys. Use the nodes' access file, or a file that lists the etcd clients
+                """)
+        }
+        return try PortTLS(credentials, oldest: clients.oldestVersion, protocols: protocols)
     }
 
     private static func reading<Value>(_ setting: String, _ read: () async throws -> Value) async throws -> Value {
@@ -94,7 +111,7 @@ final class GatewaySecurity: Service {
 
     private func renew(with credentials: () async throws -> PortCredentials) async {
         do {
-            let new = try PortTLS(await credentials(), oldest: oldestVersion, protocols: Self.protocols)
+            let new = try Self.tls(await credentials(), clients, fleet: fleet)
             current.withLock { $0 = new }
             logger.info("the certificates of the clients' ports were read again")
         } catch { logger.error("the certificates from before stay in use for clients: \(error)") }

@@ -40,7 +40,7 @@ package struct NodeCommand: AsyncParsableCommand {
     @Option(
         help: """
             The directory with the node's certificate (see 'flotilla certs'). Without this option, connections are not \
-            encrypted.
+            encrypted, and the node needs a loopback address or --tls off.
             """)
     var certsDir: String?
     @Option(

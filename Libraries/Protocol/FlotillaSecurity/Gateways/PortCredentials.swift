@@ -53,6 +53,13 @@ package struct PortCredentials: Sendable {
         }
     }
 
+    /// Returns whether the port admits certificates of a CA that the nodes also trust.
+    package func admitsClients(of fleet: Credentials) -> Bool {
+        (clients?.trust.authorities ?? []).contains { own in
+            fleet.trust.authorities.contains { $0.publicKey == own.publicKey || $0.hasSigned(own) }
+        }
+    }
+
     /// The contents of a port's certificate, key and CA files, read at one point in time.
     package struct Files: Equatable, Sendable {
         let certificate: SecurityFile

@@ -14,9 +14,14 @@ struct ClientSecurity: Equatable, Sendable {
     let certificates: Certificates?
     let oldestVersion: PortTLS.Version
     let accessFile: String?
+    private let hasCertificateForNodes: Bool
+    /// Whether a setting explicitly admits clients without a certificate.
+    private var waivesCertificates: Bool
 
     init(_ flags: EtcdCommand, _ source: ServiceSettings) throws {
-        certificates = try Self.certificates(flags, source)
+        waivesCertificates = try source.flag("plain-clients", flags.plainClients)
+        hasCertificateForNodes = source.text("certs-dir", flags.certsDir) != nil
+        certificates = try Self.certificates(flags, source, isPlain: waivesCertificates)
         let version: PortTLS.Version? = try source.choice("tls-min-version", flags.tlsMinVersion)
         oldestVersion = version ?? .tls12
         accessFile = source.text("access-file", flags.accessFile)
@@ -30,16 +35,19 @@ struct ClientSecurity: Equatable, Sendable {
             throw ServiceSettingError(
                 "client-cert-auth",
                 "for TLS without client certificates, set cert-file and key-file without trusted-ca-file")
-        case "false", nil: break
+        case "false": if certificates != nil { waivesCertificates = true }
+        case nil: break
         case let text?: throw ServiceSettingError("client-cert-auth", "'\(text)' is neither true nor false")
         }
     }
 
-    private static func certificates(_ flags: EtcdCommand, _ source: ServiceSettings) throws -> Certificates? {
+    private static func certificates(
+        _ flags: EtcdCommand, _ source: ServiceSettings, isPlain: Bool
+    ) throws -> Certificates? {
         let certificate = source.text("cert-file", flags.certFile)
         let key = source.text("key-file", flags.keyFile)
         let authorities = source.text("trusted-ca-file", flags.trustedCaFile)
-        if try source.flag("plain-clients", flags.plainClients) {
+        if isPlain {
             if certificate == nil, key == nil, authorities == nil { return nil }
             throw ServiceSettingError("plain-clients", "it can't be used with cert-file, key-file or trusted-ca-file")
         }
@@ -60,6 +68,15 @@ struct ClientSecurity: Equatable, Sendable {
         case nil, .own(_, _, authorities: nil): false
         default: true
         }
+    }
+
+    var protection: PortProtection {
+        PortProtection(
+            verifiesClients ? .verified : waivesCertificates ? .unverifiedByChoice : .unverifiedByDefault,
+            hasCertificateForNodes: hasCertificateForNodes,
+            requiring: certificates == nil
+                ? "Set certs-dir and access-file, or cert-file, key-file and trusted-ca-file," : "Set trusted-ca-file",
+            waiving: certificates == nil ? "set plain-clients" : "set client-cert-auth to false")
     }
 
     var scheme: String { certificates == nil ? "http" : "https" }

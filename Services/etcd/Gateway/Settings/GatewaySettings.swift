@@ -1,4 +1,5 @@
 import Flotilla
+import FlotillaSecurity
 import FlotillaServing
 import FlotillaText
 import Foundation
@@ -14,6 +15,8 @@ struct GatewaySettings: Sendable {
         /// that the system chose.
         var url: ClientURL
         let members: MemberSetting
+        /// Whether clients on other hosts need no certificate.
+        let isUnprotected: Bool
 
         func bound(to port: Int?) -> Port {
             var bound = self
@@ -106,6 +109,7 @@ struct GatewaySettings: Sendable {
     ) throws {
         let url = advertised ?? ClientURL(scheme: clients.scheme, address)
         try url.checkHost(for: "advertise-client-url")
-        ports.append(Port(address: address, cluster: cluster, url: url, members: members))
+        let isUnprotected = try Self.parse("listen") { try clients.protection.check(address) }
+        ports.append(Port(address: address, cluster: cluster, url: url, members: members, isUnprotected: isUnprotected))
     }
 }
