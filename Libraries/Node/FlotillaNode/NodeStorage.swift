@@ -35,6 +35,10 @@ struct NodeStorage: Sendable {
             // sufficient, because the thread writes at most one page before it stops.
             try await timeout.run(on: "data directory \(directory.path)", { applyMarkThread.stop() }, progress: { 0 })
         }
+        let thread = BackgroundThread(name: "flotilla-mark")
+        // Ignore a failure, after which the directories are in the same state as after a crash.
+        Task(executorPreference: thread.executor) { try? await directory.recordShutdown(files) }
+        try await timeout.run(on: "data directory \(directory.path)", { thread.stop() }, progress: { files.progress })
         try await directory.close(files)
     }
 

@@ -18,7 +18,10 @@ enum Advice {
     /// The advice for a corrupted snapshot that a newer snapshot has replaced.
     static let superseded = "Remove the file: a newer snapshot has replaced it."
     /// The advice for a missing or corrupted identity file, which records the node that owns a directory.
-    static let identity = "Restore an intact copy, or start the node with an empty data directory."
+    static let identity =
+        "Restore a copy that was made after the node last stopped, or start the node with an empty data directory."
+    /// The advice for a data directory and a write-ahead log that were not last used together.
+    static let outdatedCopy = "Use the data directory and the write-ahead log that the node used last."
     /// The advice for an unreadable `SettingsFile`, which holds the approved state machine versions or the fleet's node
     /// list.
     static let settingsFile =

@@ -15,7 +15,7 @@ struct NodeDirectory {
 
     /// The result of reading an identity file.
     private enum Identity {
-        case right(NodeID)
+        case right(NodeIdentity)
         case missing
         case unknown
     }
@@ -99,14 +99,19 @@ struct NodeDirectory {
             log.problem(
                 path(of: .writeAheadLog),
                 "the node ID file of the write-ahead log is missing", advice: Advice.identity)
-        case (.right(let own), .right(let owner)) where own != owner:
+        case (.right(let own), .right(let owner)) where own.nodeID != owner.nodeID:
             log.problem(
                 path(of: .writeAheadLog), at: 16,
-                "the write-ahead log belongs to node \(owner), the data directory to \(own)", advice: Advice.otherNode)
+                "the write-ahead log belongs to node \(owner.nodeID), the data directory to \(own.nodeID)",
+                advice: Advice.otherNode)
+        case (.right(let own), .right(let owner)):
+            if let mismatch = own.mismatch(with: owner) {
+                log.problem(path(of: .writeAheadLog), mismatch, advice: Advice.outdatedCopy)
+            }
         default: break
         }
-        if case .right(let nodeID) = own { return nodeID }
-        if case .right(let nodeID) = owner { return nodeID }
+        if case .right(let identity) = own { return identity.nodeID }
+        if case .right(let identity) = owner { return identity.nodeID }
         return await nodeID(ofFiles: walNames ?? []) ?? .none
     }
 
@@ -120,7 +125,7 @@ struct NodeDirectory {
         do throws(StorageError) {
             let path = path(of: place)
             if let size = try? await files.size(path) { log.count(bytes: size) }
-            return try await NodeIdentity.read(place, in: directory, files: files).map { .right($0.nodeID) } ?? .missing
+            return try await NodeIdentity.read(place, in: directory, files: files).map { .right($0) } ?? .missing
         } catch {
             log.add(error, file: path(of: place), at: 8, advice: Advice.identity)
             return .unknown

@@ -6,7 +6,7 @@ import NIOCore
 ///
 /// The directory contains the lock file `LOCK`, the identity file `node`, and the write-ahead log in `wal/`, unless the
 /// log has a separate directory. The log's directory contains the identity file `owner`, which is used to detect a log
-/// that belongs to another node.
+/// that belongs to another node or is outdated.
 public struct DataDirectory: Sendable {
     /// The directory's path.
     public let path: String
@@ -30,8 +30,8 @@ public struct DataDirectory: Sendable {
     ///   - newNodeID: the ID for the node if the directory is new. Pass a new random ID at each startup, because its
     ///     lower 64 bits become the random number that identifies the startup.
     /// - Throws: `locked` if another process uses the directory; `wrongNode` if the directory belongs to a node with
-    ///   another name, or if the log's directory belongs to another node; `version` or `corrupt` for an identity file
-    ///   that can't be read.
+    ///   another name, if the log's directory belongs to another node, or if one of the two directories is outdated;
+    ///   `version` or `corrupt` for an identity file that can't be read.
     public static func open(
         path: String, walPath: String? = nil, name: NodeName, newNodeID: NodeID, files: AsyncFiles
     ) async throws(StorageError) -> DataDirectory {
@@ -49,6 +49,13 @@ public struct DataDirectory: Sendable {
             _ = try? await files.perform(.close(lock))
             throw error
         }
+    }
+
+    /// Invalidates the copies of either directory that were made while the node ran. Call this method after the node's
+    /// last write.
+    package func recordShutdown(_ files: AsyncFiles) async throws(StorageError) {
+        var identity = try await NodeIdentity.read(.data, in: path, files: files)
+        try await identity?.pair(path, withLog: walPath, random: start.number, files: files)
     }
 
     /// Releases the lock. The directory must not be used after that.
@@ -104,9 +111,10 @@ private struct Opening {
                 throw StorageError(
                     .wrongNode, "the data directory \(path) belongs to node \(identity.name), not to \(name)")
             }
-            try await checkOwner(identity.nodeID)
+            try await checkOwner(identity)
         } else {
             identity = NodeIdentity(nodeID: newNodeID, incarnation: Incarnation(0), name: name)
+            identity.level = .ofNewDirectories
             try await makeLogDirectory(identity)
         }
         guard identity.incarnation.rawValue < UInt64.max else {
@@ -115,22 +123,29 @@ private struct Opening {
         let previous = identity.start
         identity.incarnation.rawValue += 1
         identity.start = newNodeID.low
-        try await identity.write(.data, in: path, files: files)
+        try await identity.pair(path, withLog: walPath, random: newNodeID.low, files: files)
         return (identity, previous)
     }
 
-    private func checkOwner(_ nodeID: NodeID) async throws(StorageError) {
+    private func checkOwner(_ identity: NodeIdentity) async throws(StorageError) {
         guard let owner = try await NodeIdentity.read(.writeAheadLog, in: walPath, files: files) else {
             throw StorageError(
                 .wrongNode,
                 "\(walPath) is not the write-ahead log of the node in \(path): it has no file '\(Self.ownerName)'")
         }
-        guard owner.nodeID == nodeID else {
+        guard owner.nodeID == identity.nodeID else {
             throw StorageError(
                 .wrongNode,
                 "the write-ahead log in \(walPath) belongs to node \(owner.nodeID), the data directory \(path) to "
-                    + "\(nodeID)")
+                    + "\(identity.nodeID)")
         }
+        guard let mismatch = identity.mismatch(with: owner) else { return }
+        throw StorageError(
+            .wrongNode,
+            """
+            \(walPath) does not match the data directory \(path): \(mismatch), so acknowledged writes could be lost. \
+            Set data-dir and wal-data-dir to the directories that the node used last
+            """)
     }
 
     /// Creates the write-ahead log's directory for a new node. Throws `wrongNode` if the directory already contains log

@@ -11,9 +11,10 @@ import NIOCore
 /// | 10 | 2 | minor version |
 /// | 12 | 4 | length of what follows, without the checksum |
 /// | 16 | 16 | NodeID |
-/// | 32 | 8 | incarnation; 0 in the directory of the write-ahead log |
+/// | 32 | 8 | incarnation |
 /// | 40 | 2 + n | node name: its length and its UTF-8 |
-/// | … | 8 | random number of the last start; 0 in the directory of the write-ahead log |
+/// | … | 8 | random number of the last start |
+/// | … | 16 | `LogPairing` |
 /// | … | 4 | CRC32C of everything before |
 struct NodeIdentity: Equatable {
     enum Place: UInt64 {
@@ -25,7 +26,7 @@ struct NodeIdentity: Equatable {
     }
 
     static let major: UInt16 = 1
-    static let minor: UInt16 = 0
+    static let minor: UInt16 = 1
     static let byteCountMax = 4_096
 
     var nodeID: NodeID
@@ -37,6 +38,7 @@ struct NodeIdentity: Equatable {
     /// The format level of the data that the node may have stored. The level is encoded in the file's major version, so
     /// that releases that don't support the level refuse to start on the directory.
     var level = FormatLevel.original
+    var pairing = LogPairing()
 
     /// Returns the encoded contents of the identity file for the given directory.
     func encoded(for place: Place) -> ByteBuffer {
@@ -45,6 +47,7 @@ struct NodeIdentity: Equatable {
         body.writeLittle(incarnation.rawValue)
         body.writeText(name.description)
         body.writeLittle(start)
+        pairing.encode(into: &body)
         var buffer = ByteBuffer()
         buffer.writeLittle(place.rawValue)
         buffer.writeLittle(Self.major + UInt16(level.rawValue))
@@ -61,7 +64,7 @@ struct NodeIdentity: Equatable {
                 .corrupt,
                 """
                 \(path) is corrupted at offset \(offset): \(reason). It records which node the directory belongs to; \
-                restore an intact copy, or start the node with an empty data directory
+                restore a copy that was made after the node last stopped, or start the node with an empty data directory
                 """,
                 damages: [Damage(file: path, offset: UInt64(offset), kind: .fileHeader)])
         }
@@ -85,8 +88,9 @@ struct NodeIdentity: Equatable {
             nodeID = try reader.identifier()
             incarnation = Incarnation(try reader.integer())
             name = try reader.nodeName()
-            // Files written by earlier releases don't have the `start` field.
+            // Files written by earlier releases lack these fields.
             if reader.remaining > 0 { start = try reader.integer() }
+            if reader.remaining > 0 { pairing = try LogPairing(from: &reader) }
         } catch {
             throw damaged(error.message, at: 16)
         }
@@ -123,6 +127,35 @@ extension NodeIdentity {
         try await asStorageError { () async throws(FileSystemError) in
             try await files.durablyReplace(place.fileName, in: directory, with: encoded(for: place))
         }
+    }
+
+    /// Returns why a data directory with this identity must not use the write-ahead log with the identity `owner`, or
+    /// `nil` if the two were last used together.
+    func mismatch(with owner: NodeIdentity) -> String? {
+        guard !pairing.accepts(log: owner.pairing) else { return nil }
+        return owner.incarnation > incarnation
+            ? "the data directory is older than the write-ahead log"
+            : "the write-ahead log is not the copy that the node used last"
+    }
+
+    /// Saves the identity in both directories, with a new pairing that invalidates all existing copies of either.
+    mutating func pair(
+        _ directory: String, withLog log: String, random: UInt64, files: AsyncFiles
+    ) async throws(StorageError) {
+        // The process that wrote the current pairing may have been killed before the file's name was durable.
+        try await asStorageError { () async throws(FileSystemError) in
+            try await files.perform(.syncDirectory(path: directory))
+        }
+        var next = self
+        next.pairing = pairing.next(random: random)
+        do throws(StorageError) {
+            try await next.write(.writeAheadLog, in: log, files: files)
+            self = next
+        } catch {
+            // Keep the current pairing if the log's disk is full, because only a running node frees space there.
+            guard error.cause?.isOutOfSpace == true else { throw error }
+        }
+        try await write(.data, in: directory, files: files)
     }
 
     /// Records a format level in the data directory's identity file. Never lowers the recorded level.

@@ -30,6 +30,9 @@ public struct FormatLevel: Hashable, Comparable, Sendable, CustomStringConvertib
     /// The configuration of a recovered cluster contains a history ID, and so does the record of the cluster's
     /// deletion.
     public static let histories = FormatLevel(3)
+    /// The level of a new data directory. The previous release must support it, so that a node that was added during an
+    /// upgrade can be rolled back.
+    package static let ofNewDirectories = histories
     /// The highest level that this release supports.
     public static let highest = histories
 
