@@ -274,6 +274,7 @@ public final class Kernel {
 
     /// The highest version of each state machine that clusters are approved to run.
     var approvals: ApprovalBook
+    var treeNames: TreeNameBook
     /// A counter that increases when a node comes up or announces its state machine versions, or when a version is
     /// approved. A leader checks for a possible version upgrade only after the counter has changed.
     var versionNews = 1
@@ -366,6 +367,7 @@ public final class Kernel {
         registry.register(hidden: Catalogue.self)
         self.registry = registry
         approvals = ApprovalBook(recovered, isManual: configuration.machineUpgrade == .manual, registry)
+        treeNames = TreeNameBook(recovered.treeNames)
         random = SplitMix64(seed: seed)
         var own = SplitMix64(seed: ~seed)
         recentSnapshots = RecentSnapshots(start: own.next())

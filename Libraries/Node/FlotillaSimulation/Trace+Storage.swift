@@ -67,6 +67,7 @@ extension Trace {
         case .noteApprovals(let approvals): mix(all: 22, UInt64(approvals.count))
         case .noteRoster: mix(all: 23)
         case .markDirectory: mix(all: 24)
+        case .noteTreeNames: mix(all: 25)
         }
     }
 

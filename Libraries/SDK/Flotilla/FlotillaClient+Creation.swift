@@ -6,7 +6,7 @@ import NIOCore
 
 extension FlotillaClient {
     /// The number of members of a new cluster if the caller does not specify nodes.
-    private static let membersByDefault = 3
+    package static let membersByDefault = 3
 
     /// Creates a cluster if it does not exist, and returns a handle for the cluster.
     ///

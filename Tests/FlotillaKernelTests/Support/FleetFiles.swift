@@ -197,6 +197,7 @@ final class FleetFiles {
         recovered.peers = replay.nodeState.sortedPeers
         recovered.tombstones = replay.nodeState.sortedTombstones
         recovered.approvals = node.approvals
+        recovered.treeNames = node.treeNames
         (recovered.roster, recovered.formatLevel) = (node.roster, node.formatLevel)
         recovered.deletedDirectories = recovered.tombstones.map(\.uid).filter { contents.servers[$0] != nil }
         node.status = WALStatus()

@@ -35,6 +35,7 @@ extension KernelFleet {
         recovered.peers = replay.nodeState.sortedPeers
         recovered.closedFiles = closedFiles
         recovered.approvals = node.approvals
+        recovered.treeNames = node.treeNames
         recovered.roster = node.roster
         recovered.formatLevel = node.formatLevel
         try start(node, recovered)
@@ -65,6 +66,7 @@ extension KernelFleet {
         node.id = id
         (node.log, node.roster, node.formatLevel) = ([], nil, .original)
         node.approvals = nil
+        node.treeNames = nil
         try start(node, RecoveredNode(nodeID: id))
     }
 

@@ -41,6 +41,7 @@ final class KernelFleet {
         var tidyings = 0
         /// The approved state machine versions that are saved in the node's data directory.
         var approvals: [Approval]?
+        var treeNames: UsedTreeNames?
         /// The roster that is saved in the node's data directory. `formatLevel` is the directory's format level.
         var roster: Roster?
         var formatLevel = FormatLevel.original
@@ -264,6 +265,7 @@ final class KernelFleet {
             case .tidyDiscards:
                 node.tidyings += 1
                 continue
+            case .noteTreeNames(let names): node.treeNames = names
             case .noteApprovals(let approvals) where node.hasPromptDisk: node.approvals = approvals
             case .noteRoster(let roster) where node.savesRosterPromptly: node.roster = roster
             case .markDirectory(let level) where node.savesRosterPromptly: node.formatLevel = level

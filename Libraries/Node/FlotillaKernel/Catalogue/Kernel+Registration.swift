@@ -106,7 +106,7 @@ extension Kernel {
             if clusters != [] {
                 search.obstacle = clusters == nil ? doubt(about: name) : nameIsRegistered(name).message
             }
-            endSearch(search, ticket)
+            endSearch(search, for: name, ticket)
         case .claim(let attempt): decideClaim(attempt, registered: clusters)
         case .forget(let isForced, let ticket): forget(clusters, named: name, isForced: isForced, ticket)
         case .forgotten(let released, let ticket):
@@ -121,7 +121,7 @@ extension Kernel {
             .clusterExists,
             """
             cluster \(name) exists, but is unreachable: no reachable node has a member. Start its nodes or restore it. \
-            If its data is permanently lost: flotilla cluster forget \(name)
+            If its data is permanently lost: \(command: "flotilla cluster forget \(name)")
             """)
     }
 

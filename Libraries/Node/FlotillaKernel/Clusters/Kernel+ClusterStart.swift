@@ -303,6 +303,7 @@ extension Kernel {
         starts[server.creation.clusterID] = nil
         server.isStartUnanswered = false
         register(server)
+        recordTreeName(of: server)
         var response = ClusterStarted(
             cluster: server.creation.clusterID, leader: leader,
             started: start.members.filter { start.started.contains($0.nodeID) }.map(\.id),

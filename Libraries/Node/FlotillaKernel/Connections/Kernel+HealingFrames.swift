@@ -35,6 +35,7 @@ extension Kernel {
         case .chosenLeader(let uid, let term): if let server = servers[uid] { choose(server, for: term) }
         case .strays(let strays): if let peer = peersByID[node], peer.isUp { receive(strays, from: peer) }
         case .starved(let report): if let peer = peersByID[node], peer.isUp { receive(report, from: peer) }
+        case .treeNames(let names): receive(names)
         case .obsolete(let uids): deleteObsolete(uids)
         case .dutyQuery(let round): send(.duties(duties(of: node), round: round), to: node)
         case .duties(let duties, let round):

@@ -61,7 +61,7 @@ extension Kernel {
 extension MachineFailure {
     /// Creates the failure of a member whose code has crashed or blocked its node.
     fileprivate init(_ poison: ApplyMark.Range, of server: ServerID, next: LogIndex) {
-        let command = "'flotilla server restart \(server) --retry-apply'"
+        let command = "`\(command: "flotilla server restart \(server) --retry-apply")`"
         guard poison.isOfEntries else {
             let cause = poison.isOverdue ? "was blocked for longer than machineCallLimit" : "has crashed twice"
             self.init(

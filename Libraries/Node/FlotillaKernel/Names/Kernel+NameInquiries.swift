@@ -49,7 +49,7 @@ extension Kernel {
             guard case .search(_, let ticket) = item.purpose,
                 let holder = inquiry.holders[item.question.name]?.first(where: \.isAlive)
             else { return false }
-            endSearch(ClusterSearch(holder: holder), ticket)
+            endSearch(ClusterSearch(holder: holder), for: item.question.name, ticket)
             return true
         }
         inquiries.open[number] = inquiry
@@ -110,7 +110,7 @@ extension Kernel {
     /// nodes on which to create the cluster.
     func findCluster(_ name: ClusterName, size: Int, _ ticket: RequestTicket) {
         if let own = servers(named: name).first(where: \.isAlive) {
-            return respond(ClusterSearch(holder: own), to: ticket)
+            return respond(ClusterSearch(holder: own), for: name, to: ticket)
         }
         guard inquiries.searches < NameInquiries.searchesMax else {
             return respond(.error(FlotillaError(.busy, "too many searches wait for other nodes")), to: ticket)
@@ -130,7 +130,7 @@ extension Kernel {
                 founding.usesCatalogue ? nil : obstacle(toChosen: name, size: search.proposal.count, silent: silent)
             search.obstacle = search.proposal.isEmpty ? "all nodes are leaving" : obstacleToFounding ?? doubt ?? ""
         }
-        guard holders.isEmpty, founding.usesCatalogue else { return endSearch(search, ticket) }
+        guard holders.isEmpty, founding.usesCatalogue else { return endSearch(search, for: name, ticket) }
         askCatalogue(about: name, for: .search(search, ticket), timeout: configuration.suspicionCeiling)
     }
 
@@ -157,13 +157,14 @@ extension Kernel {
         return (nodes, nodes.count(where: up.contains))
     }
 
-    func endSearch(_ search: ClusterSearch, _ ticket: RequestTicket) {
+    func endSearch(_ search: ClusterSearch, for name: ClusterName, _ ticket: RequestTicket) {
         inquiries.searches -= 1
-        respond(search, to: ticket)
+        respond(search, for: name, to: ticket)
     }
 
-    private func respond(_ found: ClusterSearch, to ticket: RequestTicket) {
+    private func respond(_ found: ClusterSearch, for name: ClusterName, to ticket: RequestTicket) {
         var search = found
+        search.hadEarlierTree = treeNames.names.wasUsed(name, besides: found.holder?.cluster)
         search.isFromBlankNode = isBlank
         search.fleets = rosterBook.summary.fleets
         respond(.fleet(.search(search)), to: ticket)

@@ -29,6 +29,7 @@ extension Kernel {
         lowerOfferedLevel()
         sendMachineVersions(to: peer)
         sendApprovals(to: peer)
+        sendTreeNames(to: peer)
         shareAddresses(of: peer)
         dropCandidates()
     }

@@ -62,6 +62,7 @@ extension Kernel {
         guard !server.isObsolete else { return }
         let name = server.creation.clusterName
         let error = FlotillaError(end == nil ? .unknownCluster : .deleted, "cluster \(name) was deleted")
+        recordTreeName(of: server)
         // The data of an unfinished restore is still in the backup.
         if !isGivenUp, !isWaitingForRestore(server) { retainData(of: server) }
         remove(server, because: error)

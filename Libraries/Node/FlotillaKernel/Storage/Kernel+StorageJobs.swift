@@ -49,6 +49,7 @@ extension Kernel {
         if case .removal = pending { removalEnded(of: outcome.server, outcome.result) }
         if case .approvals = pending { approvalsSaved(outcome.result) }
         if case .roster = pending { rosterSaved(outcome.result) }
+        if case .treeNames = pending { treeNamesSaved(outcome.result) }
         if case .directoryMark(let level) = pending { directoryMarked(level, outcome.result) }
         if case .failure(let error) = outcome.result { noteFullDisk(error, for: outcome.server) }
         if case .log(let job) = pending { return logs.jobEnded(job, of: outcome.server, outcome.result) }
@@ -115,7 +116,7 @@ extension Kernel {
             respond(.error(FlotillaError(isTemporary ? .busy : .internalError, reason)), to: ticket)
         // Ignore a failed state checksum. If the state machine cannot be encoded, the next snapshot reports the error.
         case .sumUp: server.comparison.isSumming = false
-        case .log, .removal, .approvals, .roster, .directoryMark: break
+        case .log, .removal, .approvals, .roster, .treeNames, .directoryMark: break
         case .chore:
             if error.code == .fileSystem, error.cause?.isOutOfSpace != true { endNode(because: error) }
         }

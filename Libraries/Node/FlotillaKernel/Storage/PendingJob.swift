@@ -29,6 +29,8 @@ enum PendingJob {
     case approvals
     /// Saves the roster, the list of the fleet's nodes.
     case roster
+    /// Saves the names that trees have used.
+    case treeNames
     /// Marks the data directory with a format level.
     case directoryMark(FormatLevel)
     /// A cleanup job whose result is ignored unless the job fails.

@@ -77,6 +77,7 @@ extension Kernel {
             freeDiskSpaceForLog()
             approveRunningVersions()
             saveApprovals()
+            saveTreeNames()
             checkRoster()
             checkEmptyNodes()
             dropNeedlessPlaceholders()
@@ -100,6 +101,7 @@ extension Kernel {
             raiseFormatLevel(of: server)
             lookForWillingLeader(of: server)
             register(server)
+            recordTreeName(of: server)
             reconcile(server)
             let isBusy = server.applied != server.appliedAtLastVisit
             server.appliedAtLastVisit = server.applied

@@ -40,9 +40,8 @@ extension SimulatedDisk {
     }
 
     private func loseSmallFile(using random: inout Randomness) -> String? {
-        // Do not delete the approvals file or the fleet's node list. `Doctor` accepts their absence, because the first
-        // release creates neither.
-        let needed = smallFiles.filter { !["/data/approved", "/data/fleet"].contains($0.path) }
+        // Do not delete the files that other nodes can supply. `Doctor` accepts their absence.
+        let needed = smallFiles.filter { !["/data/approved", "/data/fleet", "/data/trees"].contains($0.path) }
         guard !needed.isEmpty else { return nil }
         let path = random.pick(needed).path
         loseFile(path)

@@ -25,12 +25,14 @@ struct NodeDirectory {
 
     private var approvals: SettingsFile<[Approval]> { SettingsFile(.approvals, in: path, files: files) }
     private var roster: SettingsFile<Roster> { SettingsFile(.roster, in: path, files: files) }
+    private var treeNames: SettingsFile<UsedTreeNames> { SettingsFile(.treeNames, in: path, files: files) }
 
     /// Returns whether a node creates a file or directory with this name in its data directory.
     static func isKnown(_ name: String) -> Bool {
         [
             lockName, NodeIdentity.Place.data.fileName, logName, serversName, ApplyMark.fileName,
             DiscardedFiles.directoryName, SettingsFile.Format.approvals.name, SettingsFile.Format.roster.name,
+            SettingsFile.Format.treeNames.name,
         ].contains(name)
     }
 
@@ -91,6 +93,7 @@ struct NodeDirectory {
         reportOtherFiles(&log)
         await report(approvals, of: "the approved state machine versions", &log)
         await report(roster, of: "the roster of the fleet", &log)
+        await report(treeNames, of: "the names that trees have used", &log)
         let own = await read(.data, in: path, &log)
         let owner = walNames == nil ? .unknown : await read(.writeAheadLog, in: walPath, &log)
         switch (own, owner) {
@@ -154,7 +157,7 @@ struct NodeDirectory {
         for name in names where !Self.isKnown(name) {
             let isTemporary = [
                 NodeIdentity.Place.data.fileName + ".tmp", approvals.format.unfinishedName,
-                roster.format.unfinishedName,
+                roster.format.unfinishedName, treeNames.format.unfinishedName,
             ].contains(name)
             log.note(
                 "\(path)/\(name)", isTemporary ? "a file that was never finished" : "not created by a node",

@@ -130,6 +130,15 @@ extension SettingsFile.Format where Contents == Roster {
     }
 }
 
+extension SettingsFile.Format where Contents == UsedTreeNames {
+    /// The format of the file `trees` (magic `FLOTTREE`), which holds the names that the fleet's trees have used.
+    static var treeNames: Self {
+        Self(
+            name: "trees", magic: 0x4545_5254_544f_4c46, contentBytesMax: UsedTreeNames.byteCountMax,
+            encode: { $0.encode(into: &$1) }, decode: { try UsedTreeNames(from: &$0) })
+    }
+}
+
 extension AsyncFiles {
     /// Replaces a small file durably.
     func durablyReplace(_ name: String, in directory: String, with bytes: ByteBuffer) async throws(FileSystemError) {

@@ -18,6 +18,8 @@ public struct RecoveredNode {
     /// The node's copy of the roster, the table of the fleet's nodes; `nil` if no copy was saved or the file can't be
     /// read.
     public var roster: Roster?
+    /// The names that the fleet's trees have used; `nil` if none were saved or the file can't be read.
+    package var treeNames: UsedTreeNames?
     /// The format level that is recorded in the data directory's identity file.
     public var formatLevel = FormatLevel.original
     /// For each full write-ahead log file, the members that have entries in the file. The oldest file is first.

@@ -59,6 +59,7 @@ public struct Recovery {
             onto: contents, settings: settings, nodeID: nodeID, files: files, progress: progress)
         node.approvals = try await read(SettingsFile(.approvals, in: dataDirectory, files: files), &node.report)
         node.roster = try await read(SettingsFile(.roster, in: dataDirectory, files: files), &node.report)
+        node.treeNames = try await read(SettingsFile(.treeNames, in: dataDirectory, files: files), &node.report)
         node.formatLevel = try await NodeIdentity.read(.data, in: dataDirectory, files: files)?.level ?? .original
         return node
     }

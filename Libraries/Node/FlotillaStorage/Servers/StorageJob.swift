@@ -73,6 +73,8 @@ package struct StorageJob: Sendable {
         case noteApprovals([Approval])
         /// Saves the roster, the table of the fleet's nodes.
         case noteRoster(Roster)
+        /// Saves the names that the fleet's trees have used.
+        case noteTreeNames(UsedTreeNames)
         /// Records a format level in the data directory's identity file.
         case markDirectory(FormatLevel)
     }
@@ -80,7 +82,7 @@ package struct StorageJob: Sendable {
     /// Whether a request is waiting for the job's result. An urgent job should not be queued after long-running jobs.
     package var isUrgent: Bool {
         switch work {
-        case .read, .lookUp, .readChunk, .noteRoster, .markDirectory: true
+        case .read, .lookUp, .readChunk, .noteRoster, .noteTreeNames, .markDirectory: true
         default: false
         }
     }

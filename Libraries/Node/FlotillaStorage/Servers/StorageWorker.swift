@@ -117,6 +117,7 @@ package final class StorageWorker: Sendable {
             return .done
         case .noteApprovals(let approvals): return try await save(approvals, .approvals)
         case .noteRoster(let roster): return try await save(roster, .roster)
+        case .noteTreeNames(let names): return try await save(names, .treeNames)
         case .markDirectory(let level):
             try await NodeIdentity.raise(to: level, in: dataDirectory, files: files)
             return .done

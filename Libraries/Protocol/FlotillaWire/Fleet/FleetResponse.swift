@@ -56,6 +56,8 @@ public struct ClusterSearch: Equatable, Sendable, WireCodable {
     package var isFromBlankNode = false
     /// The IDs of the node's fleet.
     package var fleets: [FleetID] = []
+    /// Whether the fleet has had a tree with the name, other than the cluster of `holder`.
+    package var hadEarlierTree = false
 
     public init(
         holder: ServerSummary? = nil, proposal: [NodeName] = [], upCount: Int = 0, hasOlderNodes: Bool = false,
@@ -75,11 +77,12 @@ public struct ClusterSearch: Equatable, Sendable, WireCodable {
         buffer.writeLittle(UInt8(clamping: upCount))
         buffer.writeBool(hasOlderNodes)
         buffer.writeText(obstacle, limit: Limits.errorMessageBytes)
-        guard isRegistered || isFromBlankNode || !fleets.isEmpty else { return }
+        guard isRegistered || isFromBlankNode || !fleets.isEmpty || hadEarlierTree else { return }
         buffer.writeBool(true)
         buffer.writeBool(isRegistered)
         buffer.writeBool(isFromBlankNode)
         buffer.writeList(fleets) { $0.writeIdentifier($1) }
+        if hadEarlierTree { buffer.write(.earlierTree) }
     }
 
     public init(from reader: inout WireReader) throws(WireError) {
@@ -92,6 +95,7 @@ public struct ClusterSearch: Equatable, Sendable, WireCodable {
         isRegistered = try reader.bool()
         isFromBlankNode = try reader.bool()
         fleets = try reader.identifiers(limit: Limits.rosterNodes)
+        hadEarlierTree = reader.consumeTag(.earlierTree)
     }
 }
 

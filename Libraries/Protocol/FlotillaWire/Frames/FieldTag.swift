@@ -12,6 +12,7 @@ enum FieldTag: UInt8 {
     case usage = 0x16
     case optionalMove = 0x17
     case restoreLimit = 0x18
+    case earlierTree = 0x19
 }
 
 extension ByteBuffer {

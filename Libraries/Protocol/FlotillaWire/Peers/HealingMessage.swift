@@ -26,6 +26,8 @@ package enum HealingMessage: Equatable, Sendable {
     case catalogueReply(CatalogueBatch.Stamp, [[ClusterID]]?)
     /// Reports a member that lacks memory or disk space to its leader. Nodes of release 0.4 ignore this message.
     case starved(StarvationReport)
+    /// Names that trees have used. Sent after connecting, and for each new tree. Release 0.6 ignores this message.
+    case treeNames(UsedTreeNames)
 
     /// The frame type. `FrameType` has no case for this number, because a new case would break exhaustive `switch`
     /// statements in applications.
@@ -44,6 +46,7 @@ package enum HealingMessage: Equatable, Sendable {
         case .catalogueRequest: 8
         case .catalogueReply: 9
         case .starved: 10
+        case .treeNames: 11
         }
     }
 
@@ -52,6 +55,7 @@ package enum HealingMessage: Equatable, Sendable {
         switch self {
         case .report(let report): report.encode(into: &buffer)
         case .starved(let report): report.encode(into: &buffer)
+        case .treeNames(let names): names.encode(into: &buffer)
         case .chosenLeader(let server, let term):
             buffer.writeIdentifier(server)
             buffer.writeLittle(term.rawValue)
@@ -110,6 +114,7 @@ package enum HealingMessage: Equatable, Sendable {
             }
             return .catalogueReply(stamp, rows)
         case 10: return .starved(try StarvationReport(from: &reader))
+        case 11: return .treeNames(try UsedTreeNames(from: &reader))
         default: return nil
         }
     }

@@ -45,10 +45,11 @@ extension FlotillaClient {
     /// - Parameters:
     ///   - nodes: The nodes for a new cluster, or an empty array to let the fleet choose.
     ///   - size: The number of nodes that the fleet chooses. In a smaller fleet, the cluster grows as nodes join.
+    ///   - replacesTree: Whether to start a cluster with the name of a deleted tree, instead of throwing `deleted`.
     /// - Returns: The name of the cluster's state machine.
     package func findOrStartCluster(
         _ name: ClusterName, machine: String, settings: ByteBuffer = ByteBuffer(), on nodes: [NodeName], size: Int,
-        timeout: Duration?
+        replacesTree: Bool = true, timeout: Duration?
     ) async throws -> String {
         let deadline = deadline(timeout)
         try await waitForOwnStore(deadline)
@@ -57,6 +58,9 @@ extension FlotillaClient {
             if let holder = search.holder {
                 guard holder.isAlive else { throw holder.state == .lost ? holder.nameIsTaken : notSettled(name) }
                 return holder.machine
+            }
+            guard replacesTree || !search.hadEarlierTree else {
+                throw FlotillaError(.deleted, "the tree \(name) was deleted, and is not created again automatically")
             }
             do {
                 _ = try await startCluster(
@@ -73,6 +77,11 @@ extension FlotillaClient {
             }
             try await pause(before: deadline)
         }
+    }
+
+    /// Returns whether the fleet has had a tree with this name other than the present cluster, if there is one.
+    package func hadEarlierTree(named name: ClusterName) async throws -> Bool {
+        try await search(for: name, size: nil, deadline(nil)).hadEarlierTree
     }
 
     /// Returns whether any responding node hosts a member of a cluster with this name.
@@ -234,7 +243,7 @@ extension ServerSummary {
         let advice =
             state == .lost
             ? "; its member is in the lost state: restore the cluster, or delete the member "
-                + "(flotilla server delete \(id))"
+                + "(\(command: "flotilla server delete \(id)"))"
             : ""
         return FlotillaError(.clusterExists, "node \(node) already has a cluster named \(name)\(advice)")
     }

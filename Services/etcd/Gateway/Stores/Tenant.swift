@@ -144,8 +144,8 @@ final class Tenant: Sendable {
 
     private func findCluster() async throws -> StoreLink {
         let known = state.withLock { $0.link }
-        // Create the cluster only on first contact, and never recreate a deleted cluster. It may be about to be
-        // restored, and an empty store would tell clients that all their keys were deleted.
+        // Create the cluster only on first contact. A store that has vanished may be about to be restored, and an empty
+        // store would tell clients that all their keys were deleted.
         let named =
             known == nil && !settings.neverCreates
             ? try await findOrCreateCluster() : try client.tree("\(name)")
@@ -178,8 +178,8 @@ final class Tenant: Sendable {
         return link
     }
 
-    /// Returns the store's cluster, and creates the cluster if necessary. Throws instead if an unreachable endpoint may
-    /// host the store's data.
+    /// Returns the store's cluster, and creates the cluster if necessary. Throws instead if the store was deleted, or
+    /// if an unreachable endpoint may host the store's data.
     private func findOrCreateCluster() async throws -> ClusterClient<Tree> {
         let silent = try await client.silentEndpoints(thatMayHave: name)
         guard silent.isEmpty else {
@@ -190,27 +190,32 @@ final class Tenant: Sendable {
                 the store is not created automatically, because the fleet that responds has fewer nodes than the gateway \
                 has endpoints, and these silent endpoints may have the data: \
                 \(silent.map(\.description).sorted().joined(separator: ", ")). To create an empty store anyway, run: \
-                flotilla cluster start \(name) --machine tree --size \(size)
+                \(command: "flotilla cluster start \(name) --machine tree --size \(size)")
                 """)
         }
-        return try await client.create("\(name)", of: Tree.self)
+        _ = try await client.findOrStartCluster(
+            name, machine: Tree.registryName, on: [], size: FlotillaClient.membersByDefault, replacesTree: false,
+            timeout: nil)
+        return try client.tree("\(name)")
     }
 
     /// Throws unless a new cluster with the store's name is an acceptable replacement for the cluster that clients have
     /// seen.
     private func checkSuccessor(_ tree: ClusterClient<Tree>, at revision: Int64, of known: StoreLink) async throws {
-        guard revision >= known.revision else {
-            throw FlotillaError(
-                .unknownCluster, "another cluster has the name, and its revision is below \(known.revision)")
-        }
         let server = try await leader(of: tree)
-        // Accept the new cluster only if it was restored from an archive, or if an operator created it on explicitly
-        // named nodes. Reject any other managed cluster, because any application could have created that cluster by
-        // accident.
-        guard server?.isRestored == true || server?.intent?.isManaged != true else {
-            throw FlotillaError(
-                .unknownCluster, "another cluster has the name, and it was not restored from an archive")
+        if server?.isRestored == true {
+            guard revision < known.revision else { return }
+            throw FlotillaError(.unknownCluster, "the restored store's revision is below \(known.revision)")
         }
+        // Gateways create only managed clusters, and never in a fleet that remembers the old store. In another fleet,
+        // such as one that has lost all its data, a managed cluster may be an empty store that no operator wanted.
+        guard server?.intent?.isManaged == true, try await !client.hadEarlierTree(named: name) else { return }
+        throw FlotillaError(
+            .unknownCluster,
+            """
+            another cluster has the name, in a fleet that does not know the old store. To serve that cluster, restart \
+            the gateway
+            """)
     }
 
     /// Returns the sessions of gateway announcements that a restore may have copied from the source store.
@@ -229,9 +234,10 @@ final class Tenant: Sendable {
     }
 
     private var cure: String {
-        ". Restore the store with 'flotilla-archiver restore --raise'. To serve a new one, "
-            + (settings.neverCreates ? "run 'flotilla cluster start \(name) --machine tree', and " : "")
-            + "restart a gateway that has served the old one"
+        """
+        . Restore the store with `flotilla-archiver restore --raise`, or create an empty store: \
+        \(command: "flotilla cluster start \(name) --machine tree")
+        """
     }
 
     var isReady: Bool { state.withLock { $0.isReady } }
