@@ -60,8 +60,8 @@ groups:
           runbook: docs/runbook.md#flotillaserverhalted
           summary: "{{ $value }} members on {{ $labels.node }} are halted"
           description: >-
-            For 1 minute, the node has had members that vote but do not apply commands. `flotilla node status
-            {{ $labels.node }}` shows the cause.
+            For 1 minute, the node has had members that vote but do not apply commands. `flotilla node status NODE`
+            shows the cause.
       # Every node with a member of the cluster counts the same divergence.
       - alert: FlotillaMembersDiffer
         expr: max without (node) (increase(flotilla_differences_total[1h])) > 0
@@ -101,7 +101,7 @@ groups:
           summary: "Node {{ $labels.peer }} started with an empty data directory"
           description: >-
             For 1 minute, members have been missing on the node. Check that its volume is mounted. If the data is
-            permanently lost, run `flotilla node rebuild {{ $labels.peer }}`. Keep all other nodes running.
+            permanently lost, run `flotilla node rebuild NODE`. Keep all other nodes running.
       - alert: FlotillaClusterLost
         expr: max without (node) (flotilla_catalogue_names) - flotilla_clusters > 0
         for: 5m

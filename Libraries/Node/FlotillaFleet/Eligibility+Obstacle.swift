@@ -37,10 +37,10 @@ extension Eligibility {
             switch self {
             case .candidate:
                 "node \(node) is running without the data directory that the fleet expects (mount that directory, or "
-                    + "run: flotilla node rebuild \(node))"
+                    + "run: \(command: "flotilla node rebuild \(node)"))"
             case .marked(let mark):
                 "node \(node) is \(mark), and does not accept new members"
-                    + (mark <= .empty ? " (undo that with: flotilla node decommission \(node) --cancel)" : "")
+                    + (mark <= .empty ? " (undo that with: \(command: "flotilla node decommission \(node) --cancel"))" : "")
             case .lacksLevel(let level):
                 "the cluster has format level \(level), which node \(node) lacks: upgrade all nodes, and finish the "
                     + "upgrade (flotilla upgrade finish)"

@@ -59,7 +59,7 @@ extension NodeRuntime {
             logger.warning(
                 """
                 node \(node) says that the cluster of \(server) was deleted. After a shrink that may have been another history, \
-                so the server stays. If it is not needed: flotilla server delete \(server)
+                so the server stays. If it is not needed: \(command: "flotilla server delete \(server)")
                 """)
         case .nodeMarked(let name, let id, let mark): logger.notice("node \(name) (\(id)) is \(mark)")
         case .forgottenByFleet:
@@ -76,7 +76,7 @@ extension NodeRuntime {
                 level: areSingle ? .notice : .error,
                 """
                 two clusters have one name: \(own) belongs to \(cluster), and \(other) to \(otherCluster). Keep one, and delete \
-                the other: flotilla cluster delete \(own.name) --id ID
+                the other: \(command: "flotilla cluster delete \(own.name) --id ID")
                 """)
         case .firstElectionWaits(let server, let reason): logger.warning("\(server) elects no first leader: \(reason)")
         case .nodesAreEmpty(let nodes, let members, let timeout): log(empty: nodes, members: members, timeout)
@@ -185,8 +185,8 @@ extension NodeRuntime {
         logger.error(
             """
             node \(node) came back with an empty or a replaced data directory; clusters that miss a member there: \(members). If its disk is \
-            not mounted, mount it and start the node again. If the disk is gone, the members \(wait) at once after: flotilla \
-            node rebuild \(node)
+            not mounted, mount it and start the node again. If the disk is gone, the members \(wait) at once after: \
+            \(command: "flotilla node rebuild \(node)")
             """)
     }
 }

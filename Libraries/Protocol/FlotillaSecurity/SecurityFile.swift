@@ -63,7 +63,7 @@ package struct SecurityFile: Equatable, Sendable {
     /// Throws if the file, which holds a secret, is accessible to users other than its owner and group.
     func requireSecrecy() throws(SecurityFileError) {
         guard permissions & 0o007 == 0 else {
-            throw SecurityFileError("everybody can read \(path): chmod 600 \(path)")
+            throw SecurityFileError("everybody can read \(path): \(command: "chmod 600 \(path)")")
         }
     }
 

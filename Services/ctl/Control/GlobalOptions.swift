@@ -220,7 +220,7 @@ struct GlobalOptions: ParsableArguments {
         let clusters = (try? await client.clusters(timeout: .seconds(1))) ?? []
         let fitting = clusters.filter { $0.machine == machine }.map(\.name.description)
         guard !fitting.isEmpty else {
-            return "\(advice) To start one: flotilla cluster start NAME --machine \(machine)"
+            return "\(advice) To start one: \(command: "flotilla cluster start NAME --machine \(machine)")"
         }
         let list = fitting.prefix(10).joined(separator: " ") + (fitting.count > 10 ? " …" : "")
         return "\(advice) These clusters run the state machine '\(machine)': \(list)"

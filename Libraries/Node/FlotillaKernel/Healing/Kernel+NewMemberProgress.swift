@@ -62,7 +62,7 @@ extension Kernel {
         let move = server.moveProgress.flatMap { $0.move.new == member.uid ? $0 : nil }
         if let move, follower.match >= move.target {
             guard let applied = move.applied else {
-                return .hindered(reason: "\(member.id) applies no entries (flotilla node status \(node))")
+                return .hindered(reason: "\(member.id) applies no entries (\(command: "flotilla node status \(node)"))")
             }
             if applied < move.target { return .reached(move.target.rawValue + applied.rawValue) }
             if let obstacle = obstacleToMove(of: server) { return .hindered(reason: obstacle) }

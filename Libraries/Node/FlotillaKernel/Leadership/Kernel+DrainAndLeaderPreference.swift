@@ -29,7 +29,7 @@ extension Kernel {
         switch willingness(of: member.uid, in: server) {
         case .drained:
             return FlotillaError(
-                .refused, "node \(node) is drained, and gets no leaders: flotilla node undrain \(node)")
+                .refused, "node \(node) is drained, and gets no leaders: \(command: "flotilla node undrain \(node)")")
         case .lastResort where willingness == .willing:
             return FlotillaError(.refused, "node \(node) hosts a leader only if no other node can (its setting 'lead')")
         case .lastResort, .willing: return nil

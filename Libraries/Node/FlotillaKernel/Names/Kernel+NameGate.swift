@@ -179,7 +179,7 @@ extension Kernel {
 
     /// Returns the error for a new cluster whose name is already used by `holder`, a member of another cluster.
     func nameIsHeld(by holder: ServerSummary) -> FlotillaError {
-        let command = "(flotilla server delete \(holder.id))"
+        let command = "(\(command: "flotilla server delete \(holder.id)"))"
         let advice =
             if holder.state == .lost {
                 "; its member is in the lost state: restore the cluster, or delete the member \(command)"

@@ -63,8 +63,9 @@ extension Kernel {
             .refused,
             "node \(name) still has a member of \(list)\(rest): "
                 + (isUp(name)
-                    ? "have it replaced first (flotilla node rebuild \(name))"
-                    : "move it first (flotilla node decommission \(name)), or remove it (flotilla member remove CLUSTER@\(name))")
+                    ? "have it replaced first (\(command: "flotilla node rebuild \(name)"))"
+                    : "move it first (\(command: "flotilla node decommission \(name)")), or remove it "
+                    + "(\(command: "flotilla member remove CLUSTER@\(name)"))")
         )
     }
 

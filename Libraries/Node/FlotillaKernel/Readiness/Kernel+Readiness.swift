@@ -85,8 +85,8 @@ extension Kernel {
         guard !isCandidate(identity.id), !isAfterOtherDisk else {
             return
                 """
-                the fleet expects another data directory for this node. Mount that directory, or run: flotilla node \
-                rebuild \(identity.name)
+                the fleet expects another data directory for this node. Mount that directory, or run: \
+                \(command: "flotilla node rebuild \(identity.name)")
                 """
         }
         if FormatRules(ownRow.level).needsUpgrade(to: fleetLevel) {

@@ -74,7 +74,7 @@ extension Kernel {
     /// Halts a member whose job does not return. A query has not changed the state, so its member is restarted.
     private func halt(_ server: HostedServer, overdueIn job: MachineJob) {
         let cause = "\(job.call.call) has taken longer than machineCallLimit"
-        var remedy = "'flotilla server restart \(server.creation.id)' retries"
+        var remedy = "`\(command: "flotilla server restart \(server.creation.id)")` retries"
         if let queries = job.queries {
             remedy = "the member restarts"
             let frame = queries.currentFrame

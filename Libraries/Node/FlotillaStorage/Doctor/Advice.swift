@@ -22,8 +22,7 @@ enum Advice {
         "Restore a copy that was made after the node last stopped, or start the node with an empty data directory."
     /// The advice for a data directory and a write-ahead log that were not last used together.
     static let outdatedCopy = "Use the data directory and the write-ahead log that the node used last."
-    /// The advice for an unreadable `SettingsFile`, which holds the approved state machine versions or the fleet's node
-    /// list.
+    /// The advice for an unreadable `SettingsFile`.
     static let settingsFile =
         "Nothing needs to be done: the next start recreates the file, and other nodes supply its contents."
     /// The advice for a file that belongs to another node.

@@ -77,10 +77,11 @@ extension FlotillaClient {
         if marks.contains(where: \.mayHaveServers) {
             let advice =
                 connected.contains { $0.name == name }
-                ? "It runs with a new data directory: run 'flotilla node rebuild \(name)'"
+                ? "It runs with a new data directory: run `\(command: "flotilla node rebuild \(name)")`"
                 : marks.contains(.empty)
                     ? "Only an earlier data directory was decommissioned. If this one is permanently lost, add --force"
-                    : "Start it and run 'flotilla node decommission \(name)'. If it has failed permanently, add --force"
+                    : "Start it and run `\(command: "flotilla node decommission \(name)")`. "
+                + "If it has failed permanently, add --force"
             throw FlotillaError(
                 .refused,
                 "node \(name) has not shown that it is empty, and may have clusters that no reachable node knows. "

@@ -99,7 +99,7 @@ struct FirstMember {
     }
 
     private func advice(toDelete place: ServerPlace) -> String {
-        "run `flotilla server delete \(place.id)`, and restore again."
+        "run `\(command: "flotilla server delete \(place.id)")`, and restore again."
     }
 
     /// The value to which a restore advances revisions, fencing tokens and job IDs: the current time in microseconds.

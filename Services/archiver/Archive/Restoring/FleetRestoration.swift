@@ -102,7 +102,7 @@ struct FleetRestoration: Sendable {
                 // Drop the advice in a `RestoreFailure`, which applies to single restores. With `--all`, repeating the
                 // command resumes the restore.
                 let cause = (error as? RestoreFailure)?.cause ?? error
-                let advice = cause is ArchiveError ? ". `restore --from \(name)` can restore an earlier state" : ""
+                let advice = cause is ArchiveError ? ". `\(command: "restore --from \(name)")` can restore an earlier state" : ""
                 (outcome.result, outcome.note) = (.failed, "\(cause)\(advice)")
             }
             finished(outcome, all.count)
@@ -231,7 +231,7 @@ struct FleetRestoration: Sendable {
         guard !servers.contains(where: { $0.state == .leading }),
             let absent = servers.flatMap(\.configuration.voters).first(where: { !site.has($0.id.node) })
         else { return }
-        let commands = servers.map { "`flotilla server delete \($0.id)`" }.joined(separator: ", ")
+        let commands = servers.map { "`\(command: "flotilla server delete \($0.id)")`" }.joined(separator: ", ")
         throw FlotillaError(
             .noLeader,
             """

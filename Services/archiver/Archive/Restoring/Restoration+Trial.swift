@@ -65,7 +65,8 @@ extension Restoration {
     private func whileStopped<Value>(_ member: ServerSummary?, _ body: () async throws -> Value) async throws -> Value {
         guard let member, member.state != .stopped else { return try await body() }
         report(
-            "stopping \(member.id) to free its memory. If this command is interrupted, run `flotilla server start \(member.id)`"
+            "stopping \(member.id) to free its memory. If this command is interrupted, run "
+                + "`\(command: "flotilla server start \(member.id)")`"
         )
         let result: Result<Value, any Error>
         do {

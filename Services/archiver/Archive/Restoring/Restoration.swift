@@ -117,7 +117,7 @@ struct Restoration {
         for member in setting.replacement?.members ?? [] where member.state == .stopped && nodes.contains(member.node) {
             report(
                 "warning: \(member.id) is stopped, so its memory does not count as free. If the restore does not fit, "
-                    + "run `flotilla server start \(member.id)`, and repeat the restore")
+                    + "run `\(command: "flotilla server start \(member.id)")`, and repeat the restore")
         }
         try await checkEstimates(in: setting)
         let isReplacing = setting.replacement.map { $0.unfinished == nil } ?? false

@@ -102,7 +102,7 @@ private struct Rules {
                 """)
         }
         let reason = "it was deleted at \(TimestampFormat.text(history.begun.compactMap(\.deletedAt).max() ?? 0))"
-        return isNamed ? .fail("\(reason). Restore it with --from \(name), or with --to-time") : .leaveOut(reason)
+        return isNamed ? .fail("\(reason). Restore it with \(command: "--from \(name)"), or with --to-time") : .leaveOut(reason)
     }
 
     func choose(beside holder: Holder) -> RestoreChoice {
@@ -176,14 +176,14 @@ private struct Rules {
     private func failWithoutReplacing(_ source: Archived, _ reason: String) -> RestoreChoice {
         .fail(
             """
-            \(reason). To replace the running cluster, use --replace with --to-time, or with --from \(name) --id \
-            \(source.id). To keep the running cluster, remove the backups of \(source.id)
+            \(reason). To replace the running cluster, use --replace with --to-time, or with \
+            \(command: "--from \(name) --id \(source.id)"). To keep the running cluster, remove the backups of \(source.id)
             """)
     }
 
     private func ambiguous(_ clusters: [Archived]) -> RestoreChoice {
         .fail(
-            "\(clusters.count) clusters had this name, and none is known to be deleted. Restore one with --from \(name) "
-                + "--id: \(clusters.map(\.origin).joined(separator: ", "))")
+            "\(clusters.count) clusters had this name, and none is known to be deleted. Restore one with "
+                + "\(command: "--from \(name) --id"): \(clusters.map(\.origin).joined(separator: ", "))")
     }
 }

@@ -47,7 +47,7 @@ struct RestoredMembers {
                 cause: error,
                 advice: """
                     The restored cluster \(name) was kept. It has all data, and voters on \(done). Don't restore it again. See \
-                    `flotilla member list --cluster \(name)`, and \(rest).
+                    `\(command: "flotilla member list --cluster \(name)")`, and \(rest).
                     """)
         }
     }
@@ -98,7 +98,7 @@ struct RestoredMembers {
     }
 
     func advice(toAdd missing: ArraySlice<NodeName>) -> String {
-        let commands = missing.map { "`flotilla member add \(name)@\($0)`" }
+        let commands = missing.map { "`\(command: "flotilla member add \(name)@\($0)")`" }
         return missing.isEmpty
             ? "nothing is left to do" : "add the members that it lacks: \(commands.joined(separator: ", "))"
     }

@@ -51,7 +51,7 @@ struct ResizeCommand: ControlCommand {
                 meant.removeAll { $0.name == store }
                 context.errors.line(
                     "flotilla: \(store) was skipped, because a store has a member on each host. If it is an "
-                        + "ordinary cluster, run: flotilla cluster resize \(store)")
+                        + "ordinary cluster, run: \(command: "flotilla cluster resize \(store)")")
             }
             let results = try await EachCluster<View>(meant.map(\.name)) { name -> View? in
                 if short, try await !isShort(name, client) { return nil }

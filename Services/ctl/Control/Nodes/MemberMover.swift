@@ -21,8 +21,8 @@ struct MemberMover: Sendable {
     /// nodes rejected the member.
     static func noFreeNode(_ name: ClusterName, _ from: NodeName, refusals: [String]) -> String {
         guard refusals.isEmpty else { return refusals.joined(separator: ", and ") }
-        return "the cluster already has a member on every eligible node (to run with one member fewer: flotilla member "
-            + "remove \(name)@\(from) --delete, or flotilla cluster resize)"
+        return "the cluster already has a member on every eligible node (to run with one member fewer: "
+            + "\(command: "flotilla member remove \(name)@\(from) --delete"), or flotilla cluster resize)"
     }
 
     let client: FlotillaClient

@@ -59,8 +59,8 @@ extension NodeCommand {
                 let (moves, last) = try await moveAll(from: name, to: targets, state, client, context)
                 do { try moves.report(context, global.output) } catch var failure as ControlFailure {
                     failure.advice =
-                        "\(name) is still leaving, and does not accept new members. To undo that: flotilla node "
-                        + "decommission \(name) --cancel"
+                        "\(name) is still leaving, and does not accept new members. To undo that: "
+                        + "\(command: "flotilla node decommission \(name) --cancel")"
                     throw failure
                 }
                 do { try await confirm(name, last, client, context) } catch let error as FlotillaError {
@@ -175,7 +175,7 @@ extension NodeCommand {
                     ControlFailure.incomplete,
                     "no reachable cluster has a member on \(name), but \(name) does not respond, so clusters "
                         + "that only \(holders) can't be checked. Run the command again when the node is back. If it "
-                        + "has failed permanently: flotilla node forget \(name) --force")
+                        + "has failed permanently: \(command: "flotilla node forget \(name) --force")")
             }
             let left = node.servers.filter { $0.state != "removed" }
             guard left.isEmpty else {
@@ -190,7 +190,7 @@ extension NodeCommand {
             guard global.output == .text else { return }
             let force = isMarked || state.roster == nil ? "" : " --force"
             context.output.line(
-                "\(name) has no members; stop it for good, then run: flotilla node forget \(name)\(force)")
+                "\(name) has no members; stop it for good, then run: \(command: "flotilla node forget \(name)")\(force)")
         }
     }
 }
