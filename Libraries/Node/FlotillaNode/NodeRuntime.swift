@@ -292,7 +292,9 @@ final class NodeRuntime {
             for warning in exchange(&kernel.output.warnings, with: []) { logger.warning("\(warning)") }
         }
         if !kernel.output.healing.isEmpty {
-            for event in exchange(&kernel.output.healing, with: []) { logger.info("\(event)") }
+            for event in exchange(&kernel.output.healing, with: []) {
+                logger.log(level: event.isWarning ? .warning : .info, "\(event)")
+            }
         }
         if !kernel.output.overdueMachineJobs.isEmpty {
             for job in exchange(&kernel.output.overdueMachineJobs, with: []) { machineThreads.demote(job) }

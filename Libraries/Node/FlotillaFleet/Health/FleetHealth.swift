@@ -19,7 +19,7 @@ package struct FleetHealth: Sendable {
             !cluster.isReplaced && !cluster.servers.contains { $0.membership?.isEnding == true }
                 && !cluster.servers.allSatisfy { $0.state == "removed" }
         }
-        var found = Self.problemsOfObservation(fleet)
+        var found = Self.problemsOfObservation(fleet) + Self.sharedAddresses(fleet) + Self.separateFleets(fleet)
         for node in fleet.nodes { found += NodeHealth(node, in: fleet).problems }
         for node in fleet.nodes.lackingZone {
             let text = "node \(node) has no zone, so members are not spread over the zones of the other nodes"
@@ -49,6 +49,29 @@ package struct FleetHealth: Sendable {
                     ? HealthProblem(.clusterLost, cluster: $0, "cluster \($0) has no members left")
                     : HealthProblem(.noLeader, cluster: $0, "cluster \($0) has no member on a reachable node")
             }
+    }
+
+    private static func sharedAddresses(_ fleet: ObservedFleet) -> [HealthProblem] {
+        // A running node that has not responded may be hidden behind another node's address.
+        let hidden = fleet.silentNodes.compactMap(\.name).filter { name in fleet.nodes.contains { $0.reaches(name) } }
+        let running =
+            fleet.nodes.map { ($0.node.name, $0.node.address) }
+            + hidden.compactMap { fleet.observation.roster?.currentDisk(of: $0) }.map { ($0.name, $0.address) }
+        return Dictionary(grouping: running) { "\($0.1)" }.filter { $0.value.count > 1 }.sorted { $0.key < $1.key }.map {
+            HealthProblem(.sharedAddress, "nodes \($0.value.map(\.0).sorted().listed) all advertise the address \($0.key)")
+        }
+    }
+
+    private static func separateFleets(_ fleet: ObservedFleet) -> [HealthProblem] {
+        var groups: [Set<NodeName>] = []
+        for node in fleet.nodes {
+            let known = Set(node.peers.map(\.name) + [node.node.name])
+            let joined = groups.filter { !$0.isDisjoint(with: known) }.reduce(known) { $0.union($1) }
+            groups = groups.filter { $0.isDisjoint(with: known) } + [joined]
+        }
+        guard groups.count > 1 else { return [] }
+        let lists = groups.map { $0.sorted().listed }.sorted().joined(separator: "; ")
+        return [HealthProblem(.separateFleets, "the nodes form \(groups.count) fleets that have never met: \(lists)")]
     }
 }
 

@@ -14,6 +14,8 @@ package struct HealthProblem: Equatable, Sendable {
     package enum Code: String, CaseIterable, Sendable {
         case unreachable
         case candidateDisk = "candidate_disk"
+        case sharedAddress = "shared_address"
+        case separateFleets = "separate_fleets"
         case refusesClients = "refuses_clients"
         case noLeader = "no_leader"
         case noWriteQuorum = "no_write_quorum"
@@ -42,8 +44,8 @@ package struct HealthProblem: Equatable, Sendable {
 
         package var severity: Severity {
             switch self {
-            case .unreachable, .candidateDisk, .refusesClients, .noLeader, .noWriteQuorum, .noRoom, .clusterLost,
-                .incomplete:
+            case .unreachable, .candidateDisk, .sharedAddress, .separateFleets, .refusesClients, .noLeader,
+                .noWriteQuorum, .noRoom, .clusterLost, .incomplete:
                 .failure
             default: .warning
             }
@@ -54,6 +56,8 @@ package struct HealthProblem: Equatable, Sendable {
             switch self {
             case .unreachable, .unidentifiedEndpoint: "flotillanodedown"
             case .candidateDisk: "flotillanodecamebackempty"
+            case .sharedAddress: "nodes-advertise-the-same-address"
+            case .separateFleets: "nodes-have-never-met"
             case .refusesClients: "flotillaconnectionsfilling"
             case .noLeader: "flotillaclusterwithoutleader"
             case .noWriteQuorum, .incomplete: "flotillaclientsfail"

@@ -14,6 +14,10 @@ package enum HealingEvent: Equatable, Sendable, CustomStringConvertible {
     case censusFailed(Ballot, reason: String)
     case censusFinished(Ballot, names: Int)
     case ready
+    case addressShared(NodeAddress, with: NodeName)
+
+    /// Whether an operator must act.
+    package var isWarning: Bool { if case .addressShared = self { true } else { false } }
 
     package var description: String {
         switch self {
@@ -34,6 +38,8 @@ package enum HealingEvent: Equatable, Sendable, CustomStringConvertible {
         case .censusFinished(let ballot, let names):
             "census \(ballot.number) has finished; names in the catalogue: \(names)"
         case .ready: "this node has caught up in all clusters that count on it"
+        case .addressShared(let address, let node):
+            "node \(node) also advertises the address \(address), so clients cannot reach both nodes. Correct 'advertise'"
         }
     }
 }

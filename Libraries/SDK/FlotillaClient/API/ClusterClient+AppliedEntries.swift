@@ -103,7 +103,7 @@ extension ClusterClient {
         try await askUntilApplied(until: deadline) {
             let request = ClientRequest.awaitApplied(
                 member.uid, entry, timeoutMilliseconds: deadline.millisecondsLeft)
-            return try await client.send(request, to: member.address, deadline)
+            return try await client.send(request, to: member, deadline)
         }
     }
 
@@ -138,7 +138,7 @@ extension ClusterClient {
         if let node {
             let member = try await member(on: node, timeout: timeout)
             let request = ClientRequest.readEntry(member.uid, index, timeoutMilliseconds: deadline.millisecondsLeft)
-            response = try await client.send(request, to: member.address, deadline)
+            response = try await client.send(request, to: member, deadline)
         } else {
             response = try await askLeader(deadline) { leader in
                 .readEntry(leader, index, timeoutMilliseconds: deadline.millisecondsLeft)

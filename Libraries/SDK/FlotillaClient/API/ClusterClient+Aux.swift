@@ -59,7 +59,7 @@ extension ClusterClient {
         }
         let member = try await member(on: node, timeout: timeout)
         do throws(FlotillaError) {
-            return try await client.send(.auxCommand(member.uid, encoded, call), to: member.address, deadline)
+            return try await client.send(.auxCommand(member.uid, encoded, call), to: member, deadline)
         } catch { throw error.treatingTimeoutAsUnknown }
     }
 }

@@ -65,7 +65,7 @@ extension ClusterClient {
     public func triggerElection(on node: NodeName, timeout: Duration? = nil) async throws {
         let deadline = client.deadline(timeout)
         let member = try await member(on: node, timeout: timeout)
-        let response = try await client.send(.triggerElection(member.uid), to: member.address, deadline)
+        let response = try await client.send(.triggerElection(member.uid), to: member, deadline)
         guard case .done = response else { throw response.unexpected }
     }
 
@@ -86,7 +86,7 @@ extension ClusterClient {
         if let node {
             let member = try await member(on: node, timeout: timeout)
             response = try await client.send(
-                .takeSnapshot(member.uid, timeoutMilliseconds: deadline.millisecondsLeft), to: member.address, deadline)
+                .takeSnapshot(member.uid, timeoutMilliseconds: deadline.millisecondsLeft), to: member, deadline)
         } else {
             response = try await askLeader(deadline) { leader in
                 .takeSnapshot(leader, timeoutMilliseconds: deadline.millisecondsLeft)

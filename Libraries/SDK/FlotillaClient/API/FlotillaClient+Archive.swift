@@ -53,7 +53,7 @@ extension FlotillaClient {
         _ name: SnapshotName?, at position: SnapshotPosition, of server: ServerPlace, timeout: Duration? = nil
     ) async throws -> SnapshotRead {
         let request = ArchiveRequest.readSnapshot(server.uid, name, position)
-        guard case .snapshot(let part) = try await archive(request, at: server.address, deadline(timeout)) else {
+        guard case .snapshot(let part) = try await archive(request, to: server, deadline(timeout)) else {
             throw Self.unexpectedAnswer(to: request)
         }
         return part
@@ -72,7 +72,7 @@ extension FlotillaClient {
         let milliseconds = UInt32(clamping: patience.timeAmount.nanoseconds / 1_000_000)
         let request = ArchiveRequest.readLog(server.uid, from: index, timeoutMilliseconds: milliseconds)
         let deadline = NIODeadline.now() + patience.timeAmount + configuration.timeout.timeAmount
-        guard case .log(let read) = try await archive(request, at: server.address, deadline) else {
+        guard case .log(let read) = try await archive(request, to: server, deadline) else {
             throw Self.unexpectedAnswer(to: request)
         }
         return read
@@ -88,7 +88,7 @@ extension FlotillaClient {
     public func takeSnapshot(of server: ServerPlace, timeout: Duration? = nil) async throws {
         let deadline = deadline(timeout)
         let request = ClientRequest.takeSnapshot(server.uid, timeoutMilliseconds: deadline.millisecondsLeft)
-        let response = try await send(request, to: server.address, deadline)
+        let response = try await send(request, to: server.address, of: server.id.node, deadline)
         guard case .done = response else { throw response.unexpected }
     }
 
@@ -120,7 +120,7 @@ extension FlotillaClient {
         timeout: Duration? = nil
     ) async throws -> SnapshotPosition? {
         let request = ArchiveRequest.restorePart(server.uid, name, position, content)
-        guard case .restored(let next) = try await archive(request, at: server.address, deadline(timeout)) else {
+        guard case .restored(let next) = try await archive(request, to: server, deadline(timeout)) else {
             throw Self.unexpectedAnswer(to: request)
         }
         return next
@@ -141,14 +141,20 @@ extension FlotillaClient {
         let deadline = deadline(timeout)
         let request = ArchiveRequest.restoreEntries(
             server.uid, entries, timeoutMilliseconds: deadline.millisecondsLeft)
-        let response = try await send(.archive(request), to: server.address, deadline)
+        let response = try await send(.archive(request), to: server.address, of: server.id.node, deadline)
         guard case .done = response else { throw response.unexpected }
     }
 
     private func archive(
-        _ request: ArchiveRequest, at address: NodeAddress, _ deadline: NIODeadline
+        _ request: ArchiveRequest, to server: ServerPlace, _ deadline: NIODeadline
     ) async throws(FlotillaError) -> ArchiveResponse {
-        let response = try await send(.archive(request), to: address, deadline)
+        try await archive(request, at: server.address, of: server.id.node, deadline)
+    }
+
+    private func archive(
+        _ request: ArchiveRequest, at address: NodeAddress, of node: NodeName? = nil, _ deadline: NIODeadline
+    ) async throws(FlotillaError) -> ArchiveResponse {
+        let response = try await send(.archive(request), to: address, of: node, deadline)
         guard case .archive(let answer) = response else { throw response.unexpected }
         return answer
     }
@@ -166,7 +172,7 @@ extension FlotillaClient {
         let request = ClientRequest.archive(.readLog(server.uid, from: index, timeoutMilliseconds: 0))
         let deadline = NIODeadline.now() + configuration.timeout.timeAmount
         let _: ClientResponse = try await onLoop { core, complete in
-            core.send(.flagged(request), to: server.address, deadline: deadline, complete: complete)
+            core.send(.flagged(request), to: server.address, node: server.id.node, deadline: deadline, complete: complete)
         }
     }
 

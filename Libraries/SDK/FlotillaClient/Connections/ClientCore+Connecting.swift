@@ -19,13 +19,24 @@ extension ClientCore {
 
     /// Returns the link to an address, and creates the link if necessary. If the node that advertises this address is
     /// already connected at another address, returns that link instead.
-    func link(_ address: NodeAddress, lane: Int) -> NodeLink {
+    ///
+    /// - Parameter name: The wanted node, if the caller knows it. Several nodes can advertise one address by mistake.
+    func link(_ address: NodeAddress, of name: NodeName? = nil, lane: Int) -> NodeLink {
+        func isWanted(_ link: NodeLink) -> Bool { link.node.map { name == nil || $0.name == name } ?? false }
+        func advertising(lane: Int) -> NodeLink? {
+            links.first { $0.key.lane == lane && $0.node?.address == address && isWanted($0) }
+        }
         let key = LinkKey(address: address, lane: lane)
         let known = links.first { $0.key == key }
-        if let known, known.connection != nil { return known }
-        if let link = links.first(where: { $0.key.lane == lane && $0.node?.address == address }) { return link }
-        return link(at: key)
+        if let known, isWanted(known) { return known }
+        if let link = advertising(lane: lane) { return link }
+        // If the address leads to another node, open this lane at the address at which the first lane has found the node.
+        guard known?.node != nil, let first = advertising(lane: 0) else { return link(at: key) }
+        return link(at: LinkKey(address: first.key.address, lane: lane))
     }
+
+    /// Returns the link to a member's node.
+    func link(to target: Target, lane: Int = 0) -> NodeLink { link(target.address, of: target.id?.node, lane: lane) }
 
     /// Returns the link with exactly this address and lane, and creates the link if necessary.
     func link(at key: LinkKey) -> NodeLink {
@@ -166,11 +177,12 @@ extension ClientCore {
         link.failedAt = nil
         // Also use this connection for requests that are waiting for the node's advertised address, which may be
         // unreachable from this client.
-        for link in links where link === self.link(of: connection) || isSameNode(link, as: connection) {
-            // Clear the list before sending. A write can close the connection, which fails every request that is still
-            // in the list.
-            let waiting = link.waiting
-            link.waiting = []
+        for other in links where other === link || isSameNode(other, as: connection) {
+            func isForNode(_ pending: PendingRequest) -> Bool { other === link || pending.node ?? node.name == node.name }
+            // Shorten the list before sending. A write can close the connection, which fails every request that is
+            // still in the list.
+            let waiting = other.waiting.filter(isForNode)
+            other.waiting.removeAll(where: isForNode)
             for pending in waiting { connection.send(pending) }
         }
         for cluster in clusters {

@@ -38,7 +38,7 @@ extension ClientCore {
             complete(.failure(FlotillaError(.shuttingDown, "the client was shut down")))
             return
         }
-        let link = connect(link(address, lane: 0))
+        let link = connect(link(address, of: node, lane: 0))
         if let connection = link.connection {
             connection.send(pending)
         } else {

@@ -68,7 +68,7 @@ extension ClientCore {
     }
 
     private func leads(_ connection: NodeConnection, to target: Target?) -> Bool {
-        target.map { link($0.address, lane: 0).node?.id == connection.node?.id } ?? false
+        target.map { link(to: $0).node?.id == connection.node?.id } ?? false
     }
 
     /// Looks for other members to replace the leaders and local-query targets that are reached through an unresponsive

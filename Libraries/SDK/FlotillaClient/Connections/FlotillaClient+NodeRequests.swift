@@ -95,6 +95,13 @@ extension FlotillaClient {
         }
     }
 
+    /// Sends a request to a member's node.
+    func send(
+        _ request: ClientRequest, to member: Member, _ deadline: NIODeadline
+    ) async throws(FlotillaError) -> ClientResponse {
+        try await send(request, to: member.address, of: member.id.node, deadline)
+    }
+
     /// Sends a request to the connected nodes and returns the first response. Retries until the deadline if the
     /// connections are lost.
     ///

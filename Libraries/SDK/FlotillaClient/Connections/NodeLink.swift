@@ -74,4 +74,10 @@ final class NodeLink {
 
     /// The node at the other end, while connected.
     var node: Hello.Node? { connection?.node }
+
+    /// Returns whether the link is connected to a member's node.
+    func leads(to target: Target) -> Bool {
+        guard let node, target.id?.node ?? node.name == node.name else { return false }
+        return key.address == target.address || node.address == target.address
+    }
 }

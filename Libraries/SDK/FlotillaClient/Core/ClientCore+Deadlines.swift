@@ -130,7 +130,7 @@ extension ClientCore {
     }
 
     private func unreachableLeader(_ leader: Target, of cluster: ClusterRoute) -> FlotillaError {
-        let reason = link(leader.address, lane: 0).lastError?.message ?? "\(title(of: leader.address)) did not respond"
+        let reason = link(to: leader).lastError?.message ?? "\(title(of: leader.address)) did not respond"
         // Suggest a remedy if the leader's address is not an endpoint. A node in a private network may advertise an
         // address that the client cannot reach.
         let advice =
@@ -142,11 +142,7 @@ extension ClientCore {
             leader: leader.id)
     }
 
-    private func isConnected(_ target: Target) -> Bool {
-        links.contains {
-            $0.connection != nil && ($0.key.address == target.address || $0.node?.address == target.address)
-        }
-    }
+    private func isConnected(_ target: Target) -> Bool { links.contains { $0.leads(to: target) } }
 
     /// Fails the operations that match `condition` among those waiting at the client's limit of operations in flight.
     /// The caller must call `endTurn` afterwards.

@@ -21,7 +21,7 @@ extension ClientCore {
         guard cluster.session.keepAliveIsDue, !cluster.session.isSendingKeepAlive,
             let (id, number) = cluster.session.current.map({ ($0.id, $0.number) }), !isShutDown
         else { return }
-        guard let leader = cluster.leader, let connection = connect(link(leader.address, lane: 0)).connection else {
+        guard let leader = cluster.leader, let connection = connect(link(to: leader)).connection else {
             return startLocating(cluster)
         }
         cluster.session.isSendingKeepAlive = true
@@ -74,7 +74,7 @@ extension ClientCore {
             cluster.session.mustAttachAtHome = false
             return
         }
-        guard let connection = connect(link(member.address, lane: 0)).connection else {
+        guard let connection = connect(link(member.address, of: member.id.node, lane: 0)).connection else {
             cluster.session.mustAttachAtHome = true
             return
         }
@@ -98,7 +98,7 @@ extension ClientCore {
     /// Asks the leader for the current members, because the client's home node may have gained a member.
     private func lookForHomeMember(of cluster: ClusterRoute) {
         cluster.session.mustAttachAtHome = true
-        if let leader = cluster.leader { ask(cluster, LocateQuestion(address: leader.address, waits: true)) }
+        if let leader = cluster.leader { ask(cluster, LocateQuestion(address: link(to: leader).key.address, waits: true)) }
     }
 
     /// Returns the cluster's member on the client's home node, if there is one.

@@ -86,7 +86,7 @@ extension ClientCore {
 
     func isUsable(_ target: Target?) -> Bool {
         guard let target else { return false }
-        return link(target.address, lane: 0).connection != nil
+        return link(to: target).connection != nil
     }
 
     /// Sends a node the `locate` requests for the leader or local member that the client needs, unless the node is
@@ -241,7 +241,7 @@ extension ClientCore {
     func learnNewMembers(of cluster: ClusterRoute, at now: NIODeadline) {
         guard cluster.nextMemberCheck <= now, let leader = cluster.leader else { return }
         cluster.nextMemberCheck = now + Self.memberCheckInterval
-        if candidates(for: cluster).count < 3 { ask(cluster, LocateQuestion(address: leader.address, waits: true)) }
+        if candidates(for: cluster).count < 3 { ask(cluster, LocateQuestion(address: link(to: leader).key.address, waits: true)) }
     }
 
     /// Asks all candidate nodes once for the current leader. Called when the known leader has not responded in time.

@@ -58,7 +58,7 @@ extension ClientCore {
     /// Fails the pending requests to open or keep a session that were sent to a former leader, so that they are retried
     /// with the new leader without waiting for a timeout.
     func abandonSessionRequests(to former: Target) {
-        guard let connection = link(former.address, lane: 0).connection else { return }
+        guard let connection = link(to: former).connection else { return }
         let error = FlotillaError(.notLeader, "another member is now the leader")
         let numbers = connection.requests.compactMap { number, pending -> UInt64? in
             guard case .plain(let request) = pending.request else { return nil }
@@ -89,8 +89,7 @@ extension ClientCore {
     func resendToLeader(of cluster: ClusterRoute) {
         guard let leader = cluster.leader else { return }
         let connections = Set(
-            links.filter { $0.key.address == leader.address || $0.node?.address == leader.address }
-                .compactMap { $0.connection?.number })
+            links.filter { $0.leads(to: leader) }.compactMap { $0.connection?.number })
         let stray = table.open(ofRoutes: cluster.routeNumbers) { slot in
             guard case .sent(let connection) = slot.state, !connections.contains(connection) else { return false }
             return slot.kind.isForLeader && slot.isSafeToResend

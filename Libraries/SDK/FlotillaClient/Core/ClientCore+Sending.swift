@@ -40,7 +40,7 @@ extension ClientCore {
             startLocating(cluster)
             return
         }
-        guard let connection = connect(link(target.address, lane: lane)).connection else {
+        guard let connection = connect(link(to: target, lane: lane)).connection else {
             startLocating(cluster)
             return
         }

@@ -35,7 +35,7 @@ extension ClientCore {
     func ensureSession(_ cluster: ClusterRoute) -> Bool {
         guard configuration.exactlyOnce, cluster.session.current == nil else { return true }
         guard !cluster.session.isOpening else { return false }
-        guard let target = cluster.leader, let connection = connect(link(target.address, lane: 0)).connection else {
+        guard let target = cluster.leader, let connection = connect(link(to: target)).connection else {
             startLocating(cluster)
             return false
         }
@@ -170,7 +170,7 @@ extension ClientCore {
         var unanswered = sessions.count
         for session in sessions {
             let request = ClientRequest.endSessions(session.leader.uid, [session.id])
-            send(request, to: session.leader.address, deadline: deadline) { _ in
+            send(request, to: session.leader.address, node: session.leader.id?.node, deadline: deadline) { _ in
                 unanswered -= 1
                 if unanswered == 0 { complete() }
             }

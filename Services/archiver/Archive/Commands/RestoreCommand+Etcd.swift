@@ -110,7 +110,8 @@ extension RestoreCommand {
                 throw FlotillaError(.refused, "nothing was imported: no node accepts members")
             }
         }
-        let site = try await RestoreSite(client, nodes: candidates, leaders: [], raisesRevision: false)
+        let site = try await RestoreSite(
+            client, nodes: candidates, leaders: Array(candidates.prefix(1)), raisesRevision: false)
         guard site.hasFloors else {
             throw FlotillaError(
                 .unsupported,
