@@ -81,7 +81,7 @@ groups:
           summary: "{{ $value }} members on {{ $labels.node }} cannot write a snapshot"
           description: >-
             For 5 minutes, snapshots have failed, so Raft logs are growing and the archiver receives no new snapshots.
-            `flotilla node status {{ $labels.node }}` shows the cause.
+            `flotilla node status NODE` shows the cause.
       - alert: FlotillaServerLost
         expr: flotilla_lost_servers > 0
         for: 5m
@@ -179,7 +179,7 @@ groups:
           summary: "A follower on {{ $labels.node }} lags its leader by {{ $value }} entries"
           description: >-
             For 5 minutes, the replication lag has exceeded 8,192 entries. Check the node's disk and network. `flotilla
-            node status {{ $labels.node }}` names the follower.
+            node status NODE` names the follower.
       - alert: FlotillaApplyLag
         expr: flotilla_apply_lag_entries > 8192
         for: 5m

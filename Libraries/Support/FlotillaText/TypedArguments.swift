@@ -15,17 +15,16 @@ package struct TypedArguments: Sendable {
         }
     }
 
-    /// Returns a warning for each option that is given more than once with different values, because the parser uses
-    /// only the last value.
+    /// Throws if an option is given more than once with different values, because the parser would use only the last.
     ///
-    /// - Parameter repeatable: The options that may be given several times.
-    package func notes(repeatable: Set<String> = []) -> [String] {
+    /// - Parameter repeatable: The options that take a list, and flags that may be followed by an operand.
+    package func checkRepetitions(except repeatable: Set<String>) throws(TypedText.Mistake) {
         let options = words.filter { $0.hasPrefix("--") }.map { String($0.unicodeScalars.prefix { $0 != "=" }) }
-        return Set(options).subtracting(repeatable).sorted().compactMap { option in
+        for option in Set(options).subtracting(repeatable).sorted() {
             // Ignore "values" that begin with `--`. They are the next option after a flag that takes no value.
-            let values = values(of: option).filter { !$0.hasPrefix("--") && !$0.isEmpty }
-            guard let last = values.last, Set(values).count > 1 else { return nil }
-            return "\(option) is given more than once; only '\(last)' counts"
+            let values = values(of: option).filter { !$0.hasPrefix("--") }
+            guard let other = values.first(where: { $0 != values[0] }) else { continue }
+            throw TypedText.Mistake(description: "\(option) takes one value, but is given as '\(values[0])' and '\(other)'")
         }
     }
 
@@ -36,5 +35,12 @@ package struct TypedArguments: Sendable {
             guard let argument = CommandLine.unsafeArgv[position] else { continue }
             try TypedText.checkEncoding(argument, of: "argument \(position)")
         }
+    }
+}
+
+extension [String] {
+    /// The values of a repeated option as one comma-separated list, or `nil` if the option is not given.
+    package var joinedList: String? {
+        isEmpty ? nil : reduce(into: [String]()) { if !$0.contains($1) { $0.append($1) } }.joined(separator: ",")
     }
 }

@@ -6,19 +6,19 @@ import Logging
 /// Checks the arguments and the environment of a service for unused or invalid input, and reports why it can't start.
 package struct ServiceInput {
     private let program: VariableReader
+    private let repeatable: Set<String>
     /// The notes about unused input that have not been logged yet.
     package var notes: [String]
     /// The format of the lines that `report` prints.
     package var logFormat = LogFormat.text
 
-    /// Collects notes about the unused arguments and environment variables of this process.
+    /// Collects notes about the unused environment variables of this process.
     ///
     /// - Parameter repeatable: the options that may be given several times.
-    package init(of program: VariableReader, repeatable: Set<String> = []) {
+    package init(of program: VariableReader, repeatable: Set<String>) {
         self.program = program
-        notes =
-            TypedArguments(CommandLine.arguments.dropFirst()).notes(repeatable: repeatable)
-            + program.notes(on: ProcessInfo.processInfo.environment)
+        self.repeatable = repeatable
+        notes = program.notes(on: ProcessInfo.processInfo.environment)
     }
 
     /// Creates the service's settings and logger, and runs `serve`. Any error is printed as one line on standard error,
@@ -29,7 +29,7 @@ package struct ServiceInput {
         let settings = ServiceSettings()
         self.logFormat = LogFormat(rawValue: settings.text("log-format", logFormat) ?? "") ?? .text
         do {
-            try checkEncoding()
+            try check()
             let logger = try settings.logger(label, level: logLevel, format: logFormat)
             logNotes(to: logger)
             try await serve(settings, logger)
@@ -39,10 +39,11 @@ package struct ServiceInput {
         }
     }
 
-    /// Throws if an argument or a variable is not UTF-8.
-    package func checkEncoding() throws(TypedText.Mistake) {
+    /// Throws if an argument or a variable is not UTF-8, or if an option has conflicting values.
+    package func check() throws(TypedText.Mistake) {
         try TypedArguments.checkEncoding()
         try program.checkEncoding()
+        try TypedArguments(CommandLine.arguments.dropFirst()).checkRepetitions(except: repeatable)
     }
 
     /// Logs the notes as warnings.

@@ -90,8 +90,8 @@ package struct ServiceSettings: Sendable {
     }
 
     /// Returns the addresses in the `endpoints` setting, which defaults to `127.0.0.1:7401`.
-    package func endpoints(_ flag: String?) throws -> [NodeAddress] {
-        try (list("endpoints", flag) ?? ["127.0.0.1:7401"]).map { try Self.address($0, of: "endpoints") }
+    package func endpoints(_ flags: [String]) throws -> [NodeAddress] {
+        try (list("endpoints", flags.joinedList) ?? ["127.0.0.1:7401"]).map { try Self.address($0, of: "endpoints") }
     }
 
     /// Returns a logger with the configured level and format.

@@ -1,14 +1,15 @@
 import ArgumentParser
 import FlotillaClient
 import FlotillaCommandLine
+import FlotillaText
 import FlotillaWire
 
 /// Resolves nodes that the user gives by name or by address.
 extension GlobalOptions {
-    /// Parses a comma-separated list of nodes, which must be non-empty and without duplicates. `option` is the option's
+    /// Parses the comma-separated lists of an option, which must name a node and have no duplicates. `option` is the option's
     /// name for error messages.
-    static func nodes(_ text: String?, of option: String) throws -> [NodeName]? {
-        guard let text else { return nil }
+    static func nodes(_ lists: [String], of option: String) throws -> [NodeName]? {
+        guard let text = lists.joinedList else { return nil }
         let nodes: [NodeName]
         do { nodes = try text.split(separator: ",").map { try NodeName(String($0)) } } catch {
             throw ValidationError("\(option): \(error)")
@@ -20,10 +21,10 @@ extension GlobalOptions {
     }
 
     /// Returns the names of the nodes in a list of names or addresses.
-    func nodes(_ text: String?, of option: String, _ context: ControlContext) async throws -> [NodeName]? {
-        guard let given = try Self.nodes(text, of: option) else { return nil }
+    func nodes(_ lists: [String], of option: String, _ context: ControlContext) async throws -> [NodeName]? {
+        guard let given = try Self.nodes(lists, of: option) else { return nil }
         let names = try await names(of: given, context)
-        return try Self.nodes(names.map(\.description).joined(separator: ","), of: option)
+        return try Self.nodes([names.map(\.description).joined(separator: ",")], of: option)
     }
 
     /// Returns the name of a node that is given by name or by address.

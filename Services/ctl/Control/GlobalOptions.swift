@@ -13,7 +13,7 @@ struct GlobalOptions: ParsableArguments {
         help: ArgumentHelp(
             "The nodes to connect to, separated by commas (default: FLOTILLA_ENDPOINTS, or 127.0.0.1:7401).",
             valueName: "host:port,…"))
-    var endpoints: String?
+    var endpoints: [String] = []
 
     @Option(
         help: ArgumentHelp(
@@ -49,7 +49,7 @@ struct GlobalOptions: ParsableArguments {
             throw ValidationError("--timeout \(timeout): must be above 0 and at most 86400 seconds")
         }
         _ = try Self.named(cluster)
-        if let endpoints { _ = try Self.addresses(endpoints) }
+        if let endpoints = endpoints.joinedList { _ = try Self.addresses(endpoints) }
         if let givenID, id == nil { throw ValidationError("--id \(givenID): must be 32 hexadecimal digits") }
     }
 
@@ -93,7 +93,7 @@ struct GlobalOptions: ParsableArguments {
 
     /// The nodes to connect to, from the option, the environment or the default.
     func addresses(_ context: ControlContext) throws -> [NodeAddress] {
-        if let endpoints { return try Self.addresses(endpoints) }
+        if let endpoints = endpoints.joinedList { return try Self.addresses(endpoints) }
         guard let text = context.environment["FLOTILLA_ENDPOINTS"], !text.isEmpty else {
             return [NodeAddress(host: "127.0.0.1", port: 7401)]
         }
@@ -111,7 +111,9 @@ struct GlobalOptions: ParsableArguments {
     /// Whether `--endpoints` names a single node on this host, as the health checks of docker-compose.yml and of
     /// Kubernetes do.
     var isHealthCheck: Bool {
-        guard let endpoints, let addresses = try? Self.addresses(endpoints), addresses.count == 1 else { return false }
+        guard endpoints.count == 1, let addresses = try? Self.addresses(endpoints[0]), addresses.count == 1 else {
+            return false
+        }
         return ["127.0.0.1", "::1", "localhost"].contains(addresses[0].host)
     }
 

@@ -25,7 +25,7 @@ package struct EtcdCommand: AsyncParsableCommand {
         version: Release.currentVersion)
 
     @Option(help: "The nodes to connect to, separated by commas. Other nodes are discovered (default 127.0.0.1:7401).")
-    var endpoints: String?
+    var endpoints: [String] = []
     @Option(help: "The HOST:PORT to listen on for etcd clients (default 127.0.0.1:2379).") var listen: String?
     @Option(help: "The cluster that stores the keys (default etcd).") var cluster: String?
     @Option(
@@ -46,7 +46,7 @@ package struct EtcdCommand: AsyncParsableCommand {
             connected to (default: the running gateways).
             """,
             valueName: "name=url,..."))
-    var members: String?
+    var members: [String] = []
     @Option(help: "The name of the node on this host, which is preferred for watches and serializable reads.")
     var home: String?
     @Option(
@@ -119,7 +119,7 @@ package struct EtcdCommand: AsyncParsableCommand {
 
     /// Runs the gateway until it is shut down.
     package func run() async throws {
-        try await ServiceInput(of: .gateway, repeatable: ["--store"])
+        try await ServiceInput(of: .gateway, repeatable: ["--endpoints", "--members", "--store"])
             .run(as: "flotilla.etcd", logLevel: logLevel, logFormat: logFormat, serve)
     }
 

@@ -22,7 +22,7 @@ package struct ExporterCommand: AsyncParsableCommand {
         version: Release.currentVersion)
 
     @Option(help: "The nodes to connect to, separated by commas. Other nodes are discovered (default 127.0.0.1:7401).")
-    var endpoints: String?
+    var endpoints: [String] = []
     @Option(
         help: "The directory with the certificate for connecting to nodes and serving HTTPS (see 'flotilla certs').")
     var certsDir: String?
@@ -34,7 +34,7 @@ package struct ExporterCommand: AsyncParsableCommand {
     var webPasswordFile: String?
     @Option(help: "Seconds to wait for a node to respond before reporting it as down (default 5).") var timeout: String?
     @Option(help: "Export metrics for each member of these clusters, separated by commas; * matches any characters.")
-    var details: String?
+    var details: [String] = []
     @Option(help: "The maximum number of members to export individually (default 100).") var detailLimit: String?
     @Option(help: "The log level: trace, debug, info, notice, warning, error or critical (default info).")
     var logLevel: String?
@@ -45,7 +45,7 @@ package struct ExporterCommand: AsyncParsableCommand {
 
     /// Runs the exporter until it receives SIGTERM or SIGINT. A fatal error is printed as one line on standard error.
     package func run() async throws {
-        try await ServiceInput(of: .exporter).run(
+        try await ServiceInput(of: .exporter, repeatable: ["--details", "--endpoints"]).run(
             as: "flotilla.exporter", logLevel: logLevel, logFormat: logFormat, serve)
     }
 
@@ -53,7 +53,7 @@ package struct ExporterCommand: AsyncParsableCommand {
         let address = try settings.address("listen", listen) ?? NodeAddress(host: "127.0.0.1", port: 9464)
         let seconds = try settings.number("timeout", timeout, in: 0.01...600) ?? 5
         let filter = DetailFilter(
-            pattern: settings.text("details", details),
+            pattern: settings.text("details", details.joinedList),
             limit: try settings.number("detail-limit", detailLimit, in: 0...100_000) ?? 100)
         let certificates = settings.text("certs-dir", certsDir)
         let security = try await WebSecurity.open(

@@ -169,7 +169,7 @@ package struct NodeCommand: AsyncParsableCommand {
             (.name, name), (.listen, listen), (.advertise, advertise), (.zone, zone), (.lead, lead),
             (.dataDirectory, dataDir),
             (.certsDirectory, certsDir), (.tls, tls), (.accessFile, accessFile),
-            (.walDataDirectory, walDataDir), (.peers, peers.isEmpty ? nil : peers.joined(separator: ",")),
+            (.walDataDirectory, walDataDir), (.peers, peers.joinedList),
             (.segmentMaxEntries, segmentMaxEntries), (.segmentMaxBytes, segmentMaxBytes),
             (.flushMinBytes, flushMinBytes), (.snapshotIntervalBytes, snapshotIntervalBytes),
             (.snapshotIntervalEntries, snapshotIntervalEntries),
@@ -186,7 +186,7 @@ package struct NodeCommand: AsyncParsableCommand {
             (.haltDiffering, haltDiffering),
             (.diskStallLimit, diskStallLimitSeconds),
             (.diskHangLimit, diskHangLimitSeconds),
-            (.clusterSettings, clusterSettings.isEmpty ? nil : clusterSettings.joined(separator: ",")),
+            (.clusterSettings, clusterSettings.joinedList),
             (.logLevel, logLevel), (.logFormat, logFormat),
         ]
         return Dictionary(uniqueKeysWithValues: given.compactMap { key, value in value.map { (key, $0) } })
@@ -199,7 +199,7 @@ package struct NodeCommand: AsyncParsableCommand {
         // The configuration file may choose the format too, but reading the file can fail.
         input.logFormat = LogFormat(rawValue: logFormat ?? environment["FLOTILLA_LOG_FORMAT"] ?? "") ?? .text
         do {
-            try input.checkEncoding()
+            try input.check()
             let layers = try SettingLayers(
                 flags: flags, environment: environment, file: config ?? environment["FLOTILLA_CONFIG"])
             input.logFormat = LogFormat(rawValue: layers.text(.logFormat) ?? "") ?? .text

@@ -18,7 +18,7 @@ extension RestoreCommand {
     }
 
     private func wantedNames() throws -> Set<ClusterName>? {
-        try clusters.map { Set(try TypedText.list($0).map { try ClusterName($0) }) }
+        try clusters.joinedList.map { Set(try TypedText.list($0).map { try ClusterName($0) }) }
     }
 
     func restoreAll(from backups: any Backups, _ context: ControlContext) async throws {
@@ -38,7 +38,7 @@ extension RestoreCommand {
                 client: client, backups: backups, moment: moment, raisesRevision: raise, replaces: replace,
                 isDryRun: dryRun,
                 report: { context.errors.line($0) }
-            ).run(names, on: try members == nil ? nil : nodes()) { outcome, total in
+            ).run(names, on: try members.isEmpty ? nil : nodes()) { outcome, total in
                 // Print while holding the lock, so that the lines appear in the order of their numbers.
                 count.withLock { count in
                     count += 1

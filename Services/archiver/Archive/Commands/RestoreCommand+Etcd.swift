@@ -72,7 +72,7 @@ extension RestoreCommand {
             let nodes = try await chooseNodes(for: name, client)
             let restoration = Restoration(
                 client: client, source: source, name: name, nodes: nodes, raisesRevision: raise, replaces: replace,
-                managedSize: members == nil ? Self.managedSize : nil,
+                managedSize: members.isEmpty ? Self.managedSize : nil,
                 report: { context.errors.line($0) })
             guard !dryRun else {
                 let needs = try await restoration.dryRun().needs
@@ -80,7 +80,7 @@ extension RestoreCommand {
                 return try show(needs, on: nodes, context)
             }
             let voters = try await restoration.run().voters.map(\.description)
-            if members == nil, voters.count < Self.managedSize {
+            if members.isEmpty, voters.count < Self.managedSize {
                 context.note("\(name) gets \(Self.managedSize) voters as soon as enough nodes are available")
             }
             switch archive.output {
@@ -97,7 +97,7 @@ extension RestoreCommand {
     /// Returns the nodes of `--members`, or else chooses among the active nodes that respond.
     private func chooseNodes(for name: ClusterName, _ client: FlotillaClient) async throws -> [NodeName] {
         var candidates = try nodes()
-        if members == nil {
+        if members.isEmpty {
             let roster = try await client.roster(timeout: .seconds(10))
             for name in try await client.clusterList(timeout: .seconds(10)).nodes {
                 let id = try await client.overview(of: name, timeout: .seconds(10)).node.id
@@ -117,6 +117,6 @@ extension RestoreCommand {
                 .unsupported,
                 "nothing was imported: the upgrade of all nodes must be finished (flotilla upgrade finish)")
         }
-        return members == nil ? site.voters(of: name, size: Self.managedSize) : candidates
+        return members.isEmpty ? site.voters(of: name, size: Self.managedSize) : candidates
     }
 }

@@ -27,7 +27,7 @@ struct RestoreCommand: ControlCommand {
             nodes, and the cluster heals.
             """)
 
-    @Option(help: "The nodes to connect to, separated by commas (default 127.0.0.1:7401).") var endpoints: String?
+    @Option(help: "The nodes to connect to, separated by commas (default 127.0.0.1:7401).") var endpoints: [String] = []
     @Option(help: "The directory with the certificate for connecting to nodes (see 'flotilla certs').")
     var certsDir: String?
     @Option(help: "The number of the snapshot to start from, as shown by `list`.") var snapshot: Int64?
@@ -45,9 +45,9 @@ struct RestoreCommand: ControlCommand {
     @Option(
         help:
             "The nodes for the new members, separated by commas. With --all, the nodes to choose from (default all).")
-    var members: String?
+    var members: [String] = []
     @Flag(help: "Restore all clusters.") var all = false
-    @Option(help: "With --all, restore only these clusters, separated by commas.") var clusters: String?
+    @Option(help: "With --all, restore only these clusters, separated by commas.") var clusters: [String] = []
     @Option(
         help: ArgumentHelp(
             "Restore from a directory of files saved by --copy-command, instead of from the archive.",
@@ -102,7 +102,7 @@ struct RestoreCommand: ControlCommand {
                 try validateOne()
             }
             let nodes = try nodes()
-            guard members == nil || !nodes.isEmpty, Set(nodes).count == nodes.count,
+            guard members.isEmpty || !nodes.isEmpty, Set(nodes).count == nodes.count,
                 all || nodes.count <= Limits.members
             else {
                 throw ValidationError("--members: 1 to \(Limits.members) different nodes are needed")
@@ -119,8 +119,8 @@ struct RestoreCommand: ControlCommand {
         } else if snapshot == nil, from == nil {
             throw ValidationError("--snapshot, --from, --discarded or --all is needed")
         }
-        guard clusters == nil else { throw ValidationError("--clusters requires --all") }
-        guard members != nil else { throw ValidationError("--members is needed") }
+        guard clusters.isEmpty else { throw ValidationError("--clusters requires --all") }
+        guard !members.isEmpty else { throw ValidationError("--members is needed") }
         _ = try newName()
     }
 
@@ -129,7 +129,7 @@ struct RestoreCommand: ControlCommand {
         return try ClusterName(cluster)
     }
 
-    func nodes() throws -> [NodeName] { try TypedText.list(members ?? "").map { try NodeName($0) } }
+    func nodes() throws -> [NodeName] { try TypedText.list(members.joinedList ?? "").map { try NodeName($0) } }
 
     func target() throws -> RestoreTarget {
         if let toIndex {

@@ -13,13 +13,13 @@ struct RunCommand: ControlCommand {
     static let configuration = CommandConfiguration(
         commandName: "run", abstract: "Archives clusters continuously until it is stopped.")
 
-    @Option(help: "The nodes to connect to, separated by commas (default 127.0.0.1:7401).") var endpoints: String?
+    @Option(help: "The nodes to connect to, separated by commas (default 127.0.0.1:7401).") var endpoints: [String] = []
     @Option(
         help: "The directory with the certificate for connecting to nodes and serving HTTPS (see 'flotilla certs').")
     var certsDir: String?
     @Option(help: ArgumentHelp("The archive file, which is created if it is missing.", valueName: "file"))
     var database: String?
-    @Option(help: "The clusters to archive, separated by commas (default all).") var clusters: String?
+    @Option(help: "The clusters to archive, separated by commas (default all).") var clusters: [String] = []
     @Option(
         help: """
             Seconds between checks of whether a cluster needs a new snapshot, and between copies of a changing cluster \
@@ -102,7 +102,7 @@ struct RunCommand: ControlCommand {
         let path = try ArchiveOptions.path(database, settings)
         var configuration = ArchiverConfiguration(endpoints: try settings.endpoints(endpoints), database: path)
         configuration.certsDirectory = settings.text("certs-dir", certsDir)
-        if let names = settings.text("clusters", clusters) {
+        if let names = settings.text("clusters", clusters.joinedList) {
             do {
                 configuration.clusters = Set(try TypedText.list(names).map { try ClusterName($0) })
             } catch {

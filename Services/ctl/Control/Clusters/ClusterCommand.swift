@@ -26,7 +26,7 @@ struct ClusterCommand: ParsableCommand {
         @Argument(help: "The cluster's name.") var name: String
         @OptionGroup var kind: MachineOptions
         @Option(help: ArgumentHelp("Pin the cluster's members to these nodes.", valueName: "n1,n2,n3"))
-        var members: String?
+        var members: [String] = []
         @Option(help: ArgumentHelp("The number of members of a managed cluster (default: 3).", valueName: "number"))
         var size: Int?
         @Option(
@@ -40,7 +40,7 @@ struct ClusterCommand: ParsableCommand {
         func validate() throws {
             do { _ = try ClusterName(name) } catch { throw ValidationError("\(error)") }
             _ = try GlobalOptions.nodes(members, of: "--members")
-            guard members == nil || size == nil else {
+            guard members.isEmpty || size == nil else {
                 throw ValidationError("--members and --size can't be used together")
             }
             guard (1...Limits.members).contains(size ?? 1) else {

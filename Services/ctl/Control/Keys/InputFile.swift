@@ -1,5 +1,7 @@
 import FlotillaCommandLine
+import FlotillaWire
 import Foundation
+import NIOCore
 import NIOPosix
 import SystemPackage
 
@@ -51,15 +53,21 @@ final class InputFile: Sendable {
         }
     }
 
-    /// Returns the contents of a file. Throws if the file is larger than `limit` bytes.
-    static func contents(of path: String, atMost limit: Int, _ context: ControlContext) async throws -> [UInt8] {
-        try await NIOThreadPool.singleton.runIfActive {
+    /// Returns the value that an argument stands for: standard input for `-`, and otherwise the argument's own text.
+    static func value(_ argument: String, _ context: ControlContext) async throws -> ByteBuffer {
+        argument == "-" ? try await value(in: argument, context) : ByteBuffer(string: argument)
+    }
+
+    /// Returns the contents of a file. Throws if the file is larger than any command.
+    static func value(in path: String, _ context: ControlContext) async throws -> ByteBuffer {
+        let limit = Limits.commandBytesMax
+        return try await NIOThreadPool.singleton.runIfActive {
             let source = try openSource(path, context)
             defer { try? source.close() }
             var bytes: [UInt8] = []
             while bytes.count <= limit {
                 let piece = try next(of: source, name(path))
-                if piece.isEmpty { return bytes }
+                if piece.isEmpty { return ByteBuffer(bytes: bytes) }
                 bytes += piece
             }
             throw ControlFailure(

@@ -21,7 +21,7 @@ struct PutCommand: ControlCommand {
         discussion: "A value from a file or standard input is stored byte for byte, including any final newline.")
 
     @Argument(help: "The key.") var key: String
-    @Argument(help: "The value.") var value: String?
+    @Argument(help: "The value; - reads standard input.") var value: String?
     @Option(help: ArgumentHelp("Read the value from a file; - for standard input.", valueName: "file"))
     var file: String?
     @Option(
@@ -41,7 +41,10 @@ struct PutCommand: ControlCommand {
     }
 
     func execute(_ context: ControlContext) async throws {
-        let content = try await content(context)
+        let content =
+            if let file { try await InputFile.value(in: file, context) } else {
+                try await InputFile.value(value ?? "-", context)
+            }
         let result = try await global.withClient(context) { client in
             try await global.keyStore(client).write(
                 .put(KeyValue.Key(key), content, ifIndex: ifIndex.map { LogIndex($0) }), of: key, seconds: ttl)
@@ -51,15 +54,6 @@ struct PutCommand: ControlCommand {
         } else {
             context.output.line("ok index=\(result.index)")
         }
-    }
-
-    private func content(_ context: ControlContext) async throws -> ByteBuffer {
-        if let value {
-            if value == "-" { context.note("the value is a dash; --file - reads standard input") }
-            return ByteBuffer(string: value)
-        }
-        let bytes = try await InputFile.contents(of: file ?? "-", atMost: Limits.commandBytesMax, context)
-        return ByteBuffer(bytes: bytes)
     }
 }
 

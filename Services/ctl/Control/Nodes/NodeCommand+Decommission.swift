@@ -20,7 +20,7 @@ extension NodeCommand {
 
         @OptionGroup var target: Target
         @Option(help: ArgumentHelp("The destination nodes (default: all other nodes).", valueName: "n4,n5"))
-        var to: String?
+        var to: [String] = []
         @Option(help: ArgumentHelp("The number of clusters to move at a time.", valueName: "number")) var parallel = 4
         @Flag(help: "Only print what would be moved.") var dryRun = false
         @Flag(help: "Let the node accept members again. Moves in progress still finish, and no move is undone.")
@@ -36,7 +36,7 @@ extension NodeCommand {
                 throw ValidationError("--to must include a node other than the one being decommissioned")
             }
             try ParallelOption.check(parallel)
-            if cancel, dryRun || to != nil { throw ValidationError("--cancel can't be used with --to or --dry-run") }
+            if cancel, dryRun || !to.isEmpty { throw ValidationError("--cancel can't be used with --to or --dry-run") }
         }
 
         func execute(_ context: ControlContext) async throws {

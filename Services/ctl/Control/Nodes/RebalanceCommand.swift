@@ -22,7 +22,7 @@ struct RebalanceCommand: ControlCommand {
         help: ArgumentHelp(
             "Move members only among these nodes (default: all nodes).",
             valueName: "n1,n2,n3"))
-    var nodes: String?
+    var nodes: [String] = []
     @Option(help: ArgumentHelp("The number of clusters to move at a time.", valueName: "number")) var parallel = 4
     @Flag(help: "Only print what would be moved.") var dryRun = false
     @OptionGroup var global: GlobalOptions

@@ -19,7 +19,7 @@ struct QueueCommand: ParsableCommand {
     struct Enqueue: ControlCommand {
         static let configuration = CommandConfiguration(abstract: "Adds a message and prints its ID.")
 
-        @Argument(help: "The message.") var message: String
+        @Argument(help: "The message; - reads standard input.") var message: String
         @Option(help: "A deduplication key. The message is not added if a recent message had the same key.")
         var key: String?
         @Option(help: ArgumentHelp("How long to delay delivery of the message.", valueName: "seconds"))
@@ -36,7 +36,7 @@ struct QueueCommand: ParsableCommand {
         private static let delayMax = 315_360_000.0
 
         func execute(_ context: ControlContext) async throws {
-            let (body, key) = (ByteBuffer(string: message), key.map { ByteBuffer(string: $0) })
+            let (body, key) = (try await InputFile.value(message, context), key.map { ByteBuffer(string: $0) })
             let reply = try await global.withClient(context) { client in
                 let queue = try await global.cluster(client, "queue", of: Queue.self)
                 guard let delay else { return try await queue.process(.enqueue(body, key: key)).reply }

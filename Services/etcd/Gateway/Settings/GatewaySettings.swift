@@ -69,10 +69,10 @@ struct GatewaySettings: Sendable {
         var advertised = try source.text("advertise-client-url", flags.advertiseClientUrl).map {
             try ClientURL($0, scheme: clients.scheme, of: "advertise-client-url")
         }
-        let stores = try source.list("store", flags.store.isEmpty ? nil : flags.store.joined(separator: ",")) ?? []
+        let stores = try source.list("store", flags.store.joinedList) ?? []
         let listen = try source.address("listen", flags.listen)
         let mainAddress = listen ?? NodeAddress(host: "127.0.0.1", port: 2379)
-        let members = try MemberSetting(source.list("members", flags.members), scheme: clients.scheme)
+        let members = try MemberSetting(source.list("members", flags.members.joinedList), scheme: clients.scheme)
         if let own = try members.own(named: name, at: advertised ?? ClientURL(scheme: clients.scheme, mainAddress)) {
             if let advertised, advertised != own.url {
                 throw ServiceSettingError(
