@@ -56,7 +56,8 @@ extension MemberCommand {
         private func move(_ wanted: MemberMove, _ client: FlotillaClient, _ context: ControlContext) async throws {
             let isSourceUp = try await client.nodes().contains { $0.name == wanted.from }
             try await client.checkDisk(of: ServerID(cluster: wanted.cluster, node: wanted.to), context)
-            let mover = MemberMover(client: client, planned: wanted, isSourceUp: isSourceUp, alternatives: nil)
+            let mover = MemberMover(
+                client: client, planned: wanted, isSourceUp: isSourceUp, alternatives: nil, context: context)
             let made = try await mover.run()
             guard made == wanted else {
                 throw ControlFailure(

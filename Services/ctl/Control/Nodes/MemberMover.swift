@@ -1,4 +1,5 @@
 import FlotillaClient
+import FlotillaCommandLine
 import FlotillaMachines
 import FlotillaWire
 
@@ -31,6 +32,8 @@ struct MemberMover: Sendable {
     let isSourceUp: Bool
     /// The nodes to try if the planned node can't accept the member.
     let alternatives: MemberTargets?
+    /// Receives a note if the old node fails before it has deleted the member's data.
+    let context: ControlContext
 
     var name: ClusterName { planned.cluster }
     var from: NodeName { planned.from }
@@ -41,6 +44,15 @@ struct MemberMover: Sendable {
     /// - Returns: the move, once the leader has confirmed the removal of the old member; `nil` if there was no member
     ///   to move.
     func run() async throws -> MemberMove? {
+        var mayHaveBegun = false
+        do { return try await run(&mayHaveBegun) } catch let error as FlotillaError
+            where mayHaveBegun && ControlFailure.exitCode(error.code) == ControlFailure.unavailable
+        {
+            throw FlotillaError(.outcomeUnknown, "the move of \(planned) may still finish: \(error.message)")
+        }
+    }
+
+    private func run(_ mayHaveBegun: inout Bool) async throws -> MemberMove? {
         var old: ServerUID?
         var new: Member?
         var refusals: [NodeName: String] = [:]
@@ -57,6 +69,7 @@ struct MemberMover: Sendable {
                         if let failed = new.take() { refusals[failed.id.node] = try await reasonForCancelling(failed) }
                         new = try await begin(member, members, &refusals)
                     }
+                    mayHaveBegun = new != nil || members.move?.old == member.uid
                     new = try await awaitOpenMove(of: member.uid) ?? new
                     limit = .now + Self.timeout
                 } else if try await deleteRemains(of: old, members) {
@@ -68,6 +81,7 @@ struct MemberMover: Sendable {
             } catch let error as FlotillaError where error.isTransient && .now < limit {
                 // Retry: another membership change is in progress, or the leader has changed. The next member list
                 // shows whether the request took effect.
+                if error.code == .outcomeUnknown { mayHaveBegun = true }
             }
             try await Task.sleep(for: .milliseconds(20))
         }
@@ -135,13 +149,24 @@ struct MemberMover: Sendable {
             return true
         }
         let meant = try await cluster.location().cluster
-        let remains =
-            isSourceUp ? try await client.servers(named: id)?.filter { $0.cluster == meant }.map(\.uid) ?? [] : []
+        let found = isSourceUp ? try await askOldNode { try await client.servers(named: id) ?? [] } : nil
+        let remains = (found ?? []).filter { $0.cluster == meant }.map(\.uid)
         for uid in Set(remains + [old].compactMap { $0 }).sorted() {
             guard try await cluster.confirmRemoval(of: uid, from: from) else { return false }
-            if remains.contains(uid) { try await client.deleteServer(id, uid: uid) }
+            if remains.contains(uid) { try await askOldNode { try await client.deleteServer(id, uid: uid) } }
         }
         return true
+    }
+
+    /// Sends a request for the old member's data. Returns `nil` if the old node has failed, which does not undo the move.
+    private func askOldNode<Value>(_ request: () async throws -> Value) async throws -> Value? {
+        do { return try await request() } catch let error as FlotillaError
+            where ControlFailure.exitCode(error.code) != ControlFailure.refused
+        {
+            let delete: SuggestedCommand = "flotilla server delete \(name)@\(from)"
+            context.note("the old data of \(name) may remain on node \(from): \(error.message). To delete it: \(delete)")
+            return nil
+        }
     }
 }
 

@@ -8,6 +8,8 @@ struct MemberMoves {
     struct Failure: Sendable {
         var cluster: ClusterName
         var reason: String
+        /// Whether the move may have happened, or may still finish.
+        var isUnknown = false
     }
 
     var done: [MemberMove] = []
@@ -31,13 +33,14 @@ struct MemberMoves {
             var done: [MemberMove] = []
             for move in moves {
                 let mover = MemberMover(
-                    client: client, planned: move, isSourceUp: up.contains(move.from), alternatives: alternatives)
+                    client: client, planned: move, isSourceUp: up.contains(move.from), alternatives: alternatives,
+                    context: context)
                 do {
                     guard let made = try await mover.run() else { continue }
                     done.append(made)
                     if output == .text { context.output.line("moved \(made)") }
                 } catch let error as FlotillaError {
-                    return (done, Failure(cluster: move.cluster, reason: error.message))
+                    return (done, Failure(cluster: move.cluster, reason: error.message, isUnknown: error.code == .outcomeUnknown))
                 }
             }
             return (done, nil)
@@ -75,7 +78,7 @@ struct MemberMoves {
         guard !failures.isEmpty else { return }
         let list = failures.map { "\($0.cluster): \($0.reason)" }.joined(separator: "; ")
         throw ControlFailure(
-            done.isEmpty ? ControlFailure.refused : ControlFailure.unknown,
+            done.isEmpty && !failures.contains(where: \.isUnknown) ? ControlFailure.refused : ControlFailure.unknown,
             "\(summary): \(list)")
     }
 }
