@@ -33,6 +33,9 @@ struct RowReader: Sendable {
         case afterQuotes
     }
 
+    /// The maximum number of cells in a row, which is also Excel's limit. Even an empty cell takes memory.
+    private static let cellsMax = 16_384
+
     private let separator: UInt8
     private let dropsSpaces: Bool
     private var place: Place = .before
@@ -69,6 +72,8 @@ struct RowReader: Sendable {
                 if byte == .quote { place = .atQuote } else { cell.append(byte) }
             } else if byte == separator {
                 endCell()
+                guard let row, row.cells.count >= Self.cellsMax else { continue }
+                throw FileFinding(line: row.line, "has more than \(Self.cellsMax) cells")
             } else if byte == .lineFeed || byte == .carriageReturn {
                 endRow(into: &rows)
             } else {

@@ -48,11 +48,12 @@ enum JSONRequest {
         let json = text.contains(UInt8(ascii: "\\")) ? withPlainBase64(text) : text
         if let message = try? type.init(checkedJSON: json) { return try message.encoded() }
         do {
-            var search = FaultSearch(type: type)
-            try search.check(JSONSerialization.jsonObject(with: Data(json)), at: "") { $0 }
             var options = JSONDecodingOptions()
             options.ignoreUnknownFields = true
-            return try type.init(checkedJSON: json, options: options).encoded()
+            let parsed = Result { try type.init(checkedJSON: json, options: options) }
+            var search = FaultSearch(type: type, isParsed: (try? parsed.get()) != nil)
+            try search.check(JSONSerialization.jsonObject(with: Data(json)), at: []) { $0 }
+            return try parsed.get().encoded()
         } catch let error as JSONDecodingError {
             throw EtcdError(.invalidArgument, "the body is not a valid \(type.protoMessageName): \(error)")
         } catch {
@@ -84,39 +85,5 @@ enum JSONRequest {
             }
         }
         return plain
-    }
-}
-
-/// Finds the field that makes a JSON request invalid, by parsing each part of the request separately. The parser's own
-/// errors do not name the field.
-private struct FaultSearch {
-    let type: any Message.Type
-    var triesLeft = 10_000
-
-    /// Throws an error that names the first invalid field within `value`. Unknown fields are ignored.
-    ///
-    /// - Parameter enclose: Builds a request that contains only the given value at `path`.
-    mutating func check(_ value: Any, at path: String, enclose: (Any) -> Any) throws {
-        triesLeft -= 1
-        guard triesLeft >= 0 else {
-            throw EtcdError(.invalidArgument, "the request has too many unknown or bad fields")
-        }
-        let (object, list) = (value as? [String: Any], value as? [Any])
-        let shell: Any = object != nil ? [String: Any]() : list != nil ? [Any]() : value
-        do {
-            _ = try type.init(checkedJSON: [UInt8](JSONSerialization.data(withJSONObject: enclose(shell))))
-        } catch JSONDecodingError.unknownField {
-            return
-        } catch {
-            throw EtcdError(
-                .invalidArgument,
-                "\(path.isEmpty ? "the body" : path): the value does not fit the field's type (bytes need base64)")
-        }
-        for (name, inner) in (object ?? [:]).sorted(by: { $0.key < $1.key }) {
-            try check(inner, at: path.isEmpty ? name : "\(path).\(name)") { enclose([name: $0]) }
-        }
-        for (position, inner) in (list ?? []).enumerated() {
-            try check(inner, at: "\(path)[\(position)]") { enclose([$0]) }
-        }
     }
 }
