@@ -25,7 +25,10 @@ struct KeyValueKeys: KeyStore {
 
     /// Lists the keys with one query per page. Each page is consistent, but the pages together are not a consistent
     /// snapshot.
-    func forEachPage(prefix: String, limit: Int?, _ body: ([KeyValue.Item]) throws -> Void) async throws -> Int {
+    func forEachPage(
+        prefix: String, limit: Int?, includesExpiring: (KeyValue.Key) throws -> Bool,
+        _ body: ([KeyValue.Item]) throws -> Void
+    ) async throws {
         var after: KeyValue.Key?
         var left = limit ?? .max
         while true {
@@ -37,7 +40,7 @@ struct KeyValueKeys: KeyStore {
             }
             try body(items)
             left -= items.count
-            guard more, left > 0, let last = items.last else { return 0 }
+            guard more, left > 0, let last = items.last else { return }
             after = last.key
         }
     }

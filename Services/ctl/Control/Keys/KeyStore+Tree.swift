@@ -8,8 +8,6 @@ import NIOCore
 /// The `KeyStore` for a cluster that runs a tree. Tree revisions are reported where a `kv` cluster reports log indexes.
 struct TreeKeys: KeyStore {
     let cluster: ClusterClient<Tree>
-    /// Whether `forEachPage` omits keys that have a limited lifetime, such as a TTL or a lease.
-    var isPermanentOnly = false
 
     func command(for command: KeyValue.Command, seconds: Int?) -> Tree.Command {
         switch command {
@@ -42,14 +40,14 @@ struct TreeKeys: KeyStore {
         try await cluster.get(TreePath(key: key), consistency: consistency).map(KeyValue.Item.init)
     }
 
-    func forEachPage(prefix: String, limit: Int?, _ body: ([KeyValue.Item]) throws -> Void) async throws -> Int {
+    func forEachPage(
+        prefix: String, limit: Int?, includesExpiring: (KeyValue.Key) throws -> Bool,
+        _ body: ([KeyValue.Item]) throws -> Void
+    ) async throws {
         let range = Tree.KeyRange(prefix: Array(prefix.utf8))
-        var (page, bytes, mortal) = ([KeyValue.Item](), 0, 0)
+        var (page, bytes) = ([KeyValue.Item](), 0)
         for try await item in cluster.list(from: range.start, to: range.end).prefix(limit ?? .max) {
-            if item.lifetime != .forever {
-                mortal += 1
-                if isPermanentOnly { continue }
-            }
+            guard try item.lifetime == .forever || includesExpiring(item.key) else { continue }
             page.append(KeyValue.Item(item))
             bytes += item.key.bytes.count + item.value.readableBytes
             guard bytes >= 64 << 10 else { continue }
@@ -57,7 +55,6 @@ struct TreeKeys: KeyStore {
             (page, bytes) = ([], 0)
         }
         try body(page)
-        return mortal
     }
 }
 

@@ -24,10 +24,13 @@ protocol KeyStore<Machine>: Sendable {
 
     /// Passes the pairs whose keys begin with `prefix` to `body`, page by page in key order.
     ///
-    /// - Parameter limit: the maximum number of pairs; `nil` for all.
-    /// - Returns: the number of matching keys that have a limited lifetime.
-    @discardableResult
-    func forEachPage(prefix: String, limit: Int?, _ body: ([KeyValue.Item]) throws -> Void) async throws -> Int
+    /// - Parameters:
+    ///   - limit: the maximum number of pairs; `nil` for all.
+    ///   - includesExpiring: returns whether to include a key that has a limited lifetime, such as a TTL or a lease.
+    func forEachPage(
+        prefix: String, limit: Int?, includesExpiring: (KeyValue.Key) throws -> Bool,
+        _ body: ([KeyValue.Item]) throws -> Void
+    ) async throws
 }
 
 extension KeyStore {
@@ -46,13 +49,11 @@ extension KeyStore {
 
 extension GlobalOptions {
     /// Returns the `KeyStore` for the cluster selected by `--cluster`. Throws unless the cluster runs `kv` or `tree`.
-    ///
-    /// - Parameter permanentOnly: whether listings omit keys that have a limited lifetime.
-    func keyStore(_ client: FlotillaClient, permanentOnly: Bool = false) async throws -> any KeyStore {
+    func keyStore(_ client: FlotillaClient) async throws -> any KeyStore {
         let name = try clusterName()
         let machine = try await machine(client, among: [KeyValue.registryName, Tree.registryName])
         return machine == Tree.registryName
-            ? TreeKeys(cluster: client.cluster(name), isPermanentOnly: permanentOnly)
+            ? TreeKeys(cluster: client.cluster(name))
             : KeyValueKeys(cluster: client.cluster(name))
     }
 }

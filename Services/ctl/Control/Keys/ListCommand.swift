@@ -29,7 +29,7 @@ struct ListCommand: ControlCommand {
             let cluster = try await global.keyStore(client)
             var isFirst = true
             if global.output == .json { context.output.write([UInt8(ascii: "[")]) }
-            try await cluster.forEachPage(prefix: prefix, limit: limit) { items in
+            try await cluster.forEachPage(prefix: prefix, limit: limit, includesExpiring: { _ in true }) { items in
                 context.output.write(try text(items, isFirst: isFirst, context))
                 try context.output.check()
                 isFirst = isFirst && items.isEmpty

@@ -59,6 +59,9 @@ struct OutputFile {
         }
     }
 
+    /// Whether a reader can see the output before it is complete.
+    var isStream: Bool { if case .file = place { false } else { true } }
+
     private static func unfinishedName(_ path: String) -> String {
         path + "." + String(UInt32.random(in: .min ... .max), radix: 36) + ".tmp"
     }
