@@ -102,7 +102,9 @@ let libraries: [Target] = [
     library("FlotillaMemory", in: "Support", ["CFlotilla", nioCore], settings: hot),
     library("FlotillaWire", in: "Protocol", ["CFlotilla", nioCore], settings: hot),
     // Decoding of text files, arguments and environment variables.
-    library("FlotillaText", in: "Support", ["FlotillaWire"]),
+    .target(
+        name: "FlotillaText", dependencies: ["FlotillaWire"], path: "Libraries/Support/FlotillaText",
+        swiftSettings: common, linkerSettings: [.linkedLibrary("iconv", .when(platforms: [.macOS]))]),
     library("FlotillaAccess", in: "Protocol", ["FlotillaWire"]),
     library("FlotillaConsensus", in: "Node", ["FlotillaWire", "FlotillaMemory"], settings: hot + counted),
     library("FlotillaFleet", in: "Node", ["FlotillaWire", "FlotillaConsensus"], settings: hot + counted),

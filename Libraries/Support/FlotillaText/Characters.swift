@@ -78,11 +78,6 @@ package enum UTF8Text {
 
     /// Whether `bytes` is entirely valid UTF-8.
     package static func isValid(_ bytes: [UInt8]) -> Bool {
-        var position = 0
-        while position < bytes.count {
-            guard case .whole(let count) = character(at: position, in: bytes) else { return false }
-            position += count
-        }
-        return true
+        String(validating: bytes, as: UTF8.self) != nil
     }
 }

@@ -1,103 +1,118 @@
-/// The character encoding of a text file.
-package enum TextEncoding: Equatable, Sendable {
-    case utf8
-    case utf16(isBigEndian: Bool)
-    /// Code page 1252, which Windows calls "ANSI" in Western Europe and the Americas.
-    case windows1252
+import Foundation
+
+/// The encoding that a user has named for a file.
+package struct TextEncoding: Equatable, Sendable {
+    /// Bytes that are used without conversion or validation.
+    package static let binary = TextEncoding(name: "binary")
+    fileprivate static let utf8 = TextEncoding(name: "UTF-8")
+
+    fileprivate let name: String
+
+    fileprivate init(name: String) { self.name = name }
+
+    /// Returns `nil` unless `word` is `binary` or an encoding that `iconv` knows.
+    package init?(_ word: String) {
+        name = word.lowercased()
+        // An empty name would select the locale's encoding, and a suffix such as //IGNORE would drop input.
+        guard self == .binary || !word.isEmpty && !word.contains("/") && Converter(from: self) != nil else { return nil }
+    }
 }
 
-/// Converts text that arrives in chunks to UTF-8, and removes any leading byte order mark.
-package struct TextDecoder: Sendable {
-    /// The Unicode code points of the bytes 0x80 to 0x9F in code page 1252, with 0 for unassigned bytes.
-    private static let windows1252: [UInt16] = [
-        0x20AC, 0, 0x201A, 0x0192, 0x201E, 0x2026, 0x2020, 0x2021, 0x02C6, 0x2030, 0x0160, 0x2039, 0x0152, 0, 0x017D, 0,
-        0, 0x2018, 0x2019, 0x201C, 0x201D, 0x2022, 0x2013, 0x2014, 0x02DC, 0x2122, 0x0161, 0x203A, 0x0153, 0, 0x017E,
-        0x0178,
+/// Converts text that arrives in chunks to UTF-8. The encoding is never guessed: it is what the text's byte order mark
+/// names, or else what the user has named, or else UTF-8.
+package struct TextDecoder {
+    private static let marks: [(bytes: [UInt8], encoding: String)] = [
+        (UTF8Text.mark, "UTF-8"), ([0xFF, 0xFE, 0, 0], "UTF-32LE"), ([0, 0, 0xFE, 0xFF], "UTF-32BE"),
+        ([0xFF, 0xFE], "UTF-16LE"), ([0xFE, 0xFF], "UTF-16BE"),
+    ]
+    private static let otherFiles: [(bytes: [UInt8], reason: String)] = [
+        ([0x1F, 0x8B, 0x08], "the file is compressed; unpack it first"),
+        ([0x50, 0x4B, 0x03, 0x04], "the file is a workbook or an archive; save it as CSV"),
     ]
 
-    private let encoding: TextEncoding
-    private var lines = LineCounter()
-    /// The bytes of an incomplete UTF-16 character at the end of the previous chunk.
+    private var encoding: TextEncoding?
+    private let advice: String
+    private var converter: Converter?
+    /// The bytes of an incomplete mark or character at the end of the previous chunk.
     private var rest: [UInt8] = []
-    /// The first decoded bytes, held back until there are enough to check for a byte order mark. `nil` after that
-    /// check.
-    private var start: [UInt8]? = []
+    private var lines = LineCounter()
 
-    package init(_ encoding: TextEncoding) { self.encoding = encoding }
+    /// - Parameter advice: what the user can do about text in another encoding.
+    package init(_ encoding: TextEncoding?, advice: String) {
+        self.encoding = encoding
+        self.advice = advice
+    }
 
-    /// Decodes the next chunk of input, and returns the UTF-8 text that is complete so far.
+    /// Whether the text read so far had to be converted, because it is not UTF-8.
+    package var converts: Bool { !["utf-8", "utf8", "binary"].contains(encoding?.name.lowercased() ?? "utf-8") }
+
+    /// Appends the complete characters of the next chunk to `text`. If this throws, `text` ends at the invalid bytes.
     ///
     /// - Parameter isLast: Whether this chunk is the end of the file.
-    package mutating func decode(_ piece: [UInt8], isLast: Bool) throws(FileFinding) -> [UInt8] {
-        let text =
-            switch encoding {
-            case .utf8: piece
-            case .utf16(let isBigEndian): try utf16(piece, isBigEndian: isBigEndian, isLast: isLast)
-            case .windows1252: try windows1252(piece)
-            }
-        guard let start else { return text }
-        let first = start + text
-        guard first.count >= UTF8Text.mark.count || isLast else {
-            self.start = first
-            return []
+    package mutating func decode(_ piece: [UInt8], isLast: Bool, into text: inout [UInt8]) throws(FileFinding) {
+        guard encoding != .binary else { return text += piece }
+        rest += piece
+        guard let converter = try converter ?? begin(isLast: isLast) else { return }
+        let start = text.count
+        var isValid = converter.convert(&rest, isLast: isLast, into: &text)
+        // UTF-16 without a byte order mark can be valid UTF-8, but then has zero bytes.
+        if encoding == nil, let zero = text[start...].firstIndex(of: 0) {
+            text.removeSubrange(zero...)
+            isValid = false
         }
-        self.start = nil
-        return first.starts(with: UTF8Text.mark) ? Array(first.dropFirst(UTF8Text.mark.count)) : first
+        for byte in text[start...] { lines.scan(byte) }
+        guard !isValid else { return }
+        throw FileFinding(line: lines.line, "is not \((encoding ?? .utf8).name) text; \(advice)")
     }
 
-    private mutating func windows1252(_ piece: [UInt8]) throws(FileFinding) -> [UInt8] {
-        var text: [UInt8] = []
-        text.reserveCapacity(piece.count + piece.count / 8)
-        for byte in piece {
-            lines.scan(byte)
-            switch byte {
-            case 0x00...0x7F: text.append(byte)
-            case 0x80...0x9F:
-                let code = Self.windows1252[Int(byte - 0x80)]
-                guard code > 0, let scalar = Unicode.Scalar(code) else {
-                    throw FileFinding(line: lines.line, "is neither UTF-8 nor code page 1252; save the file as UTF-8")
-                }
-                text += scalar.utf8
-            default:
-                text.append(0xC0 | byte >> 6)
-                text.append(0x80 | byte & 0x3F)
-            }
+    /// Reads the byte order mark, if any. Returns `nil` while more bytes could complete a mark.
+    private mutating func begin(isLast: Bool) throws(FileFinding) -> Converter? {
+        let beginnings = Self.marks.map(\.bytes) + Self.otherFiles.map(\.bytes)
+        guard isLast || !beginnings.contains(where: { $0.count > rest.count && $0.starts(with: rest) }) else { return nil }
+        if let other = Self.otherFiles.first(where: { rest.starts(with: $0.bytes) }) { throw FileFinding(other.reason) }
+        if let mark = Self.marks.first(where: { rest.starts(with: $0.bytes) }) {
+            rest.removeFirst(mark.bytes.count)
+            encoding = TextEncoding(name: mark.encoding)
         }
-        return text
+        converter = Converter(from: encoding ?? .utf8)
+        guard converter != nil else { throw FileFinding("this system cannot read \((encoding ?? .utf8).name)") }
+        return converter
+    }
+}
+
+/// A conversion to UTF-8 by the C library's `iconv`.
+private final class Converter {
+    private let descriptor: iconv_t
+
+    init?(from encoding: TextEncoding) {
+        guard let descriptor = iconv_open("UTF-8", encoding.name), Int(bitPattern: descriptor) != -1 else { return nil }
+        self.descriptor = descriptor
     }
 
-    private mutating func utf16(
-        _ piece: [UInt8], isBigEndian: Bool, isLast: Bool
-    ) throws(FileFinding) -> [UInt8] {
-        let bytes = rest + piece
-        func unit(at position: Int) -> UInt32? {
-            guard position + 1 < bytes.count else { return nil }
-            let (first, second) = (UInt32(bytes[position]), UInt32(bytes[position + 1]))
-            return isBigEndian ? first << 8 | second : second << 8 | first
+    deinit { iconv_close(descriptor) }
+
+    /// Moves the complete characters of `input` to `text`, and returns whether the input is valid so far.
+    func convert(_ input: inout [UInt8], isLast: Bool, into text: inout [UInt8]) -> Bool {
+        var (left, failure) = (input.count, E2BIG)
+        input.withUnsafeMutableBytes { bytes in
+            var next = bytes.baseAddress?.assumingMemoryBound(to: CChar.self)
+            while failure == E2BIG { failure = write(to: &text) { iconv(descriptor, &next, &left, &$0, &$1) } }
         }
-        var text: [UInt8] = []
-        text.reserveCapacity(bytes.count)
-        var position = 0
-        while var code = unit(at: position) {
-            var byteCount = 2
-            if (0xD800..<0xDC00).contains(code) {
-                guard let second = unit(at: position + 2) else { break }
-                if (0xDC00..<0xE000).contains(second) {
-                    code = 0x10000 + (code - 0xD800) << 10 + (second - 0xDC00)
-                    byteCount = 4
-                }
-            }
-            guard let scalar = Unicode.Scalar(code) else {
-                throw FileFinding(line: lines.line, "half a character of UTF-16; save the file as UTF-8")
-            }
-            text += scalar.utf8
-            lines.scan(UInt8(exactly: code) ?? 0)
-            position += byteCount
+        input.removeFirst(input.count - left)
+        // Some encodings hold back a letter, because an accent may follow it.
+        if isLast, failure == 0 { failure = write(to: &text) { iconv(descriptor, nil, nil, &$0, &$1) } }
+        return failure == 0 || failure == EINVAL && !isLast
+    }
+
+    /// Appends what one call of `iconv` writes, and returns the call's error number, or 0.
+    private func write(
+        to text: inout [UInt8], _ call: (inout UnsafeMutablePointer<CChar>?, inout Int) -> Int
+    ) -> Int32 {
+        withUnsafeTemporaryAllocation(byteCount: 64 << 10, alignment: 1) { buffer in
+            var (next, space) = (buffer.baseAddress?.assumingMemoryBound(to: CChar.self), buffer.count)
+            let failure = call(&next, &space) < 0 ? errno : 0
+            text += buffer.dropLast(space)
+            return failure
         }
-        rest = Array(bytes[position...])
-        guard !isLast || rest.isEmpty else {
-            throw FileFinding(line: lines.line, "the file ends in the middle of a character of UTF-16")
-        }
-        return text
     }
 }

@@ -1,6 +1,5 @@
 import Configuration
 import FlotillaText
-import Foundation
 import Yams
 
 /// Looks up a node's settings in all of their sources. Command-line options override environment variables, which
@@ -42,7 +41,7 @@ struct SettingLayers {
 
     private static func values(in file: String) throws -> [AbsoluteConfigKey: ConfigValue] {
         var values: [AbsoluteConfigKey: ConfigValue] = [:]
-        for (name, node) in try mapping(in: file) {
+        for (name, node) in try SettingsDocument.mapping(in: file) {
             let name = name.string ?? "?"
             // Reject unknown keys, because a misspelled setting would otherwise go unnoticed.
             guard let key = SettingKey(rawValue: name) else {
@@ -99,33 +98,6 @@ struct SettingLayers {
             elements.append("\(name)=\(value)")
         }
         return elements
-    }
-
-    private static func mapping(in file: String) throws -> Node.Mapping {
-        let text: String
-        do {
-            text = try SavedText.decode([UInt8](Data(contentsOf: URL(fileURLWithPath: file))))
-        } catch let finding as FileFinding {
-            throw SettingError(key: "config", "can't read \(file): \(finding)")
-        } catch {
-            throw SettingError(key: "config", "can't read \(file): \(error.localizedDescription)")
-        }
-        let node: Node?
-        // Replace no-break spaces around keys with ordinary spaces. Text copied from a web page may contain them, and
-        // YAML does not treat them as whitespace.
-        let plain = text.replacing(/(?m)^[ \u{A0}]*[a-z-]+:[ \u{A0}]+/) { $0.output.replacing("\u{A0}", with: " ") }
-        do { node = try Yams.compose(yaml: plain) } catch {
-            // The parser's error spans several lines and marks the position with `^`. Join the lines and drop the
-            // marker.
-            let lines = "\(error)".split(whereSeparator: \.isNewline).map { TypedText.word($0) }
-            let reason = lines.filter { $0 != "^" }.joined(separator: " ")
-            throw SettingError(key: "config", "\(file) is neither YAML nor JSON: \(reason)")
-        }
-        guard let node else { return [:] }
-        guard let mapping = node.mapping else {
-            throw SettingError(key: "config", "\(file) has no settings; each is written NAME: VALUE")
-        }
-        return mapping
     }
 
     /// Returns the text of a setting, or `nil` if the setting is not given in any source.

@@ -87,7 +87,7 @@ extension FileRecord {
         // Split the line into cells only if it is the first line or begins with "key" or "value", because splitting
         // every line would slow down large files.
         guard isFirst || key.isName("key") || key.isName("value") else { return false }
-        let cells = value.split(separator: .tab).map { Array($0) }
+        let cells = value.split(separator: .tab, maxSplits: 1_000).map { Array($0) }
         return TableRow(line: line, cells: [key] + cells).namesColumns
     }
 }

@@ -4,8 +4,9 @@ import FlotillaText
 /// A file that has been read once to its end, to check that every record can be stored.
 struct CheckedFile: RecordSource {
     private let input: InputFile
-    /// A reader that is positioned at the start of the file, and is copied for each pass.
-    private let reader: RecordReader
+    /// A parser that is positioned at the start of the file, and is copied for each pass.
+    private let parser: any RecordParser
+    private let encoding: TextEncoding?
     let checkedCount: Int
     /// Notes for the user on how the file is interpreted.
     let notes: [FileFinding]
@@ -14,19 +15,27 @@ struct CheckedFile: RecordSource {
     ///
     /// - Parameters:
     ///   - format: the format that the user has specified, if any.
+    ///   - encoding: the encoding that the user has specified, if any.
     ///   - name: the file's name.
     ///   - errors: the output that shows the progress.
     /// - Throws: `FileFinding` for the first invalid line.
-    init(_ input: InputFile, _ format: FileFormat?, name: String, errors: ControlOutput) async throws {
+    init(
+        _ input: InputFile, _ format: FileFormat?, _ encoding: TextEncoding?, name: String, errors: ControlOutput
+    ) async throws {
         var progress = Progress(errors)
         defer { progress.clear() }
         var survey = FileSurvey()
-        try await input.forEachPiece { piece, _ in
-            survey.scan(piece)
+        var decoder = TextDecoder(forImport: encoding)
+        try await input.forEachPiece { piece, isLast in
+            var text: [UInt8] = []
+            try decoder.decode(piece, isLast: isLast, into: &text)
+            survey.scan(text)
             progress.show("reading the file")
         }
-        reader = try survey.reader(format, fileName: name)
-        var checking = reader
+        survey.isConverted = decoder.converts
+        var notes: [FileFinding] = []
+        parser = try survey.parser(format, fileName: name, notes: &notes)
+        var checking = RecordReader(parser, encoding: encoding)
         var count = 0
         try await input.forEachPiece { piece, isLast in
             var records: [FileRecord] = []
@@ -36,14 +45,15 @@ struct CheckedFile: RecordSource {
         }
         self.input = input
         checkedCount = count
-        notes = checking.notes
+        self.encoding = encoding
+        self.notes = notes + checking.notes
     }
 
     var name: String { input.name }
     var recordCount: Int? { checkedCount }
 
     func forEachBatch(_ body: ([FileRecord]) async throws -> Void) async throws {
-        var reader = reader
+        var reader = RecordReader(parser, encoding: encoding)
         try await input.forEachPiece { piece, isLast in
             var records: [FileRecord] = []
             do { try reader.read(piece, isLast: isLast, into: &records) } catch {

@@ -4,6 +4,10 @@ import FlotillaMachines
 import FlotillaText
 import Foundation
 
+extension TextEncoding: ExpressibleByArgument {
+    package init?(argument: String) { self.init(argument) }
+}
+
 struct ImportCommand: ControlCommand {
     static let configuration = CommandConfiguration(
         commandName: "import",
@@ -27,13 +31,19 @@ struct ImportCommand: ControlCommand {
             them.
             """)
     var format: FileFormat?
+    @Option(
+        help: """
+            The encoding of a file without a byte order mark, such as windows-1251 or utf-16le (default: UTF-8). With \
+            binary, the bytes are stored unchanged. 'iconv -l' lists the encodings.
+            """)
+    var encoding: TextEncoding?
     @Flag(help: "Validate the file without storing anything.") var dryRun = false
     @OptionGroup var global: GlobalOptions
 
     func execute(_ context: ControlContext) async throws {
         // Store piped lines as they arrive instead of validating them first, because the pipe may never be closed.
         if format == nil, !dryRun, [nil, .tsv].contains(FileFormat(fileName: file)), StreamedInput.isStream(file) {
-            return try await StreamedInput.with(file, context) { try await store($0, context) }
+            return try await StreamedInput.with(file, encoding, context) { try await store($0, context) }
         }
         let checked = try await check(context)
         if dryRun { return try report(checked, context) }
@@ -57,7 +67,7 @@ struct ImportCommand: ControlCommand {
         let input = try await InputFile.open(file, context)
         let name = input.name
         do {
-            let checked = try await CheckedFile(input, format, name: file, errors: context.errors)
+            let checked = try await CheckedFile(input, format, encoding, name: file, errors: context.errors)
             for note in checked.notes { context.note("\(name): \(note)") }
             return checked
         } catch let error as FileFinding {

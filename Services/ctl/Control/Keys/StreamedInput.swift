@@ -11,17 +11,18 @@ struct StreamedInput: RecordSource {
 
     let name: String
     private let source: FileDescriptor
+    private let encoding: TextEncoding?
     private let context: ControlContext
 
     /// Opens the input, calls `body` with it, and closes it.
     ///
     /// - Parameter path: the path of a named pipe, or `-` for standard input.
     static func with(
-        _ path: String, _ context: ControlContext, _ body: (StreamedInput) async throws -> Void
+        _ path: String, _ encoding: TextEncoding?, _ context: ControlContext, _ body: (StreamedInput) async throws -> Void
     ) async throws {
         let source = try await NIOThreadPool.singleton.runIfActive { try InputFile.openSource(path, context) }
         defer { try? source.close() }
-        try await body(StreamedInput(name: InputFile.name(path), source: source, context: context))
+        try await body(StreamedInput(name: InputFile.name(path), source: source, encoding: encoding, context: context))
     }
 
     /// Whether a path refers to input that can be read only once and may never end.
@@ -34,7 +35,7 @@ struct StreamedInput: RecordSource {
     var recordCount: Int? { nil }
 
     func forEachBatch(_ body: ([FileRecord]) async throws -> Void) async throws {
-        var reader = StreamReader()
+        var reader = RecordReader(LineReader(), encoding: encoding)
         var isLast = false
         var notedCount = 0
         while !isLast {
