@@ -226,7 +226,7 @@ test-etcd:
 
 test-fleet:
 	FLOTILLA_BIN=$(QUICK) $(PYTHON_TESTS) test_runbook test_operators test_lost_fleet test_health test_services \
-		test_repeated_restores test_restore_capacity test_rollout test_package_version
+		test_repeated_restores test_restore_capacity test_rollout test_package_version test_safe_defaults
 
 test-released:
 	FLOTILLA_BIN=$(QUICK) $(PYTHON_TESTS) test_released_applications

@@ -19,8 +19,15 @@ import Testing
             #expect(try await fleet.must("tree") == "/\n├── a\n│   └── b = 1\n└── a-z = 2  (ttl 900)\n")
             #expect(try await fleet.command("tree --limit 1").status == 5)
             let file = fleet.directory.appending(path: "keys.tsv").path(percentEncoded: false)
-            let exported = try await flotilla("export", file, "--timeout", "20", endpoints: fleet.endpointList)
-            #expect(exported.error.contains("1 keys have a lifetime"))
+            for target in [file, "-"] {
+                let refused = try await flotilla("export", target, "--timeout", "20", endpoints: fleet.endpointList)
+                #expect(refused.status == 1 && refused.output.isEmpty)
+                #expect(refused.error.contains("the key /a-z has a lifetime"), "\(refused.error)")
+            }
+            #expect(try await fleet.must("export - --permanent-only") == "/a/b\t1\n")
+            let exported = try await flotilla(
+                "export", file, "--drop-lifetimes", "--timeout", "20", endpoints: fleet.endpointList)
+            try #require(exported.status == 0, "\(exported.error)")
             try await fleet.must("delete /a/b")
             #expect(try await fleet.command("get /a/b").status == 1)
             let imported = try await flotilla("import", file, "--timeout", "20", endpoints: fleet.endpointList)

@@ -188,6 +188,7 @@ class FlotillaHosts(Group):
             run(BIN / "flotilla", "certs", "create", self.folder / "certs", "--node", ",".join(self.nodes),
                 "--client", ",".join(["etcd", *clients]), "--host", "127.0.0.1")
             (self.folder / "access").write_text("client/etcd admin etcd*\n")
+            (self.folder / "gateway-access").write_text("".join(f"client/{name} admin *\n" for name in clients))
         ways = {name: way(address) for name, address in self.nodes.items()}
         for name, address in self.nodes.items():
             rights = ["--certs-dir", self.folder / "certs/node" / name, "--access-file", self.folder / "access"]
@@ -201,6 +202,8 @@ class FlotillaHosts(Group):
 
     def gateway(self, *flags: object, address: str = "") -> tuple[str, Program]:
         address = address or free_address()
+        if self.clients and not {"--access-file", "--cert-file", "--plain-clients"} & {*flags}:
+            flags = (*flags, "--access-file", self.folder / "gateway-access")
         program = self.start(f"gateway-{address}", BIN / "flotilla-etcd", "--listen", address, *self.reach(), *flags)
         until("the gateway listens", lambda: "ready etcd" in program.output())
         has_tls = "--cert-file" in flags or self.clients and "--plain-clients" not in flags

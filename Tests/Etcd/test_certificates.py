@@ -137,10 +137,18 @@ class CertificateTests(unittest.TestCase):
             self.assertEqual(output, f"ok\n{version}")
 
     def test_ports_without_client_certificates_give_no_token(self):
-        for flags, certificate in [(self.shown, self.nobody), (["--plain-clients"], None)]:
+        anonymous = [*self.shown, "--client-cert-auth=false"]
+        for flags, certificate in [(anonymous, self.nobody), (["--plain-clients"], None)]:
             client = Client(self.hosts.gateway(*flags)[0], certificate)
             self.assertTrue(client.put("a"))
             self.assertRaisesRegex(Refused, "not enabled", client.call, "auth/authenticate", name="a", password="b")
+
+    def test_a_gateway_does_not_lend_its_certificate_by_default(self):
+        fleet = self.hosts.folder / "certs/authority/ca.crt"
+        for flags, advice in [([], "access-file: it is required"), (self.shown, "set client-cert-auth to false"),
+                              ([*self.shown, "--trusted-ca-file", fleet], "access-file: it is required")]:
+            self.assertIn(advice, run(BIN / "flotilla-etcd", "--listen", free_address(), *self.hosts.reach(), *flags,
+                                      status=2))
 
     def test_a_new_authority_takes_effect_without_a_restart(self):
         trusted = shutil.copy(self.ca / "tls.crt", self.hosts.folder / "trusted")

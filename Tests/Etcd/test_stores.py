@@ -4,6 +4,7 @@ import contextlib
 import re
 import shutil
 import unittest
+from functools import partial
 
 from grpc_client import Connection, decode, encode
 from hosts import BIN, FlotillaHosts, Group, free_address, run, until
@@ -83,6 +84,20 @@ class StoreTests(unittest.TestCase):
             until("the new store is served", lambda: revision(client.get("a", serializable=True)) == 500)
             self.assertEqual(next(client.watch(key=b64("a"), start_revision=2))["compact_revision"], "500")
 
+    def test_a_restarted_gateway_waits_until_an_operator_creates_a_deleted_store_again(self):
+        with FlotillaHosts(1) as hosts:
+            old = hosts.client()
+            old.put("a", "1")
+            hosts.flotilla("cluster", "delete", "etcd")
+            hosts.hosts[0][0].kill()
+            hosts.revive(0)
+            url, gateway = hosts.gateway()
+            until("the gateway decides", lambda: re.search("was deleted|is served", gateway.output()))
+            self.assertRaisesRegex(Refused, "no leader", Client(url).get, "a")
+            hosts.flotilla(*re.search("flotilla (cluster start etcd --machine tree)", gateway.output())[1].split())
+            for client in (old, Client(url)):
+                self.assertNotIn("kvs", until("the new store is served", partial(client.get, "a")))
+
     def test_a_gateway_creates_no_store_while_a_silent_endpoint_may_have_it(self):
         with Group() as group:
             nodes, address = {name: free_address() for name in ("n1", "n2", "n3")}, free_address()
@@ -123,11 +138,8 @@ class StoreTests(unittest.TestCase):
             until("it is ready", lambda: pages.request("GET", "/readyz")[0] == 200)
             written = Client(url).put("a", "1")
             hosts.flotilla("cluster", "delete", "own")
-            hosts.flotilla("cluster", "start", "own", "--machine=tree", "--members=n0")
-            until("it refuses the empty store", lambda: "another cluster has the name" in gateway.output())
-            self.assertEqual(pages.request("GET", "/readyz")[0], 503)
+            until("it is not ready", lambda: pages.request("GET", "/readyz")[0] == 503)
             kept = until("the data is kept", lambda: run(BIN / "flotilla-archiver", "discarded", hosts.folder / "n0"))
-            hosts.flotilla("cluster", "delete", "own")
             run(BIN / "flotilla-archiver", "restore", "--discarded", kept.split()[-1], "--cluster=own", "--members=n0",
                 "--raise", *hosts.reach())
             until("it is ready again", lambda: pages.request("GET", "/readyz")[0] == 200)

@@ -10,15 +10,10 @@ import Testing
     @Test func `unused options and variables get a note, and the command still runs`() async throws {
         try await withNode { endpoint, _ in
             let put = await flotilla(
-                "put", "a", "1", "--timeout", "7", "--timeout", "30",
+                "put", "a", "1", "--timeout", "30", "--timeout", "30",
                 environment: ["FLOTILLA_ENDPOINTS": endpoint, "FLOTILLA_CLUSTER": "b", "FLOTILLA_LOCK_TOKEN": "1"])
             #expect(put.exitCode == 0 && put.output == "ok index=1\n")
-            #expect(
-                put.errors == """
-                    note: --timeout is given more than once; only '30' counts
-                    note: FLOTILLA_CLUSTER is set, but flotilla does not read it
-
-                    """)
+            #expect(put.errors == "note: FLOTILLA_CLUSTER is set, but flotilla does not read it\n")
             let overview = await flotilla("--cluster", "b", "overview", "--endpoints", endpoint)
             #expect(overview.exitCode == 0)
             #expect(overview.errors == "note: --cluster b has no effect on 'overview' commands\n")
@@ -36,8 +31,18 @@ import Testing
         #expect(status == 0 && errors.text.isEmpty)
     }
 
+    @Test func `the lists of a repeated option are joined`() async throws {
+        try await withNode { endpoint, _ in
+            let unused = "127.0.0.1:\(try FreePorts.find(1)[0])"
+            let put = await flotilla("put", "a", "1", "--endpoints", endpoint, "--endpoints", unused)
+            #expect(put.exitCode == 0, "\(put.errors)")
+        }
+    }
+
     @Test(arguments: [
-        ("--cluster a delete k --cluster b", "--cluster is given more than once"),
+        ("--cluster a delete k --cluster b", "--cluster takes one value, but is given as 'a' and 'b'"),
+        ("delete k --if-index 1 --if-index 2", "--if-index takes one value"),
+        ("list --prefix a --prefix b", "--prefix takes one value"),
         ("snapshot a --cluster b", "name different clusters"),
         ("store reset --cluster orders", "--cluster names orders, but the store is"),
         ("cluster start q --machine queue --set bytes-max=1000 --set bytes-max=2000", "one setting two values"),

@@ -29,6 +29,16 @@ struct RequestTests {
         #expect(error?.code == .invalidArgument && error?.message.hasPrefix(start) == true, "\(error?.message ?? "")")
     }
 
+    @Test func `the search for an invalid field parses a limited number of partial requests`() throws {
+        let many = Array(repeating: #"{"key":"YQ==","result":"LESS"}"#, count: 4_000).joined(separator: ",")
+        let error = #expect(throws: EtcdError.self) { try transaction(#"{"x":1,"compare":[\#(many),{"result":"?"}]}"#) }
+        #expect(error?.message.hasPrefix("compare[4000].result: ") == true, "equal elements are parsed only once")
+        let unknown = (0..<1_000).map { #""x\#($0)":"""# }.joined(separator: ",")
+        #expect(throws: EtcdError(.invalidArgument, "the request has too many unknown fields")) {
+            try transaction("{\(unknown)}")
+        }
+    }
+
     @Test func `unknown JSON fields and nulls are ignored, and the last of two duplicate fields wins`() throws {
         let request = try transaction(
             #"{"x":{"y":[1]},"success":null,"compare":[{"key":"YQ==","key":"Yg==","z":true}]}"#)

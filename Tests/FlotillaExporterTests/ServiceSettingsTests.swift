@@ -11,7 +11,7 @@ import Testing
     ])
 
     @Test func `case and surrounding whitespace are ignored, and an empty variable is unset`() throws {
-        #expect(try settings.endpoints(nil).map(\.description) == ["10.0.0.1:1", "10.0.0.2:2"])
+        #expect(try settings.endpoints([]).map(\.description) == ["10.0.0.1:1", "10.0.0.2:2"])
         #expect(try settings.number("keep", nil, in: 1...9) == 7)
         #expect(try settings.flag("snapshots-only", false))
         #expect(try settings.choice("log-level", nil, of: Logger.Level.self) == nil)
@@ -24,6 +24,6 @@ import Testing
         #expect(settings.text("details", nil) == "*")
         #expect(throws: ServiceSettingError.self) { try settings.path("database", nil) }
         #expect(throws: ServiceSettingError.self) { try settings.list("clusters", ",") }
-        #expect(throws: ServiceSettingError.self) { try settings.endpoints("a:1 b:2") }
+        #expect(throws: ServiceSettingError.self) { try settings.endpoints(["a:1 b:2"]) }
     }
 }

@@ -13,6 +13,19 @@ import Testing
         #expect(FleetHealth(sighting.fleet).problems.isEmpty && FleetHealth(sighting.fleet).clusterCount == 1)
     }
 
+    @Test mutating func `nodes that advertise the same address are a failure`() {
+        sighting.nodes[3]?.node.address = Sighting.address(1)
+        #expect(messages == ["nodes n1, n3 all advertise the address n1:1"])
+    }
+
+    @Test mutating func `nodes that have never met are a failure, but nodes that know a common node are not`() {
+        for number in 1...4 { sighting.nodes[number]?.servers = [] }
+        for number in 1...3 { sighting.nodes[number]?.peers.removeAll { "\($0.name)" == "n4" } }
+        #expect(sighting.failures.isEmpty)
+        sighting.nodes[4]?.peers = []
+        #expect(sighting.failures == [.separateFleets])
+    }
+
     @Test mutating func `a leader is healthy only if a majority of the voters confirms it`() throws {
         try sighting.silence(3)
         #expect(sighting.failures == [.unreachable, .incomplete] && sighting.warnings == [.memberMissing])

@@ -34,8 +34,6 @@ import Testing
         var files: [Data?] = texts.map { $0.data(using: .utf8) }
         files.append(marked.data(using: .utf16LittleEndian))
         files.append(marked.data(using: .utf16BigEndian))
-        files.append(text.data(using: .utf16LittleEndian))
-        files.append(text.data(using: .windowsCP1252))
         return files
     }()
 
@@ -67,6 +65,26 @@ import Testing
         #expect(settings.node.peers.map(\.name.description) == ["n2", "n3"])
         #expect(settings.logLevel == .info)
         #expect(settings.logFormat == .text)
+    }
+
+    @Test(arguments: [(String.Encoding.windowsCP1252, 4), (.utf16LittleEndian, 1)])
+    func `the encoding of a settings file is never guessed`(encoding: String.Encoding, line: Int) throws {
+        let error = try #require(throws: SettingError.self) { try settings(Self.text.data(using: encoding)) }
+        #expect("\(error)".hasSuffix("line \(line): is not UTF-8 text; save the file as UTF-8"), "\(error)")
+    }
+
+    @Test func `a settings file that would take too much memory or time is rejected`() throws {
+        let doubling = (1...40).map { "a\($0): &a\($0) [*a\($0 - 1), *a\($0 - 1)]\n" }.joined()
+        let files = [
+            ("a0: &a0 x\n\(doubling)*a40 : 1", "line 42: the name of a setting must be text"),
+            ("a0: &a0 x\n\(doubling)", "a0: no setting has this name"),
+            ("peers: " + String(repeating: "[", count: 100_000), "nested too deeply"),
+            (String(repeating: "#\n", count: 1 << 20), "larger than the limit"),
+        ]
+        for (text, reason) in files {
+            let error = try #require(throws: SettingError.self) { try settings(Data(text.utf8)) }
+            #expect("\(error)".contains(reason), "\(error)")
+        }
     }
 
     @Test(arguments: [

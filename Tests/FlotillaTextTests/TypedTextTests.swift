@@ -22,10 +22,17 @@ import Testing
         for text in ["./~/a", "/a b", "/a\r/", "a~"] { #expect(try TypedText.path(text) == text) }
     }
 
-    @Test func `an option that is given with two different values produces a warning`() {
-        let words = "--a 1 --a=2 --b 1 --b 1 --yes --yes --peer x --peer y -- --b 2".split(separator: " ")
-        #expect(
-            TypedArguments(words.map(String.init)).notes(repeatable: ["--peer"])
-                == ["--a is given more than once; only '2' counts"])
+    @Test func `an option with two different values is rejected, unless it takes a list`() throws {
+        func check(_ line: String) throws {
+            try TypedArguments(line.split(separator: " ").map(String.init)).checkRepetitions(except: ["--peer"])
+        }
+        try check("--b 1 --b=1 --yes --yes --peer x --peer y -- --b 2")
+        let mistake = #expect(throws: TypedText.Mistake.self) { try check("--b 1 --a 1 --a=2") }
+        #expect(mistake?.description == "--a takes one value, but is given as '1' and '2'")
+        #expect(throws: TypedText.Mistake.self) { try check("--a 1 --a=") }
+    }
+
+    @Test func `the values of a repeated option form one list`() {
+        #expect(["a,b", "c", "c"].joinedList == "a,b,c" && [String]().joinedList == nil)
     }
 }

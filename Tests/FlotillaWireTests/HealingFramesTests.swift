@@ -72,7 +72,7 @@ struct HealingFramesTests {
         report.catalogue = id
         let messages: [HealingMessage] = [
             .report(report), .chosenLeader(uid, Term(3)), .strays([Stray(cluster: id, server: uid, term: Term(1))]),
-            .obsolete([uid]),
+            .obsolete([uid]), .treeNames(UsedTreeNames(name, usedBy: id)),
             .starved(
                 StarvationReport(
                     member: Stray(cluster: id, server: uid, term: Term(1), history: HistoryID(rawValue: 4)),

@@ -5,6 +5,12 @@ extension Sample {
     /// Sample messages about the fleet's list of nodes, cluster names, member moves and format levels.
     static let fleet = fleetBetweenNodes + fleetRequests + fleetResponses
 
+    private static var searchForDeletedTree: ClusterSearch {
+        var search = ClusterSearch()
+        search.hadEarlierTree = true
+        return search
+    }
+
     private static let fleetBetweenNodes: [Sample] = [
         Sample(
             "hello-peer-fleet", "node n1 dials another node, and says that it keeps a roster",
@@ -72,6 +78,7 @@ extension Sample {
 
     private static let fleetResponses: [Sample] = [
         response("cluster-search-found", "a leader holds the name", .search(ClusterSearch(holder: leading))),
+        response("cluster-search-deleted-tree", "a deleted tree had the name", .search(searchForDeletedTree)),
         response(
             "cluster-search-proposal", "nobody holds it; two nodes are proposed, of which one is up",
             .search(

@@ -40,7 +40,8 @@ extension Eligibility {
                     + "run: \(command: "flotilla node rebuild \(node)"))"
             case .marked(let mark):
                 "node \(node) is \(mark), and does not accept new members"
-                    + (mark <= .empty ? " (undo that with: \(command: "flotilla node decommission \(node) --cancel"))" : "")
+                    + (mark <= .empty
+                        ? " (undo that with: \(command: "flotilla node decommission \(node) --cancel"))" : "")
             case .lacksLevel(let level):
                 "the cluster has format level \(level), which node \(node) lacks: upgrade all nodes, and finish the "
                     + "upgrade (flotilla upgrade finish)"

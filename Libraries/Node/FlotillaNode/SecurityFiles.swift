@@ -52,7 +52,9 @@ struct SecurityFiles: Sendable {
             mode == .require ? .verified : configuration.tls == nil ? .unverifiedByDefault : .unverifiedByChoice
         let protection = PortProtection(
             clients, requiring: "Set certs-dir (FLOTILLA_CERTS_DIR)", waiving: "set tls to off (FLOTILLA_TLS=off)")
-        do { return try protection.check(configuration.listen) } catch { throw StorageError(.setting, "listen: \(error)") }
+        do { return try protection.check(configuration.listen) } catch {
+            throw StorageError(.setting, "listen: \(error)")
+        }
     }
 
     private static func note(_ configuration: NodeConfiguration, _ mode: TLSMode) -> String? {

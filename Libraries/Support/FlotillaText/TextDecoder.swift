@@ -14,7 +14,9 @@ package struct TextEncoding: Equatable, Sendable {
     package init?(_ word: String) {
         name = word.lowercased()
         // An empty name would select the locale's encoding, and a suffix such as //IGNORE would drop input.
-        guard self == .binary || !word.isEmpty && !word.contains("/") && Converter(from: self) != nil else { return nil }
+        guard self == .binary || !word.isEmpty && !word.contains("/") && Converter(from: self) != nil else {
+            return nil
+        }
     }
 }
 
@@ -52,7 +54,8 @@ package struct TextDecoder {
     package mutating func decode(_ piece: [UInt8], isLast: Bool, into text: inout [UInt8]) throws(FileFinding) {
         guard encoding != .binary else { return text += piece }
         rest += piece
-        guard let converter = try converter ?? begin(isLast: isLast) else { return }
+        if converter == nil { try begin(isLast: isLast) }
+        guard let converter else { return }
         let start = text.count
         var isValid = converter.convert(&rest, isLast: isLast, into: &text)
         // UTF-16 without a byte order mark can be valid UTF-8, but then has zero bytes.
@@ -65,10 +68,10 @@ package struct TextDecoder {
         throw FileFinding(line: lines.line, "is not \((encoding ?? .utf8).name) text; \(advice)")
     }
 
-    /// Reads the byte order mark, if any. Returns `nil` while more bytes could complete a mark.
-    private mutating func begin(isLast: Bool) throws(FileFinding) -> Converter? {
+    /// Reads the byte order mark, if any, and creates the converter. Does nothing while more bytes could complete a mark.
+    private mutating func begin(isLast: Bool) throws(FileFinding) {
         let beginnings = Self.marks.map(\.bytes) + Self.otherFiles.map(\.bytes)
-        guard isLast || !beginnings.contains(where: { $0.count > rest.count && $0.starts(with: rest) }) else { return nil }
+        guard isLast || !beginnings.contains(where: { $0.count > rest.count && $0.starts(with: rest) }) else { return }
         if let other = Self.otherFiles.first(where: { rest.starts(with: $0.bytes) }) { throw FileFinding(other.reason) }
         if let mark = Self.marks.first(where: { rest.starts(with: $0.bytes) }) {
             rest.removeFirst(mark.bytes.count)
@@ -76,7 +79,6 @@ package struct TextDecoder {
         }
         converter = Converter(from: encoding ?? .utf8)
         guard converter != nil else { throw FileFinding("this system cannot read \((encoding ?? .utf8).name)") }
-        return converter
     }
 }
 

@@ -24,7 +24,8 @@ package struct TypedArguments: Sendable {
             // Ignore "values" that begin with `--`. They are the next option after a flag that takes no value.
             let values = values(of: option).filter { !$0.hasPrefix("--") }
             guard let other = values.first(where: { $0 != values[0] }) else { continue }
-            throw TypedText.Mistake(description: "\(option) takes one value, but is given as '\(values[0])' and '\(other)'")
+            throw TypedText.Mistake(
+                description: "\(option) takes one value, but is given as '\(values[0])' and '\(other)'")
         }
     }
 

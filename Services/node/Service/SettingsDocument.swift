@@ -34,7 +34,8 @@ enum SettingsDocument {
 
     private static func text(of file: String) throws -> String {
         do {
-            let bytes = try FileHandle(forReadingFrom: URL(fileURLWithPath: file)).read(upToCount: bytesMax + 1) ?? Data()
+            let bytes =
+                try FileHandle(forReadingFrom: URL(fileURLWithPath: file)).read(upToCount: bytesMax + 1) ?? Data()
             guard bytes.count <= bytesMax else { throw FileFinding("it is larger than the limit of \(bytesMax) bytes") }
             var (decoder, text) = (TextDecoder(nil, advice: "save the file as UTF-8"), [UInt8]())
             try decoder.decode(Array(bytes), isLast: true, into: &text)

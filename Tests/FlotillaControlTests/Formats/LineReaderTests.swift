@@ -51,18 +51,6 @@ import Testing
         #expect(try lines("{\"key\":\"a\",\t\"value\":\"1\"}\n", named: "x.jsonl") == ["1:a=1"])
     }
 
-    @Test func `binary keys and values that resemble UTF-16 are stored unchanged`() throws {
-        let bytes: [UInt8] = [0x61, 0, 0x62, 0, 0x09, 0, 1, 0x0A, 0x63, 0, 0x64, 0, 0x09, 0, 2, 0x0A]
-        #expect(try read(bytes).records.map(\.key) == [[0x61, 0, 0x62, 0], [0x63, 0, 0x64, 0]])
-    }
-
-    @Test func `binary numbers are not mistaken for UTF-16 if a value contains a TAB byte`() throws {
-        let bytes: [UInt8] = (1...9).flatMap { number in [0, 1, 0, 0x40 + number, 0x09, 1, 0, number, 0, 0x0A] }
-        let records = try read(bytes).records
-        #expect(records.map(\.key) == (1...9).map { [0, 1, 0, 0x40 + $0] })
-        #expect(records.last?.value == [1, 0, 9, 0])
-    }
-
     @Test func `exported TSV whose first line is a JSON object can be read from UTF-16`() throws {
         let bytes = "{\"key\":\"a\",\"value\":\"\\n\"}\r\nb\t2\r\n".utf16Bytes(isBigEndian: false, hasMark: true)
         #expect(try read(bytes).records.map(\.pair) == ["a=\n", "b=2"])
@@ -71,19 +59,17 @@ import Testing
     @Test func `a byte order mark is not part of the first key, and UTF-16 is decoded`() throws {
         #expect(try lines("\u{FEFF}a\t1\n") == ["1:a=1"])
         for isBigEndian in [false, true] {
-            for hasMark in [false, true] {
-                let bytes = "a\tZoë 👩\r\nб\t2\r\n".utf16Bytes(isBigEndian: isBigEndian, hasMark: hasMark)
-                #expect(try read(bytes, piece: 3).records.map(\.pair) == ["a=Zoë 👩", "б=2"])
-            }
+            let bytes = "a\tZoë 👩\r\nб\t2\r\n".utf16Bytes(isBigEndian: isBigEndian, hasMark: true)
+            #expect(try read(bytes, piece: 3).records.map(\.pair) == ["a=Zoë 👩", "б=2"])
         }
     }
 
-    @Test func `bytes that are not text are stored unchanged, with a note`() throws {
+    @Test func `bytes that are not text are stored unchanged, but only with the encoding binary`() throws {
         let bytes: [UInt8] = [0xFF, 0xFE, 9, 0xE9, 0, 10, 0x41, 9, 0x80]
-        let file = try read(bytes)
+        #expect(throws: FileFinding.self) { try read(bytes) }
+        let file = try read(bytes, encoding: .binary)
         #expect(file.records.map(\.key) == [[0xFF, 0xFE], [0x41]])
         #expect(file.records.map(\.value) == [[0xE9, 0], [0x80]])
-        #expect(file.notes.map(\.line) == [1])
     }
 
     @Test func `spreadsheet-style quotes are stored literally, with a note`() throws {

@@ -6,19 +6,20 @@ import Testing
 /// Reads `bytes` as `import` does: a first pass detects the format, and a second pass parses the records. `piece` is
 /// the chunk size.
 func read(
-    _ bytes: [UInt8], _ format: FileFormat? = nil, named name: String = "-", piece: Int = 1 << 20
+    _ bytes: [UInt8], _ format: FileFormat? = nil, named name: String = "-", piece: Int = 1 << 20,
+    encoding: TextEncoding? = nil
 ) throws(FileFinding) -> (records: [FileRecord], notes: [FileFinding]) {
     let pieces: [[UInt8]] = stride(from: 0, to: max(1, bytes.count), by: piece).map { start in
         Array(bytes[start..<min(start + piece, bytes.count)])
     }
-    var survey = FileSurvey()
-    for piece in pieces { survey.scan(piece) }
-    var reader = try survey.reader(format, fileName: name)
-    var records: [FileRecord] = []
+    var survey = FileSurvey(encoding: encoding)
+    for (position, piece) in pieces.enumerated() { try survey.scan(piece, isLast: position == pieces.count - 1) }
+    var (records, notes) = ([FileRecord](), [FileFinding]())
+    var reader = RecordReader(try survey.parser(format, fileName: name, notes: &notes), encoding: encoding)
     for (position, piece) in pieces.enumerated() {
         try reader.read(piece, isLast: position == pieces.count - 1, into: &records)
     }
-    return (records, reader.notes)
+    return (records, notes + reader.notes)
 }
 
 /// Parses `text`, and returns each record as `line:key=value`.

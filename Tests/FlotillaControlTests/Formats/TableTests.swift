@@ -38,23 +38,17 @@ import Testing
         #expect(try lines("key;value\na;\(long),5\n", .csv) == ["2:a=\(long),5"])
     }
 
-    @Test func `a table yields the same records in UTF-16 and code page 1252`() throws {
+    @Test func `a table yields the same records in UTF-16 and in a named encoding`() throws {
         let text = "key;value\r\na;1\r\nb;\"x, \"\"y\"\"\"\r\nc;Zoë\r\n"
         for isBigEndian in [false, true] {
-            for hasMark in [false, true] {
-                let bytes = text.utf16Bytes(isBigEndian: isBigEndian, hasMark: hasMark)
-                #expect(try read(bytes, .csv, piece: 3).records.map(\.pair) == Self.pairs)
-            }
+            let bytes = text.utf16Bytes(isBigEndian: isBigEndian, hasMark: true)
+            #expect(try read(bytes, .csv, piece: 3).records.map(\.pair) == Self.pairs)
         }
         let ansi = text.unicodeScalars.map { UInt8($0.value) }
-        let file = try read(ansi, .csv, piece: 3)
-        #expect(file.records.map(\.pair) == Self.pairs)
-        #expect(file.notes == [FileFinding(line: 4, "is not UTF-8: the file is read as code page 1252")])
-    }
-
-    @Test func `code page 1252 is decoded correctly where it differs from Latin-1`() throws {
-        let bytes = Array("key,value\na,".utf8) + [0x80, 0x93, 0x9F, 0xA0, 0xFF, 0x0A]
-        #expect(try read(bytes, .csv).records.map(\.pair) == ["a=€“Ÿ\u{A0}ÿ"])
+        let file = try read(ansi, .csv, piece: 3, encoding: TextEncoding("windows-1252"))
+        #expect(file.records.map(\.pair) == Self.pairs && file.notes.isEmpty)
+        let finding = try #require(throws: FileFinding.self) { try read(ansi, .csv) }
+        #expect(finding.line == 4 && finding.text.contains("--encoding"), "\(finding)")
     }
 
     @Test func `with --format tsv, titles, header rows and quotes are interpreted`() throws {
@@ -103,19 +97,11 @@ import Testing
         }
     }
 
-    @Test func `a file that is not valid text is rejected with a description of its contents`() throws {
-        var mixed: [UInt8] = Array("a,é\nb,".utf8)
-        mixed.append(0xE9)
-        let files: [([UInt8], String)] = [
-            ([0x1F, 0x8B, 0x08, 0, 1], "compressed"), ([0x50, 0x4B, 3, 4, 9], "a workbook"),
-            ([0xFF, 0xFE, 0, 0, 0x41, 0, 0, 0], "UTF-32"), (mixed, "line 2: is not UTF-8, but line 1 is"),
-            ([0x61, 0x2C, 0x81], "neither UTF-8 nor code page 1252"), ([0x41, 0x2C, 0, 0xE9], "nor any other text"),
-            ([0xFF, 0xFE, 0x41], "in the middle of a character"),
-            ([0xFF, 0xFE, 0x41, 0xD8, 0x41, 0], "half a character"),
-        ]
-        for (bytes, reason) in files {
-            let finding = try #require(throws: FileFinding.self) { try read(bytes, .csv) }
-            #expect("\(finding)".contains(reason), "\(finding)")
+    @Test func `a row with too many cells is rejected, even if they are empty`() throws {
+        let start = "key,value\na,1"
+        #expect(try lines(start + String(repeating: ",", count: 16_382), .csv) == ["2:a=1"])
+        #expect(throws: FileFinding(line: 2, "has more than 16384 cells")) {
+            try lines(start + String(repeating: ",", count: 16_383), .csv)
         }
     }
 }

@@ -40,6 +40,10 @@ import Testing
     /// The higher major version locks out releases 0.1 and 0.2, which read only major version 1.
     @Test func `recording a format level permanently raises the identity file's major version`() async throws {
         let disk = MemoryDisk(copying: try await DoctorDisk.make().disk)
+        #expect(try await DoctorDisk.recover(disk).formatLevel == .histories, "the level of a new directory")
+        var old = try #require(try await NodeIdentity.read(.data, in: DoctorDisk.path, files: disk.files))
+        old.level = .original
+        try await old.write(.data, in: DoctorDisk.path, files: disk.files)
         try await open(disk).close(disk.files)
         #expect(disk.disk.contents(Self.identity)[8...9] == [1, 0])
         #expect(try await DoctorDisk.recover(disk).formatLevel == .original)

@@ -57,8 +57,10 @@ package struct FleetHealth: Sendable {
         let running =
             fleet.nodes.map { ($0.node.name, $0.node.address) }
             + hidden.compactMap { fleet.observation.roster?.currentDisk(of: $0) }.map { ($0.name, $0.address) }
-        return Dictionary(grouping: running) { "\($0.1)" }.filter { $0.value.count > 1 }.sorted { $0.key < $1.key }.map {
-            HealthProblem(.sharedAddress, "nodes \($0.value.map(\.0).sorted().listed) all advertise the address \($0.key)")
+        return Dictionary(grouping: running) { "\($0.1)" }.filter { $0.value.count > 1 }.sorted { $0.key < $1.key }.map
+        {
+            HealthProblem(
+                .sharedAddress, "nodes \($0.value.map(\.0).sorted().listed) all advertise the address \($0.key)")
         }
     }
 

@@ -65,7 +65,7 @@ extension Kernel {
                 + (isUp(name)
                     ? "have it replaced first (\(command: "flotilla node rebuild \(name)"))"
                     : "move it first (\(command: "flotilla node decommission \(name)")), or remove it "
-                    + "(\(command: "flotilla member remove CLUSTER@\(name)"))")
+                        + "(\(command: "flotilla member remove CLUSTER@\(name)"))")
         )
     }
 

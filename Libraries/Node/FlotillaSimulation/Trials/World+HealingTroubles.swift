@@ -193,7 +193,7 @@ extension World {
         case .stepTaken: report.count("automatic changes of members")
         case .memberStarved: report.count("starved members")
         case .leaderBalanced: report.count("leaders balanced")
-        case .leaderUnwilling, .fleetAdopted, .fleetClaimed, .censusFinished, .ready: break
+        case .leaderUnwilling, .fleetAdopted, .fleetClaimed, .censusFinished, .ready, .addressShared: break
         }
     }
 }

@@ -172,7 +172,8 @@ extension FlotillaClient {
         let request = ClientRequest.archive(.readLog(server.uid, from: index, timeoutMilliseconds: 0))
         let deadline = NIODeadline.now() + configuration.timeout.timeAmount
         let _: ClientResponse = try await onLoop { core, complete in
-            core.send(.flagged(request), to: server.address, node: server.id.node, deadline: deadline, complete: complete)
+            core.send(
+                .flagged(request), to: server.address, node: server.id.node, deadline: deadline, complete: complete)
         }
     }
 

@@ -81,7 +81,7 @@ extension FlotillaClient {
                 : marks.contains(.empty)
                     ? "Only an earlier data directory was decommissioned. If this one is permanently lost, add --force"
                     : "Start it and run `\(command: "flotilla node decommission \(name)")`. "
-                + "If it has failed permanently, add --force"
+                        + "If it has failed permanently, add --force"
             throw FlotillaError(
                 .refused,
                 "node \(name) has not shown that it is empty, and may have clusters that no reachable node knows. "

@@ -178,7 +178,9 @@ extension ClientCore {
         // Also use this connection for requests that are waiting for the node's advertised address, which may be
         // unreachable from this client.
         for other in links where other === link || isSameNode(other, as: connection) {
-            func isForNode(_ pending: PendingRequest) -> Bool { other === link || pending.node ?? node.name == node.name }
+            func isForNode(_ pending: PendingRequest) -> Bool {
+                other === link || pending.node ?? node.name == node.name
+            }
             // Shorten the list before sending. A write can close the connection, which fails every request that is
             // still in the list.
             let waiting = other.waiting.filter(isForNode)

@@ -98,7 +98,9 @@ extension ClientCore {
     /// Asks the leader for the current members, because the client's home node may have gained a member.
     private func lookForHomeMember(of cluster: ClusterRoute) {
         cluster.session.mustAttachAtHome = true
-        if let leader = cluster.leader { ask(cluster, LocateQuestion(address: link(to: leader).key.address, waits: true)) }
+        if let leader = cluster.leader {
+            ask(cluster, LocateQuestion(address: link(to: leader).key.address, waits: true))
+        }
     }
 
     /// Returns the cluster's member on the client's home node, if there is one.

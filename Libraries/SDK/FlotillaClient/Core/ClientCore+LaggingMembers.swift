@@ -29,7 +29,8 @@ extension ClientCore {
             guard cluster.laggingMember == member else { return }
             let entry = AppliedEntry(index: cluster.answeredIndex)
             let request = ClientRequest.awaitApplied(member.uid, entry, timeoutMilliseconds: 200)
-            send(request, to: member.address, node: member.id.node, deadline: .now() + Self.openingTime) { [self] result in
+            send(request, to: member.address, node: member.id?.node, deadline: .now() + Self.openingTime) {
+                [self] result in
                 if case .failure(let error) = result, error.code == .timeout { return checkLater(member, of: cluster) }
                 if cluster.laggingMember == member { cluster.laggingMember = nil }
             }

@@ -241,7 +241,9 @@ extension ClientCore {
     func learnNewMembers(of cluster: ClusterRoute, at now: NIODeadline) {
         guard cluster.nextMemberCheck <= now, let leader = cluster.leader else { return }
         cluster.nextMemberCheck = now + Self.memberCheckInterval
-        if candidates(for: cluster).count < 3 { ask(cluster, LocateQuestion(address: link(to: leader).key.address, waits: true)) }
+        if candidates(for: cluster).count < 3 {
+            ask(cluster, LocateQuestion(address: link(to: leader).key.address, waits: true))
+        }
     }
 
     /// Asks all candidate nodes once for the current leader. Called when the known leader has not responded in time.

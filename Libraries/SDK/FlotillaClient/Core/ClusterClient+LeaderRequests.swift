@@ -30,7 +30,7 @@ extension ClusterClient {
             }
             let limit = isQuick ? min(deadline, .now() + timeout) : deadline
             do {
-                return try await client.send(request(leader), to: member, limit)
+                return try await client.send(request(leader), to: member.address, of: member.id.node, limit)
             } catch {
                 let isLate = error.code == .timeout
                 // Look for a new leader even if this call fails, so that the next call benefits.

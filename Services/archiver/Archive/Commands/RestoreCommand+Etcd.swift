@@ -55,7 +55,7 @@ extension RestoreCommand {
 
     func validateImport() throws {
         guard !all, snapshot == nil, archive.database == nil,
-            [from, id, discarded, toIndex, toTime, clusters, copies].allSatisfy({ $0 == nil })
+            [from, id, discarded, toIndex, toTime, clusters.joinedList, copies].allSatisfy({ $0 == nil })
         else { throw ValidationError("--etcd-snapshot can't be used with options that select a backup") }
         _ = try newName()
     }

@@ -13,7 +13,8 @@ final class CopyDirectory: Sendable {
     init?(beside database: String) throws {
         path = database + ".copies"
         try FileManager.default.createDirectory(
-            atPath: path, withIntermediateDirectories: true, attributes: [.posixPermissions: PrivateFiles.directoryMode])
+            atPath: path, withIntermediateDirectories: true, attributes: [.posixPermissions: PrivateFiles.directoryMode]
+        )
         descriptor = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         guard descriptor >= 0 else {
             throw ArchiveError(.notFound, "can't open the directory \(path): \(String(cString: strerror(errno)))")

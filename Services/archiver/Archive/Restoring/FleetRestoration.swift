@@ -102,7 +102,8 @@ struct FleetRestoration: Sendable {
                 // Drop the advice in a `RestoreFailure`, which applies to single restores. With `--all`, repeating the
                 // command resumes the restore.
                 let cause = (error as? RestoreFailure)?.cause ?? error
-                let advice = cause is ArchiveError ? ". `\(command: "restore --from \(name)")` can restore an earlier state" : ""
+                let advice =
+                    cause is ArchiveError ? ". `\(command: "restore --from \(name)")` can restore an earlier state" : ""
                 (outcome.result, outcome.note) = (.failed, "\(cause)\(advice)")
             }
             finished(outcome, all.count)

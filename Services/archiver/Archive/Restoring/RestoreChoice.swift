@@ -102,7 +102,8 @@ private struct Rules {
                 """)
         }
         let reason = "it was deleted at \(TimestampFormat.text(history.begun.compactMap(\.deletedAt).max() ?? 0))"
-        return isNamed ? .fail("\(reason). Restore it with \(command: "--from \(name)"), or with --to-time") : .leaveOut(reason)
+        return isNamed
+            ? .fail("\(reason). Restore it with \(command: "--from \(name)"), or with --to-time") : .leaveOut(reason)
     }
 
     func choose(beside holder: Holder) -> RestoreChoice {

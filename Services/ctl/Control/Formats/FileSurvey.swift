@@ -2,13 +2,12 @@ import FlotillaText
 
 /// Examines the text of a file to decide how it is split into records.
 ///
-/// Pass all text of the file to `scan`, in order and exactly once.
+/// Pass all bytes of the file to `scan`, in order and exactly once.
 struct FileSurvey {
     /// The maximum number of bytes from the start of the text that are kept in `head`.
     private static let headBytes = 64 << 10
 
-    /// Whether the file is in another encoding than UTF-8, so that a spreadsheet rather than a script has written it.
-    var isConverted = false
+    private var decoder: TextDecoder
     private var head: [UInt8] = []
     private var byteCount = 0
     private var hasLineFeed = false
@@ -19,7 +18,11 @@ struct FileSurvey {
     private var lineHasTab = false
     private var lineIsEmpty = true
 
-    mutating func scan(_ text: [UInt8]) {
+    init(encoding: TextEncoding?) { decoder = TextDecoder(forImport: encoding) }
+
+    mutating func scan(_ piece: [UInt8], isLast: Bool) throws(FileFinding) {
+        var text: [UInt8] = []
+        try decoder.decode(piece, isLast: isLast, into: &text)
         byteCount += text.count
         head += text.prefix(Self.headBytes - head.count)
         for byte in text {
@@ -37,8 +40,9 @@ struct FileSurvey {
     }
 
     /// Whether every non-empty line contains a tab, so that the file can be read as tab-separated keys and values.
+    /// A file in another encoding than UTF-8 comes from a spreadsheet, and is never plain.
     private var isPlainTSV: Bool {
-        hasTab && !hasLineWithoutTab && (lineHasTab || lineIsEmpty) && (hasLineFeed || !hasReturn) && !isConverted
+        hasTab && !hasLineWithoutTab && (lineHasTab || lineIsEmpty) && (hasLineFeed || !hasReturn) && !decoder.converts
     }
 
     /// Chooses how to split the file into records, based on the explicit format, the file's extension and its contents.

@@ -24,15 +24,11 @@ struct CheckedFile: RecordSource {
     ) async throws {
         var progress = Progress(errors)
         defer { progress.clear() }
-        var survey = FileSurvey()
-        var decoder = TextDecoder(forImport: encoding)
+        var survey = FileSurvey(encoding: encoding)
         try await input.forEachPiece { piece, isLast in
-            var text: [UInt8] = []
-            try decoder.decode(piece, isLast: isLast, into: &text)
-            survey.scan(text)
+            try survey.scan(piece, isLast: isLast)
             progress.show("reading the file")
         }
-        survey.isConverted = decoder.converts
         var notes: [FileFinding] = []
         parser = try survey.parser(format, fileName: name, notes: &notes)
         var checking = RecordReader(parser, encoding: encoding)

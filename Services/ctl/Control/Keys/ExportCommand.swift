@@ -87,7 +87,9 @@ struct ExportCommand: ControlCommand {
         try target.write(writer.head)
         try await store.forEachPage(prefix: prefix, limit: nil, includesExpiring: includesExpiring) { items in
             var text: [UInt8] = []
-            for item in items { writer.append(key: item.key.bytes, value: Array(item.value.readableBytesView), to: &text) }
+            for item in items {
+                writer.append(key: item.key.bytes, value: Array(item.value.readableBytesView), to: &text)
+            }
             try target.write(text)
             count += items.count
             // Hide the progress line if the records are printed to a terminal, where it would look like a record.

@@ -1,9 +1,10 @@
 import FlotillaCommandLine
 import FlotillaWire
 import Foundation
-import NIOCore
 import NIOPosix
 import SystemPackage
+
+import struct NIOCore.ByteBuffer
 
 /// The contents of a file or of standard input, which can be read repeatedly.
 ///

@@ -18,7 +18,8 @@ struct StreamedInput: RecordSource {
     ///
     /// - Parameter path: the path of a named pipe, or `-` for standard input.
     static func with(
-        _ path: String, _ encoding: TextEncoding?, _ context: ControlContext, _ body: (StreamedInput) async throws -> Void
+        _ path: String, _ encoding: TextEncoding?, _ context: ControlContext,
+        _ body: (StreamedInput) async throws -> Void
     ) async throws {
         let source = try await NIOThreadPool.singleton.runIfActive { try InputFile.openSource(path, context) }
         defer { try? source.close() }

@@ -164,7 +164,8 @@ struct MemberMover: Sendable {
             where ControlFailure.exitCode(error.code) != ControlFailure.refused
         {
             let delete: SuggestedCommand = "flotilla server delete \(name)@\(from)"
-            context.note("the old data of \(name) may remain on node \(from): \(error.message). To delete it: \(delete)")
+            context.note(
+                "the old data of \(name) may remain on node \(from): \(error.message). To delete it: \(delete)")
             return nil
         }
     }

@@ -40,7 +40,10 @@ struct MemberMoves {
                     done.append(made)
                     if output == .text { context.output.line("moved \(made)") }
                 } catch let error as FlotillaError {
-                    return (done, Failure(cluster: move.cluster, reason: error.message, isUnknown: error.code == .outcomeUnknown))
+                    return (
+                        done,
+                        Failure(cluster: move.cluster, reason: error.message, isUnknown: error.code == .outcomeUnknown)
+                    )
                 }
             }
             return (done, nil)

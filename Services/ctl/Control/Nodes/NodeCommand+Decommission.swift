@@ -190,7 +190,8 @@ extension NodeCommand {
             guard global.output == .text else { return }
             let force = isMarked || state.roster == nil ? "" : " --force"
             context.output.line(
-                "\(name) has no members; stop it for good, then run: \(command: "flotilla node forget \(name)")\(force)")
+                "\(name) has no members; stop it for good, then run: \(command: "flotilla node forget \(name)")\(force)"
+            )
         }
     }
 }

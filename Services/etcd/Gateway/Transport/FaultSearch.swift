@@ -67,7 +67,8 @@ struct FaultSearch {
         guard verdicts.count < Self.questionsMax else {
             throw EtcdError(
                 .invalidArgument,
-                isParsed ? "the request has too many unknown fields" : "the body is not a valid \(type.protoMessageName)")
+                isParsed
+                    ? "the request has too many unknown fields" : "the body is not a valid \(type.protoMessageName)")
         }
         var verdict = Verdict.fits
         do {
