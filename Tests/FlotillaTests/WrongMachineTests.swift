@@ -1,4 +1,5 @@
 import Flotilla
+import NIOCore
 import TestSupport
 import Testing
 
@@ -17,6 +18,18 @@ import Testing
             #expect(await failure { _ = try await client.counter("kv").value() }?.code == .invalidArgument)
             #expect(await failure { try await client.locks("kv").withLock("a") { _ in } }?.code == .invalidArgument)
             #expect(try await client.counter("counter").add(2) == 2)
+        }
+    }
+
+    @Test func `a rejected handle works after the cluster was replaced with a fitting one`() async throws {
+        try await withNode("counter") { _, client in
+            let keys = try client.keyValue("counter")
+            #expect(await failure { _ = try await keys.get("greeting") }?.code == .invalidArgument)
+            let other = try await FlotillaClient.connect(to: client.nodes().map(\.address))
+            try await other.deleteCluster("counter")
+            try await other.create("counter", of: KeyValue.self).put("greeting", "hello")
+            await other.shutdown()
+            #expect(try await keys.get("greeting")?.value == ByteBuffer(string: "hello"))
         }
     }
 

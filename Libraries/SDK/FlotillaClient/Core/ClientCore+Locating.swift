@@ -293,8 +293,8 @@ extension ClientCore {
         cluster(name).located?.leader = nil
     }
 
-    /// Discards all cached state of a cluster that the endpoint's node has left. The next cluster with this name will
-    /// have a different ID, and the client must no longer ask the old cluster's nodes.
+    /// Discards all cached state of a cluster, for example because the endpoint's node has left the cluster. The next
+    /// cluster with this name may have a different ID and other nodes.
     func forget(cluster name: ClusterName) {
         let cluster = cluster(name)
         dropSession(of: cluster)

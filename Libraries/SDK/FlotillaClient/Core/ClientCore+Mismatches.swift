@@ -17,13 +17,18 @@ extension ClientCore {
     }
 
     /// Fails newly submitted operations that expect a different cluster ID or state machine, if their cluster is
-    /// already located.
+    /// already located and the location is known to be current.
     func rejectMismatches(_ frames: [SubmittedFrame]) {
         guard !expectations.isEmpty else { return }
         var isAnyRejected = false
         for frame in frames {
             let (cluster, _) = route(frame.route)
-            guard mismatch(frame.route, cluster) != nil else { continue }
+            guard let error = mismatch(frame.route, cluster) else { continue }
+            // Without a session, nothing would reveal that a cluster with the right state machine now has the name.
+            guard error.code == .deleted || cluster.session.current != nil || cluster.session.isOpening else {
+                forget(cluster: cluster.name)
+                continue
+            }
             rejectMismatches(of: cluster)
             isAnyRejected = true
         }
