@@ -94,7 +94,7 @@ class StoreTests(unittest.TestCase):
             url, gateway = hosts.gateway()
             until("the gateway decides", lambda: re.search("was deleted|is served", gateway.output()))
             self.assertRaisesRegex(Refused, "no leader", Client(url).get, "a")
-            hosts.flotilla(*re.search("flotilla (cluster start etcd --machine tree)", gateway.output())[1].split())
+            hosts.flotilla(*re.search("`flotilla (cluster start .*)`", gateway.output())[1].split())
             for client in (old, Client(url)):
                 self.assertNotIn("kvs", until("the new store is served", partial(client.get, "a")))
 

@@ -17,6 +17,11 @@ import Testing
         #expect(!line.unicodeScalars.contains { $0.properties.generalCategory == .control })
     }
 
+    @Test func `a field's value stays text if it is pasted into a shell with a suggested command`() {
+        let handler = LineLogHandler(logLevel: .info, format: .text, label: "test")
+        #expect(handler.line(.info, "run", ["a": "kv", "b": "x;reboot"]).hasSuffix(" run a=kv b='x;reboot'"))
+    }
+
     @Test func `a failure is logged only when its cause changes and when it ends`() {
         let log = InMemoryLogHandler()
         var failures = FailureLog(Logger(label: "test") { _ in log })

@@ -1,4 +1,5 @@
 import FlotillaText
+import FlotillaWire
 import Foundation
 import Logging
 
@@ -52,7 +53,8 @@ package struct LineLogHandler: LogHandler {
     }
 
     private func text(_ level: Logger.Level, _ message: String, _ pairs: [(String, String)], _ time: String) -> String {
-        let rest = pairs.map { " \($0.0)=\($0.1)" }.joined()
+        // A user who copies a suggested command up to the end of the line also copies these values.
+        let rest = pairs.map { " \($0.0)=\(SuggestedCommand.quoted($0.1))" }.joined()
         return VisibleText.line("\(time) \(level) \(message)\(rest)")
     }
 

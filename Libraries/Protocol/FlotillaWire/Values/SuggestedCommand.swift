@@ -47,7 +47,8 @@ package struct SuggestedCommand: ExpressibleByStringInterpolation, CustomStringC
         return (line + (operands.isEmpty ? [] : ["--"] + operands)).joined(separator: " ")
     }
 
-    private static func quoted(_ text: String) -> String {
+    /// Returns a shell word that stands for `text`.
+    package static func quoted(_ text: String) -> String {
         func isPlain(_ byte: UInt8) -> Bool {
             let character = Character(Unicode.Scalar(byte))
             return character.isASCII && (character.isLetter || character.isNumber || "@+:,./_-".contains(character))

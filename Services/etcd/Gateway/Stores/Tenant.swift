@@ -136,7 +136,8 @@ final class Tenant: Sendable {
                 // Log each distinct reason once. Clients get the same error for all reasons why a store is missing, but
                 // the operator needs the specific reason.
                 if logged.insert(isGone || isUnreachable ? "\(error)" : "\(failure)").inserted, !Task.isCancelled {
-                    logger.warning("the cluster can't be used; retrying: \(error)\(isGone ? cure : "")")
+                    let advice = isGone ? await cure() : ""
+                    logger.warning("the cluster can't be used; retrying: \(error)\(advice)")
                 }
             }
         } while (try? await Task.sleep(for: .milliseconds(500))) != nil
@@ -190,7 +191,7 @@ final class Tenant: Sendable {
                 the store is not created automatically, because the fleet that responds has fewer nodes than the gateway \
                 has endpoints, and these silent endpoints may have the data: \
                 \(silent.map(\.description).sorted().joined(separator: ", ")). To create an empty store anyway, run: \
-                \(command: "flotilla cluster start \(name) --machine tree --size \(size)")
+                `\(command: "flotilla cluster start \(name) --machine tree --size \(size)")`
                 """)
         }
         _ = try await client.findOrStartCluster(
@@ -233,11 +234,13 @@ final class Tenant: Sendable {
         try await client.servers(named: try await tree.members().leader)?.first
     }
 
-    private var cure: String {
-        """
-        . Restore the store with `flotilla-archiver restore --raise`, or create an empty store: \
-        \(command: "flotilla cluster start \(name) --machine tree")
-        """
+    private func cure() async -> String {
+        let nodes = try? await client.roster()?.nodes.filter { $0.mark == .active }.map(\.name)
+        let size = min(FlotillaClient.membersByDefault, nodes.map { max(1, Set($0).count) } ?? .max)
+        return """
+            . Restore the store with `flotilla-archiver restore --raise`, or create an empty store: \
+            `\(command: "flotilla cluster start \(name) --machine tree --size \(size)")`
+            """
     }
 
     var isReady: Bool { state.withLock { $0.isReady } }
