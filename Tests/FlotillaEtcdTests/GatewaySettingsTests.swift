@@ -15,7 +15,10 @@ struct GatewaySettingsTests {
 
     @Test func `the options determine the port and the advertised URL of each store`() throws {
         #expect(try ports("") == ["etcd http://127.0.0.1:2379"])
-        #expect(try ports("", ["FLOTILLA_STORE": "a=[::1]:1, b=localhost:2"]) == ["a http://[::1]:1", "b http://localhost:2"])
+        #expect(
+            try ports("", ["FLOTILLA_STORE": "a=[::1]:1, b=localhost:2"]) == [
+                "a http://[::1]:1", "b http://localhost:2",
+            ])
         #expect(
             try ports("--plain-clients --listen 0.0.0.0:1 --store a=0.0.0.0:2 --advertise-client-url http://h:9/")
                 == ["etcd http://h:9", "a http://h:2"])
@@ -25,9 +28,11 @@ struct GatewaySettingsTests {
                 "etcd https://127.0.0.1:2379"
             ])
         #expect(
-            try ports("--plain-clients --listen 0.0.0.0:1 --store s=0.0.0.0:2 --name b --members a=http://g:9,b=http://h:9") == [
-                "etcd http://h:9", "s http://h:2",
-            ])
+            try ports(
+                "--plain-clients --listen 0.0.0.0:1 --store s=0.0.0.0:2 --name b --members a=http://g:9,b=http://h:9")
+                == [
+                    "etcd http://h:9", "s http://h:2",
+                ])
         #expect(try ports("--store-by-certificate --certs-dir d") == ["* https://127.0.0.1:2379"])
     }
 
@@ -44,7 +49,8 @@ struct GatewaySettingsTests {
 
     @Test(arguments: [
         ("--listen 0.0.0.0:1", "advertise-client-url"), ("--advertise-client-url https://h:1", "advertise-client-url"),
-        ("--store a", "store"), ("--store a=127.0.0.1:1 --store a=127.0.0.1:2", "store"), ("--access-file f", "access-file"),
+        ("--store a", "store"), ("--store a=127.0.0.1:1 --store a=127.0.0.1:2", "store"),
+        ("--access-file f", "access-file"),
         ("--store-by-certificate", "store-by-certificate"), ("--buffer-max-bytes 1", "buffer-max-bytes"),
         ("--cert-file c", "cert-file"), ("--key-file k", "key-file"), ("--trusted-ca-file a", "trusted-ca-file"),
         ("--cert-file c --key-file k --client-cert-auth", "client-cert-auth"),

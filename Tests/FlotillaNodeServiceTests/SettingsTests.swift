@@ -78,7 +78,8 @@ import Testing
         let files = [
             ("a0: &a0 x\n\(doubling)*a40 : 1", "line 42: the name of a setting must be text"),
             ("a0: &a0 x\n\(doubling)", "a0: no setting has this name"),
-            ("peers: " + String(repeating: "[", count: 100_000), "nested too deeply"),
+            ("peers: " + String(repeating: "[", count: 500), "nested too deeply"),
+            ("peers: " + String(repeating: "[", count: 100_000), "nesting level"),
             (String(repeating: "#\n", count: 1 << 20), "larger than the limit"),
         ]
         for (text, reason) in files {

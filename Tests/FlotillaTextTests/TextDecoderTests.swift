@@ -18,10 +18,11 @@ import Testing
         return results[0]
     }
 
-    @Test(arguments: [
-        [0xD0, 0xB1], [0xEF, 0xBB, 0xBF, 0xD0, 0xB1], [0xFF, 0xFE, 0x31, 4], [0xFE, 0xFF, 4, 0x31],
-        [0xFF, 0xFE, 0, 0, 0x31, 4, 0, 0], [0, 0, 0xFE, 0xFF, 0, 0, 4, 0x31],
-    ] as [[UInt8]])
+    @Test(
+        arguments: [
+            [0xD0, 0xB1], [0xEF, 0xBB, 0xBF, 0xD0, 0xB1], [0xFF, 0xFE, 0x31, 4], [0xFE, 0xFF, 4, 0x31],
+            [0xFF, 0xFE, 0, 0, 0x31, 4, 0, 0], [0, 0, 0xFE, 0xFF, 0, 0, 4, 0x31],
+        ] as [[UInt8]])
     func `text is UTF-8, or what its byte order mark names`(bytes: [UInt8]) throws {
         #expect(try decode(bytes) == "б")
     }
@@ -42,17 +43,18 @@ import Testing
         #expect(try decode(Array(repeating: 0x80, count: 30_000), as: "windows-1252").count == 30_000)
     }
 
-    @Test(arguments: [
-        ([0x61, 10, 0xCC, 0xEE], "line 2: is not UTF-8 text; name it"),
-        ([0x61, 13, 10, 13, 0xC3], "line 3: is not UTF-8 text; name it"),
-        ([0x61, 0, 10, 0], "line 1: is not UTF-8 text; name it"),
-        ([0xED, 0xA0, 0x80], "line 1: is not UTF-8 text; name it"),
-        ([0xF5, 0x80, 0x80, 0x80], "line 1: is not UTF-8 text; name it"),
-        ([0xFF, 0xFE, 10, 0, 0x41], "line 2: is not UTF-16LE text; name it"),
-        ([0xFF, 0xFE, 0x41, 0xD8, 0x41, 0], "line 1: is not UTF-16LE text; name it"),
-        ([0x1F, 0x8B, 8, 0], "the file is compressed; unpack it first"),
-        ([0x50, 0x4B, 3, 4], "the file is a workbook or an archive; save it as CSV"),
-    ] as [([UInt8], String)])
+    @Test(
+        arguments: [
+            ([0x61, 10, 0xCC, 0xEE], "line 2: is not UTF-8 text; name it"),
+            ([0x61, 13, 10, 13, 0xC3], "line 3: is not UTF-8 text; name it"),
+            ([0x61, 0, 10, 0], "line 1: is not UTF-8 text; name it"),
+            ([0xED, 0xA0, 0x80], "line 1: is not UTF-8 text; name it"),
+            ([0xF5, 0x80, 0x80, 0x80], "line 1: is not UTF-8 text; name it"),
+            ([0xFF, 0xFE, 10, 0, 0x41], "line 2: is not UTF-16LE text; name it"),
+            ([0xFF, 0xFE, 0x41, 0xD8, 0x41, 0], "line 1: is not UTF-16LE text; name it"),
+            ([0x1F, 0x8B, 8, 0], "the file is compressed; unpack it first"),
+            ([0x50, 0x4B, 3, 4], "the file is a workbook or an archive; save it as CSV"),
+        ] as [([UInt8], String)])
     func `other bytes are rejected with their line, and never guessed`(bytes: [UInt8], error: String) throws {
         #expect(try decode(bytes) == error)
     }

@@ -58,9 +58,10 @@ package struct TextDecoder {
         guard let converter else { return }
         let start = text.count
         var isValid = converter.convert(&rest, isLast: isLast, into: &text)
-        // UTF-16 without a byte order mark can be valid UTF-8, but then has zero bytes.
-        if encoding == nil, let zero = text[start...].firstIndex(of: 0) {
-            text.removeSubrange(zero...)
+        // UTF-16 without a byte order mark can be valid UTF-8, but then has zero bytes. Glibc accepts the obsolete
+        // sequences that begin above 0xF4.
+        if encoding == nil, let invalid = text[start...].firstIndex(where: { $0 == 0 || $0 > 0xF4 }) {
+            text.removeSubrange(invalid...)
             isValid = false
         }
         for byte in text[start...] { lines.scan(byte) }
@@ -68,7 +69,8 @@ package struct TextDecoder {
         throw FileFinding(line: lines.line, "is not \((encoding ?? .utf8).name) text; \(advice)")
     }
 
-    /// Reads the byte order mark, if any, and creates the converter. Does nothing while more bytes could complete a mark.
+    /// Reads the byte order mark, if any, and creates the converter. Does nothing while more bytes could complete a
+    /// mark.
     private mutating func begin(isLast: Bool) throws(FileFinding) {
         let beginnings = Self.marks.map(\.bytes) + Self.otherFiles.map(\.bytes)
         guard isLast || !beginnings.contains(where: { $0.count > rest.count && $0.starts(with: rest) }) else { return }

@@ -23,7 +23,7 @@ enum SettingsDocument {
             // marker.
             let lines = "\(error)".split(whereSeparator: \.isNewline).map { TypedText.word($0) }
             let reason = lines.filter { $0 != "^" }.joined(separator: " ")
-            throw SettingError(key: "config", "\(file) is neither YAML nor JSON: \(reason)")
+            throw SettingError(key: "config", "\(file) is neither YAML nor JSON: \(reason.prefix(500))")
         }
         guard let node else { return [:] }
         guard let mapping = node.mapping else {

@@ -65,10 +65,10 @@ import Testing
     }
 
     @Test func `bytes that are not text are stored unchanged, but only with the encoding binary`() throws {
-        let bytes: [UInt8] = [0xFF, 0xFE, 9, 0xE9, 0, 10, 0x41, 9, 0x80]
+        let bytes: [UInt8] = [0xFF, 0xFE, 9, 0xE9, 0, 10, 0xEF, 0xBB, 0xBF, 9, 0x80]
         #expect(throws: FileFinding.self) { try read(bytes) }
         let file = try read(bytes, encoding: .binary)
-        #expect(file.records.map(\.key) == [[0xFF, 0xFE], [0x41]])
+        #expect(file.records.map(\.key) == [[0xFF, 0xFE], UTF8Text.mark])
         #expect(file.records.map(\.value) == [[0xE9, 0], [0x80]])
     }
 

@@ -5,7 +5,7 @@ import Testing
 
 /// Tests reading TSV incrementally from a pipe.
 @Suite struct RecordReaderTests {
-    private let fresh = { RecordReader(LineReader(), encoding: nil) }
+    private let fresh = { RecordReader(LineReader(encoding: nil), encoding: nil) }
 
     /// Feeds the chunks to `reader`, and returns the records that each chunk completes. An empty chunk ends the input.
     private func read(_ pieces: [[UInt8]], _ reader: inout RecordReader) throws(FileFinding) -> [[String]] {

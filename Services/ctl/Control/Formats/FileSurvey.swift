@@ -7,6 +7,7 @@ struct FileSurvey {
     /// The maximum number of bytes from the start of the text that are kept in `head`.
     private static let headBytes = 64 << 10
 
+    private let encoding: TextEncoding?
     private var decoder: TextDecoder
     private var head: [UInt8] = []
     private var byteCount = 0
@@ -18,7 +19,10 @@ struct FileSurvey {
     private var lineHasTab = false
     private var lineIsEmpty = true
 
-    init(encoding: TextEncoding?) { decoder = TextDecoder(forImport: encoding) }
+    init(encoding: TextEncoding?) {
+        self.encoding = encoding
+        decoder = TextDecoder(forImport: encoding)
+    }
 
     mutating func scan(_ piece: [UInt8], isLast: Bool) throws(FileFinding) {
         var text: [UInt8] = []
@@ -70,7 +74,7 @@ struct FileSurvey {
         _ format: FileFormat?, fileName: String, notes: inout [FileFinding]
     ) throws(FileFinding) -> any RecordParser {
         switch style(format, fileName: fileName, &notes) {
-        case .lines: LineReader()
+        case .lines: LineReader(encoding: encoding)
         case .table(let separators):
             TableReader(try TableLayout.find(in: head, isWhole: byteCount == head.count, separators: separators))
         case .objects: ObjectReader()

@@ -5,6 +5,8 @@ import FlotillaText
 /// A line ends with LF or CR LF, or with the end of the file. Lines of only spaces or TABs are skipped. A line without
 /// a TAB may be a JSON object. `RecordWriter` uses that form for pairs that don't fit on a plain line.
 struct LineReader: RecordParser {
+    /// Whether the bytes of a byte order mark are data, even at the start of a line.
+    private let isBinary: Bool
     private var pending: [UInt8] = []
     /// How many bytes of `pending` are known to have no line end.
     private var searched = 0
@@ -14,6 +16,8 @@ struct LineReader: RecordParser {
     /// the next record.
     private var titleLine: Int?
     private var isFirst = true
+
+    init(encoding: TextEncoding?) { isBinary = encoding == .binary }
 
     var notes: [FileFinding] { noted.all }
 
@@ -36,7 +40,7 @@ struct LineReader: RecordParser {
 
     private mutating func record(_ text: ArraySlice<UInt8>, isAll: Bool) throws(FileFinding) -> FileRecord? {
         var text = text.last == .carriageReturn ? text.dropLast() : text
-        while text.starts(with: UTF8Text.mark) {
+        while !isBinary, text.starts(with: UTF8Text.mark) {
             text = text.dropFirst(UTF8Text.mark.count)
             noted.addSkippedMark(line: line)
         }

@@ -36,7 +36,7 @@ struct StreamedInput: RecordSource {
     var recordCount: Int? { nil }
 
     func forEachBatch(_ body: ([FileRecord]) async throws -> Void) async throws {
-        var reader = RecordReader(LineReader(), encoding: encoding)
+        var reader = RecordReader(LineReader(encoding: encoding), encoding: encoding)
         var isLast = false
         var notedCount = 0
         while !isLast {
