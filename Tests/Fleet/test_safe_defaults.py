@@ -31,7 +31,9 @@ def start_archiver(fleet, *flags):
 
 
 def backups(fleet):
-    return fleet.shell("flotilla-archiver list --database archive.sqlite")
+    """The number of a backup of each cluster."""
+    rows = [line.split("\t") for line in fleet.shell("flotilla-archiver list --database archive.sqlite").splitlines()]
+    return {row[1]: row[0] for row in rows}
 
 
 class FileTests(unittest.TestCase):
@@ -44,11 +46,11 @@ class FileTests(unittest.TestCase):
             fleet.flotilla("snapshot kv")
             until("the cluster is archived", lambda: "kv" in backups(fleet))
             fleet.shell("flotilla export keys.tsv; flotilla-archiver export --database archive.sqlite --to snapshot "
-                        f"--snapshot {backups(fleet).split()[0]}")
+                        f"--snapshot {backups(fleet)['kv']}")
             self.assertEqual(accessible(fleet.folder, 0o077), [])
             archiver.kill()
             fleet.nodes["n1"].kill()
-            fleet.shell(": >archiver.log; chmod -R o+rX n1 archive.sqlite archive.sqlite-*")
+            fleet.shell(": >archiver.log; chmod -R o+rX n1 archive.sqlite archive.sqlite-* archive.sqlite.reserve")
             fleet.restart("n1")
             start_archiver(fleet)
             self.assertEqual(accessible(fleet.folder, 0o007), [])
@@ -101,7 +103,7 @@ class MistakeTests(unittest.TestCase):
             fleet.restart("n1")
             fleet.flotilla("put /key kv")
             node.kill()
-            self.assertIn("acknowledged writes could be lost", run(*forgetful, status=2))
+            self.assertIn("acknowledged writes could be lost", run(*forgetful, status=1))
             fleet.restart("n1")
             self.assertTrue(fleet.has_key("kv"))
 
@@ -127,7 +129,7 @@ class MistakeTests(unittest.TestCase):
             for name in ("first", "second"):
                 fleet.flotilla(f"cluster start {name} --size 1")
             start_archiver(fleet, "--clusters", "first", "--clusters", "second")
-            until("both clusters are archived", lambda: {"first", "second"} <= {*backups(fleet).split()})
+            until("both clusters are archived", lambda: {"first", "second"} <= {*backups(fleet)})
             self.assertIn("--zone takes one value", run(*fleet.nodes["n1"].command, "--zone", "b", status=2))
 
 

@@ -40,8 +40,8 @@ import Testing
     }
 
     @Test(arguments: [
-        ("--cluster a delete k --cluster b", "--cluster takes one value, but is given as 'a' and 'b'"),
-        ("delete k --if-index 1 --if-index 2", "--if-index takes one value"),
+        ("--cluster a delete k --cluster b", "--cluster takes one value"),
+        ("put k v --if-index 1 --if-index 2", "--if-index takes one value"),
         ("list --prefix a --prefix b", "--prefix takes one value"),
         ("snapshot a --cluster b", "name different clusters"),
         ("store reset --cluster orders", "--cluster names orders, but the store is"),

@@ -34,7 +34,7 @@ private enum Sample {
     static func node(
         _ name: String, _ servers: [NodeOverview.Server], peers: [NodeOverview.Peer]? = nil
     ) throws -> Fleet.Node {
-        let address = NodeAddress(host: "10.0.0.1", port: 7401)
+        let address = NodeAddress(host: name == "n2" ? "10.0.0.2" : "10.0.0.1", port: 7401)
         let peers =
             try peers
             ?? ["n1", "n2"].filter { $0 != name }.map {

@@ -3,7 +3,8 @@ import FlotillaWire
 import Testing
 
 @Suite struct PortProtectionTests {
-    private func check(_ host: String, _ clients: PortProtection.Clients, lendsCertificate: Bool = false) throws -> Bool {
+    private func check(_ host: String, _ clients: PortProtection.Clients, lendsCertificate: Bool = false) throws -> Bool
+    {
         try PortProtection(clients, hasCertificateForNodes: lendsCertificate, requiring: "Set a", waiving: "set b")
             .check(NodeAddress(host: host, port: 1))
     }

@@ -7,7 +7,7 @@ extension Sample {
 
     private static var searchForDeletedTree: ClusterSearch {
         var search = ClusterSearch()
-        search.hadEarlierTree = true
+        (search.hadEarlierTree, search.isFromBlankNode) = (true, true)
         return search
     }
 
@@ -78,7 +78,9 @@ extension Sample {
 
     private static let fleetResponses: [Sample] = [
         response("cluster-search-found", "a leader holds the name", .search(ClusterSearch(holder: leading))),
-        response("cluster-search-deleted-tree", "a deleted tree had the name", .search(searchForDeletedTree)),
+        response(
+            "cluster-search-deleted-tree", "a deleted tree had the name; the node is alone",
+            .search(searchForDeletedTree)),
         response(
             "cluster-search-proposal", "nobody holds it; two nodes are proposed, of which one is up",
             .search(

@@ -72,6 +72,11 @@ struct Sample: Sendable, CustomTestStringConvertible {
             }
             ping.isFull = nil
             return older + [Sample(name, comment, .peer(.ping(ping)))]
+        case .response(.fleet(.search(var search))) where search.hadEarlierTree:
+            search.hadEarlierTree = false
+            let last = Sample(name, comment, .response(.fleet(.search(search))))
+            search.isFromBlankNode = false
+            return [last, Sample(name, comment, .response(.fleet(.search(search))))]
         case .peer(.machines(let machines, let approved)) where !approved.isEmpty:
             return [Sample(name, comment, .peer(.machines(machines)))]
         case .response(.clusters(var page)) where page.clusters.contains(where: { $0.version != nil }):

@@ -3,7 +3,8 @@ import NIOCore
 import Testing
 
 @Suite struct UsedTreeNamesTests {
-    private let (first, second) = (ClusterID(high: 1, low: 1), ClusterID(high: 1, low: 2))
+    private let first = ClusterID(high: 1, low: 1)
+    private let second = ClusterID(high: 1, low: 2)
 
     @Test func `a name counts as used for every cluster except its only user`() throws {
         let name = try ClusterName("etcd")

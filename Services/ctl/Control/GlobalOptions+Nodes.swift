@@ -6,8 +6,8 @@ import FlotillaWire
 
 /// Resolves nodes that the user gives by name or by address.
 extension GlobalOptions {
-    /// Parses the comma-separated lists of an option, which must name a node and have no duplicates. `option` is the option's
-    /// name for error messages.
+    /// Parses the comma-separated lists of an option, which must name a node and have no duplicates. `option` is the
+    /// option's name for error messages.
     static func nodes(_ lists: [String], of option: String) throws -> [NodeName]? {
         guard let text = lists.joinedList else { return nil }
         let nodes: [NodeName]

@@ -1,7 +1,7 @@
 import NIOCore
 
-/// The names that a fleet's trees have or once had. A gateway creates a store only under an unused name, because clients
-/// would take an empty replacement of a deleted store for their own data.
+/// The names that a fleet's trees have or once had. A gateway creates a store only under an unused name, because
+/// clients would take an empty replacement of a deleted store for their own data.
 ///
 /// Nodes exchange and merge these sets, which only grow. A set contains hashes, so it does not reveal the names.
 @_documentation(visibility: internal)

@@ -30,7 +30,8 @@ extension ClientCore {
         let known = links.first { $0.key == key }
         if let known, isWanted(known) { return known }
         if let link = advertising(lane: lane) { return link }
-        // If the address leads to another node, open this lane at the address at which the first lane has found the node.
+        // If the address leads to another node, open this lane at the address at which the first lane has found the
+        // node.
         guard known?.node != nil, let first = advertising(lane: 0) else { return link(at: key) }
         return link(at: LinkKey(address: first.key.address, lane: lane))
     }

@@ -110,7 +110,7 @@ package struct ArchiveDatabase: Sendable {
     /// - Returns: an error for each file that stays accessible, for example because another user owns the file.
     static func restrictAccess(to path: String) -> [FileSystemError] {
         let file = URL(filePath: path).resolvingSymlinksInPath().path(percentEncoded: false)
-        return ["", "-wal", "-shm"].compactMap { suffix in
+        return ["", "-wal", "-shm", ".reserve"].compactMap { suffix in
             do throws(FileSystemError) { try PrivateFiles.restrict(file + suffix) } catch { return error }
             return nil
         }

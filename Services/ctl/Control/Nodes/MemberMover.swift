@@ -158,7 +158,8 @@ struct MemberMover: Sendable {
         return true
     }
 
-    /// Sends a request for the old member's data. Returns `nil` if the old node has failed, which does not undo the move.
+    /// Sends a request for the old member's data. Returns `nil` if the old node has failed, which does not undo the
+    /// move.
     private func askOldNode<Value>(_ request: () async throws -> Value) async throws -> Value? {
         do { return try await request() } catch let error as FlotillaError
             where ControlFailure.exitCode(error.code) != ControlFailure.refused

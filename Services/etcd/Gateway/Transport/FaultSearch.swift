@@ -1,8 +1,8 @@
 import Foundation
 import SwiftProtobuf
 
-/// Finds the field that makes a JSON request invalid, by parsing requests that contain only one value each. The parser's
-/// own errors do not name the field.
+/// Finds the field that makes a JSON request invalid, by parsing requests that contain only one value each. The
+/// parser's own errors do not name the field.
 ///
 /// The elements of a list share their results, so the cost depends on the number of different fields.
 struct FaultSearch {
