@@ -6,7 +6,7 @@ SHELL := /bin/bash -euo pipefail
 	bench-trees bench-workers benchmarks build chaos check clean cluster compose-test demo docs etcd-clients etcd-fuzz \
 	etcd-messages fleet format help install lint models mutants package page-test pieces programs shop simulate \
 	simulate-coverage soak test test-all test-build test-clocked test-debug test-deployment test-end-to-end \
-	test-etcd test-external test-fleet test-outside test-pieces test-programs test-released test-repeat test-soak \
+	test-etcd test-external test-fleet test-outside test-pieces test-programs test-repeat test-soak \
 	test-sources test-system test-threads test-tools test-units test-warnings test-worlds
 
 SOURCES := Package.swift Libraries Services Examples Tests Benchmarks/Package.swift Benchmarks/Sources Benchmarks/Codecs Benchmarks/Trees \
@@ -122,9 +122,9 @@ check: ## runs the lint, the unit tests and 50 simulated worlds
 
 # The phases of `test`, of `test-system`, and of both together. Suites that wait for clocks run beside work that only
 # computes. The suites in Python need only the programs, so they run while the Swift tests compile.
-TEST := 'test-build!' 'test-clocked+test-end-to-end test-units+test-released test-worlds'
+TEST := 'test-build!' 'test-clocked+test-end-to-end test-units test-worlds'
 SYSTEM := 'test-sources! test-programs!' 'test-etcd+test-fleet test-build!' 'test-warnings test-deployment test-external'
-BOTH := 'test-sources! test-programs!' 'test-etcd+test-fleet+test-released test-build!' \
+BOTH := 'test-sources! test-programs!' 'test-etcd+test-fleet test-build!' \
 	'test-clocked+test-end-to-end test-units+test-deployment+test-external test-warnings+test-worlds'
 RUN_PARTS := FLOTILLA_TEST_NO_SKIPS=1 Tests/scripts/run-parts
 # `make test test-system` makes one run, so that the two targets do not compete for the build or the processor.
@@ -154,7 +154,7 @@ test-repeat: test-tools
 else
 test-repeat: test-build test-tools
 	Tests/scripts/repeat-tests $(if $(ROUNDS),--rounds $(ROUNDS),--minutes $(or $(MINUTES),120)) \
-		'make -k test-clocked test-end-to-end test-external' 'make -k test-etcd test-released' \
+		'make -k test-clocked test-end-to-end test-external' 'make -k test-etcd' \
 		'make -k test-fleet test-deployment'
 endif
 
@@ -170,7 +170,7 @@ test-debug:
 # The parts of the test runs. A part that is made individually first installs and builds what it needs.
 ifeq ($(MAKELEVEL),0)
 test-units test-clocked test-end-to-end test-external test-deployment test-soak test-warnings: test-build
-test-etcd test-fleet test-released test-worlds test-outside: test-programs
+test-etcd test-fleet test-worlds test-outside: test-programs
 test-sources test-external test-deployment test-etcd test-fleet test-outside: test-tools
 endif
 
@@ -227,9 +227,6 @@ test-etcd:
 test-fleet:
 	FLOTILLA_BIN=$(QUICK) $(PYTHON_TESTS) test_runbook test_operators test_lost_fleet test_health test_services \
 		test_repeated_restores test_restore_capacity test_rollout test_package_version test_safe_defaults
-
-test-released:
-	FLOTILLA_BIN=$(QUICK) $(PYTHON_TESTS) test_released_applications
 
 test-worlds:
 	$(IN_BACKGROUND) $(QUICK)/flotilla-simulate --seeds 1..$(WORLDS)

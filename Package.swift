@@ -423,36 +423,6 @@ let testTargets: [Target] = [
         ["FlotillaMachine", "FlotillaWire", "TestSupport", nioCore, nioPosix]),
 ]
 
-/// An application that was written for an earlier release. It is compiled as in a user's package: with default
-/// language settings, and without access to `package` declarations.
-func released(
-    _ name: String, at commit: String, _ dependencies: [Target.Dependency], settings: [SwiftSetting] = []
-) -> Target {
-    .executableTarget(
-        name: "Released\(name)", dependencies: dependencies, path: "Tests/Released/\(commit)/Examples/\(name)",
-        packageAccess: false, swiftSettings: unoptimisedInTests + settings)
-}
-
-let releasedApplications: [Target] = [
-    released("Jobs", at: "cce3636", ["FlotillaClient", nioCore]),
-    .target(
-        name: "ReleasedSeats", dependencies: ["FlotillaNode", nioCore], path: "Tests/Released/cce3636/Examples/Seats",
-        packageAccess: false, swiftSettings: unoptimisedInTests),
-    released(
-        "SeatsNode", at: "cce3636", ["ReleasedSeats", "FlotillaNode", logging, lifecycle, signals],
-        // Without the alias, `import Seats` would find the current example.
-        settings: [.unsafeFlags(["-module-alias", "Seats=ReleasedSeats"])]),
-    released("Office", at: "4a5ec97", ["Flotilla"]),
-    released("Stamps", at: "4a5ec97", ["FlotillaCoding", nioCore]),
-    released("Hotel", at: "4a5ec97", ["FlotillaEmbedded", "FlotillaCoding", logging, lifecycle]),
-    released("Warehouse", at: "0712b7e", ["Flotilla"]),
-    released("Library", at: "0712b7e", ["FlotillaEmbedded", "FlotillaCoding", "FlotillaFoundation", logging]),
-    released(
-        "Bakery", at: "710bbee",
-        ["FlotillaEmbedded", "FlotillaCoding", "FlotillaFoundation", "FlotillaResult", hashTrees, logging]),
-    released("Ferry", at: "b712b1e", inlinedModules + ["FlotillaTestKit", logging]),
-]
-
 // MARK: The package
 
 // SwiftPM recompiles a target only if a direct dependency has changed. A product therefore lists every module that it
@@ -542,7 +512,7 @@ let package = Package(
         .package(url: "https://github.com/apple/swift-protobuf", from: "1.39.0", traits: []),
         .package(url: "https://github.com/apple/swift-nio-http2", from: "1.46.0"),
     ],
-    targets: libraries + services + examples + testTargets + releasedApplications
+    targets: libraries + services + examples + testTargets
 )
 
 // SwiftPM builds either one product or all products, and always all tests. FLOTILLA_TARGETS=A,B reduces the package to

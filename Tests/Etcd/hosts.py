@@ -1,9 +1,4 @@
-"""Nodes with their gateways, and members of etcd, as processes on this machine.
-
-test_released_applications uses this module on macOS, whose Python is 3.9.
-"""
-
-from __future__ import annotations
+"""Nodes with their gateways, and members of etcd, as processes on this machine."""
 
 import contextlib
 import fcntl
@@ -18,12 +13,9 @@ import time
 from collections.abc import Callable, Sequence
 from http.client import HTTPException
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any, Self, TypeVar
 
 from json_client import Client, Refused
-
-if TYPE_CHECKING:
-    from typing import Self
 
 ROOT = Path(__file__).resolve().parents[2]
 BIN = Path(os.environ.get("FLOTILLA_BIN", ROOT / ".build/release")).resolve()
