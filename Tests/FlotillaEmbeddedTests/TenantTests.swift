@@ -76,7 +76,7 @@ import Testing
             #expect(try await fleet[2].get("a") == "1")
             // Creating a cluster must still work, so the three lost data directories must not count as unreachable
             // nodes.
-            _ = try await fleet[1].client.createLocks("locks", timeout: .seconds(30))
+            _ = try await fleet[1].client.create("locks", of: Locks.self, timeout: .seconds(30))
         }
     }
 
@@ -84,7 +84,7 @@ import Testing
         try await Fleet.run(3) { fleet in
             try fleet.start(0)
             await #expect {
-                try await fleet[0].client.createLocks("locks", timeout: .milliseconds(500))
+                try await fleet[0].client.create("locks", of: Locks.self, timeout: .milliseconds(500))
             } throws: { ($0 as? FlotillaError)?.code == .busy }
             #expect(try await fleet[0].isEmpty())
         }

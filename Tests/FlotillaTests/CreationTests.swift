@@ -32,7 +32,7 @@ import Testing
             }
             #expect(try await client.keyValue("kv").get("processes")?.string == "3")
             #expect(try await client.clusters().map(\.name.description) == ["kv"])
-            let refused = await failure { _ = try await client.createLocks("kv") }
+            let refused = await failure { _ = try await client.create("kv", of: Locks.self) }
             #expect(refused?.code == .invalidArgument && refused?.message.contains("'kv'") ?? false)
             for client in others { await client.shutdown() }
         }
@@ -56,10 +56,10 @@ import Testing
         let client = try await FlotillaClient.connect(to: node.address.description)
         let kv = try await client.create("kv", machine: "kv", of: KeyValue.self)
         try await kv.put("greeting", "hello")
-        #expect(await failure { _ = try await client.createLocks("kv") }?.code == .invalidArgument)
-        let new = await failure { _ = try await client.createLocks("new") }
+        #expect(await failure { _ = try await client.create("kv", of: Locks.self) }?.code == .invalidArgument)
+        let new = await failure { _ = try await client.create("new", of: Locks.self) }
         #expect(new?.code == .forbidden && new?.message == "client/app may not observe all clusters")
-        let named = await failure { _ = try await client.createLocks("new", on: ["n1"]) }
+        let named = await failure { _ = try await client.create("new", of: Locks.self, on: ["n1"]) }
         #expect(named?.message == "client/app may not administer cluster new")
         await client.shutdown()
         await node.stop()

@@ -83,7 +83,7 @@ import Testing
                         try await tree.withProjection(of: "/*", as: Int.self) { numbers in
                             notes.add("working")
                             try await gracefulShutdown()
-                            try await numbers.waitFor(tree.put("/a", json: 1))
+                            try await numbers.wait(forRevision: tree.put("/a", json: 1))
                             try await locks.withLock("b") { _ in notes.add("finished") }
                         }
                     }

@@ -32,12 +32,12 @@ import Testing
             try await tree.withProjection(of: "/n/*", as: Int.self) { numbers in
                 #expect(numbers["/n/a"] == 1)
                 try await tree.put("/n/a", "text")
-                try await numbers.waitFor(tree.put("/elsewhere", ""))
+                try await numbers.wait(forRevision: tree.put("/elsewhere", ""))
                 #expect(numbers.values.isEmpty && numbers.unreadable["/n/a"] is DecodingError)
                 try await tree.raiseRevision(to: 100)
-                try await numbers.waitFor(tree.put("/n/b", json: 2))
+                try await numbers.wait(forRevision: tree.put("/n/b", json: 2))
                 #expect(numbers.values == ["/n/b": 2])
-                #expect(await failure { try await numbers.waitFor(999, timeout: .milliseconds(10)) }?.code == .timeout)
+                #expect(await failure { try await numbers.wait(forRevision: 999, timeout: .milliseconds(10)) }?.code == .timeout)
             }
             #expect(await failure { _ = try await changes.next() }?.code == .compacted)
         }
@@ -52,7 +52,7 @@ import Testing
                 #expect(await changes.next()?.map { [$0.old, $0.new] } == [[nil, 1]])
                 for path in ["/a", "/b"] as [TreePath] { try await tree.put(path, json: 2) }
                 try await tree.delete("/b")
-                try await numbers.waitFor(tree.put("/a", json: 3))
+                try await numbers.wait(forRevision: tree.put("/a", json: 3))
                 #expect(await changes.next()?.map { [$0.old, $0.new] } == [[1, 3]])
                 try await tree.delete("/a")
                 #expect(await changes.next()?.map(\.path) == ["/a"])

@@ -39,16 +39,4 @@ extension RaftServer {
         deadline = earliestDeadline
         return .success(lastIndex)
     }
-
-    /// Schedules an immediate election in a term later than `other`. Does nothing if this member's term is already
-    /// later.
-    @available(
-        *, deprecated, message: "An election does not show whether a cluster has ended. Use Event.triggerElection."
-    )
-    public mutating func campaign(after other: Term, now: Instant, actions: inout Actions) {
-        guard term <= other, other.rawValue < Limits.position, isCredible(other), canCampaign else { return }
-        becomeFollower(in: other.next, vote: uid, now: now, actions: &actions)
-        electionDeadline = now
-        deadline = earliestDeadline
-    }
 }

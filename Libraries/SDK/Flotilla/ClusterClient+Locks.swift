@@ -3,10 +3,6 @@ import FlotillaMachines
 import FlotillaWire
 import Foundation
 
-/// An alias for the handle of a cluster that runs the `Locks` state machine.
-@_documentation(visibility: internal)
-public typealias LockCluster = ClusterClient<Locks>
-
 /// Distributed locks, each of which has at most one holder across all processes.
 ///
 /// ```swift
@@ -42,15 +38,6 @@ extension ClusterClient where Machine == Locks {
         try await lending(work, on: #isolation) { try await claim(lock, holder, timeout).acquire().run($0) }
     }
 
-    /// An overload of `withLock` that takes a `@Sendable` closure, for source compatibility with earlier releases.
-    @discardableResult @_disfavoredOverload @_documentation(visibility: internal)
-    public func withLock<Value: Sendable>(
-        _ lock: String, as holder: String? = nil, waiting timeout: Duration? = nil,
-        _ work: @escaping @Sendable (_ token: LogIndex) async throws -> Value
-    ) async throws -> Value {
-        try await claim(lock, holder, timeout).acquire().run(work)
-    }
-
     /// Runs a closure whenever this process is the elected leader among all processes that use the same name.
     ///
     /// If leadership is lost, the call cancels the closure, waits to be elected again, and restarts the closure. At a
@@ -71,15 +58,6 @@ extension ClusterClient where Machine == Locks {
         try await lending(work, on: #isolation) { work in
             try await runServiceLoop { try await stand(in: election, as: holder, work) }
         }
-    }
-
-    /// An overload of `lead` that takes a `@Sendable` closure, for source compatibility with earlier releases.
-    @discardableResult @_disfavoredOverload @_documentation(visibility: internal)
-    public func lead<Value: Sendable>(
-        _ election: String, as holder: String? = nil,
-        _ work: @escaping @Sendable (_ token: LogIndex) async throws -> Value
-    ) async throws -> Value {
-        try await runServiceLoop { try await stand(in: election, as: holder, work) }
     }
 
     private func stand<Value: Sendable>(

@@ -45,14 +45,6 @@ extension FlotillaClient {
         return cluster
     }
 
-    /// The same as `create(name, of: Locks.self)`.
-    @_documentation(visibility: internal)
-    public func createLocks(
-        _ name: String, on nodes: [String] = [], timeout: Duration? = nil
-    ) async throws -> LockCluster {
-        try await create(name, of: Locks.self, on: nodes, timeout: timeout)
-    }
-
     /// Deletes a cluster and all its data.
     ///
     /// - Throws: `NameError` if the name is invalid, or `FlotillaError`. If the error's `fate` is `unknown`, the

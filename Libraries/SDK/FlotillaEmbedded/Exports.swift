@@ -14,7 +14,6 @@
 @_exported import protocol Flotilla.FlotillaFailure
 @_exported import struct Flotilla.KeyValueListing
 @_exported import struct Flotilla.LeaseLost
-@_exported import typealias Flotilla.LockCluster
 @_exported import struct Flotilla.LockHolder
 @_exported import struct Flotilla.LockLost
 @_exported import struct Flotilla.QueryAnswers

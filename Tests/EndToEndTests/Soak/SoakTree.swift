@@ -123,7 +123,7 @@ import Foundation
             while true {
                 let values = accounts.values
                 try Self.require(values.values.reduce(0, +) == 0, "a projection shows \(values)")
-                try await accounts.waitFor(accounts.revision + 1, timeout: SoakJournal.timeout)
+                try await accounts.wait(forRevision: accounts.revision + 1, timeout: SoakJournal.timeout)
             }
         }
     }

@@ -29,18 +29,5 @@ extension WriteAheadLog {
             self.remove = remove
             self.retry = retry
         }
-
-        /// Creates handlers whose `remove` closure takes no delay. On a full disk, deleting a file can fail repeatedly,
-        /// and the log requests the deletion again as soon as `removalFailed` is called. Therefore, wait one second
-        /// before calling `removalFailed`.
-        public init(
-            durable: @escaping ([DurableNotice], WALStatus) -> Void, failure: @escaping (StorageError) -> Void,
-            prepare: @escaping (_ file: WantedFile, _ delayNanoseconds: UInt64) -> Void,
-            remove: @escaping (_ sequences: [UInt64]) -> Void
-        ) {
-            self.init(
-                durable: durable, failure: failure, prepare: prepare,
-                remove: { sequences, _ in remove(sequences) })
-        }
     }
 }

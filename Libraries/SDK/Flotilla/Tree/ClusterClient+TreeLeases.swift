@@ -39,14 +39,6 @@ extension ClusterClient where Machine == Tree {
         try await lending(work, on: #isolation) { try await HeldLease.grant(duration, by: self).run($0) }
     }
 
-    /// An overload of `withLease` that takes a `@Sendable` closure, for source compatibility with earlier releases.
-    @discardableResult @_disfavoredOverload @_documentation(visibility: internal)
-    public func withLease<Value: Sendable>(
-        _ duration: Duration, _ work: @escaping @Sendable (Tree.Lease) async throws -> Value
-    ) async throws -> Value {
-        try await HeldLease.grant(duration, by: self).run(work)
-    }
-
     /// Runs a closure under a lease, and restarts the closure with a new lease whenever the lease is lost.
     ///
     /// After a loss, the call cancels the closure and waits for the cluster to recover. The closure must write its keys

@@ -88,12 +88,6 @@ public final class TreeProjection<Value: Sendable>: Sendable {
         }
     }
 
-    /// Another name for `wait(forRevision:timeout:)`.
-    @_documentation(visibility: internal)
-    public func waitFor(_ wanted: Int64, timeout: Duration? = nil) async throws {
-        try await wait(forRevision: wanted, timeout: timeout)
-    }
-
     /// Waits until the projection has reached a revision. To read your own write, pass the revision that `put`
     /// returned.
     ///
@@ -202,16 +196,6 @@ extension ClusterClient where Machine == Tree {
         try await withProjection(of: pattern, decoding: { try $0.json(Value.self) }, timeout: timeout, work)
     }
 
-    /// An overload of `withProjection` that takes a `@Sendable` closure, for source compatibility with earlier
-    /// releases.
-    @discardableResult @_disfavoredOverload @_documentation(visibility: internal)
-    public func withProjection<Value: Decodable & Sendable, Output: Sendable>(
-        of pattern: TreePattern, as type: Value.Type, timeout: Duration? = nil,
-        _ work: @escaping @Sendable (TreeProjection<Value>) async throws -> Output
-    ) async throws -> Output {
-        try await withProjection(of: pattern, decoding: { try $0.json(Value.self) }, timeout: timeout, work)
-    }
-
     /// Runs a closure with a ``TreeProjection`` whose values are decoded by your own function.
     ///
     /// - Parameters:
@@ -228,17 +212,6 @@ extension ClusterClient where Machine == Tree {
         @_inheritActorContext(always) _ work: nonisolated(nonsending) (TreeProjection<Value>) async throws -> Output
     ) async throws -> Output {
         try await lending(work, on: #isolation) { try await project(pattern, transform, timeout, $0) }
-    }
-
-    /// An overload of `withProjection` that takes a `@Sendable` closure, for source compatibility with earlier
-    /// releases.
-    @discardableResult @_disfavoredOverload @_documentation(visibility: internal)
-    public func withProjection<Value: Sendable, Output: Sendable>(
-        of pattern: TreePattern, decoding transform: @escaping @Sendable (Tree.Item) throws -> Value,
-        timeout: Duration? = nil,
-        _ work: @escaping @Sendable (TreeProjection<Value>) async throws -> Output
-    ) async throws -> Output {
-        try await project(pattern, transform, timeout, work)
     }
 
     private func project<Value: Sendable, Output: Sendable>(
