@@ -120,7 +120,7 @@ import Testing
             let (first, silent, empty) = (bench.nodes[0], bench.nodes[1], bench.nodes[2])
             show(row(first), row(silent), row(empty, .empty))
             #expect(await code { try await bench.client.forgetNode(empty.name) } == .refused)
-            #expect(await code { try await bench.client.forgetNode(empty.name, isForced: true) } == nil)
+            #expect(await code { try await bench.client.forgetNode(empty.name, force: true) } == nil)
             show(row(first), row(silent, .empty), row(empty, .empty))
             #expect(await code { try await bench.client.forgetNode(empty.name) } == nil)
         }

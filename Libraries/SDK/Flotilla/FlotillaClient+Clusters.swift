@@ -16,19 +16,15 @@ extension FlotillaClient {
     /// Returns a handle for a counter, without sending a request.
     public func counter(_ name: String) throws -> ClusterClient<Counter> { try cluster(name, machine: "counter") }
 
-    /// Returns a handle for a queue, without sending a request.
-    public func queue(_ name: String) throws -> ClusterClient<Queue> { try queue(name, lease: nil) }
-
-    /// Returns a handle for a queue, and sets the lease of the client's next session with that cluster.
-    public func queue(_ name: String, lease: Duration?) throws -> ClusterClient<Queue> {
+    /// Returns a handle for a queue, without sending a request. `lease` applies to the client's next session with that
+    /// cluster.
+    public func queue(_ name: String, lease: Duration? = nil) throws -> ClusterClient<Queue> {
         try cluster(name, machine: Queue.registryName, lease: lease)
     }
 
-    /// Returns a handle for a cluster of locks, without sending a request.
-    public func locks(_ name: String) throws -> ClusterClient<Locks> { try locks(name, lease: nil) }
-
-    /// Returns a handle for a cluster of locks, and sets the lease of the client's next session with that cluster.
-    public func locks(_ name: String, lease: Duration?) throws -> ClusterClient<Locks> {
+    /// Returns a handle for a cluster of locks, without sending a request. `lease` applies to the client's next session
+    /// with that cluster.
+    public func locks(_ name: String, lease: Duration? = nil) throws -> ClusterClient<Locks> {
         try cluster(name, machine: Locks.registryName, lease: lease)
     }
 

@@ -56,6 +56,9 @@ public final class StoreService: Service {
     ///   - machine: The registry name of the store's state machine.
     ///   - settings: The encoded configuration of a new store's state machine.
     ///   - machines: The state machines that the node can run. The default is the built-in state machines.
+    ///   - machineThreads: The number of worker threads that run the commands and queries of your state machines. With
+    ///     worker threads, different clusters use all processor cores, and a slow call delays only its own cluster. The
+    ///     state machines must then not share unsynchronized data.
     ///   - handlers: The handlers that state machines can call, by name.
     ///   - logger: The node's logger.
     ///   - client: The configuration of `client`, which inherits the node's certificates and logger by default.
@@ -63,14 +66,17 @@ public final class StoreService: Service {
     /// - Throws: `NameError`, or `FlotillaError` with `invalidArgument`, if an argument is invalid.
     public init(
         at address: String = "127.0.0.1:0", among addresses: [String]? = nil, in directory: String, id: String? = nil,
-        machine: String = "kv",
-        settings: ByteBuffer = ByteBuffer(), machines: MachineRegistry = .shipped,
-        handlers: [String: MachineHandler] = [:], logger: Logger = Logger(label: "flotilla"),
+        machine: String = "kv", settings: ByteBuffer = ByteBuffer(), machines: MachineRegistry = .shipped,
+        machineThreads: Int = 0, handlers: [String: MachineHandler] = [:], logger: Logger = Logger(label: "flotilla"),
         client: ClientConfiguration = ClientConfiguration(), configure: (inout NodeConfiguration) -> Void = { _ in }
     ) throws {
         try machines.checkNames()
         let (configuration, own, all) = try Self.place(
-            at: address, among: addresses ?? [address], in: directory, configure)
+            at: address, among: addresses ?? [address], in: directory
+        ) {
+            $0.kernel.machineThreads = machineThreads
+            configure(&$0)
+        }
         // Warn about Flotilla environment variables that have no effect, except for a directory that the application
         // has passed in itself.
         let environment = ProcessInfo.processInfo.environment.filter { $0.value != directory }
@@ -101,50 +107,15 @@ public final class StoreService: Service {
     public convenience init<Machine: StateMachine>(
         at address: String = "127.0.0.1:0", among addresses: [String]? = nil, in directory: String, id: String? = nil,
         of machine: Machine.Type, settings: ByteBuffer = ByteBuffer(), machines: MachineRegistry = .shipped,
-        handlers: [String: MachineHandler] = [:], logger: Logger = Logger(label: "flotilla"),
+        machineThreads: Int = 0, handlers: [String: MachineHandler] = [:], logger: Logger = Logger(label: "flotilla"),
         client: ClientConfiguration = ClientConfiguration(), configure: (inout NodeConfiguration) -> Void = { _ in }
     ) throws {
         var machines = machines
         if !machines.names(of: machine).contains(Machine.registryName) { machines.register(machine) }
         try self.init(
             at: address, among: addresses, in: directory, id: id, machine: Machine.registryName, settings: settings,
-            machines: machines, handlers: handlers, logger: logger, client: client, configure: configure)
-    }
-
-    /// Creates a node that runs the commands and queries of your state machines on worker threads.
-    ///
-    /// The state machines of different clusters then use all processor cores, and a slow call delays only its own
-    /// cluster. The state machines must not share unsynchronized data. `machineThreads` is the number of calls that can
-    /// run concurrently. The other parameters are the same as for the initializer without `machineThreads`.
-    public convenience init(
-        at address: String = "127.0.0.1:0", among addresses: [String]? = nil, in directory: String, id: String? = nil,
-        machine: String = "kv", settings: ByteBuffer = ByteBuffer(), machines: MachineRegistry = .shipped,
-        machineThreads: Int, handlers: [String: MachineHandler] = [:], logger: Logger = Logger(label: "flotilla"),
-        client: ClientConfiguration = ClientConfiguration(), configure: (inout NodeConfiguration) -> Void = { _ in }
-    ) throws {
-        try self.init(
-            at: address, among: addresses, in: directory, id: id, machine: machine, settings: settings,
-            machines: machines, handlers: handlers, logger: logger, client: client
-        ) {
-            $0.kernel.machineThreads = machineThreads
-            configure(&$0)
-        }
-    }
-
-    /// Creates a node whose store runs your own state machine, with `machineThreads` worker threads.
-    public convenience init<Machine: StateMachine>(
-        at address: String = "127.0.0.1:0", among addresses: [String]? = nil, in directory: String, id: String? = nil,
-        of machine: Machine.Type, settings: ByteBuffer = ByteBuffer(), machines: MachineRegistry = .shipped,
-        machineThreads: Int, handlers: [String: MachineHandler] = [:], logger: Logger = Logger(label: "flotilla"),
-        client: ClientConfiguration = ClientConfiguration(), configure: (inout NodeConfiguration) -> Void = { _ in }
-    ) throws {
-        try self.init(
-            at: address, among: addresses, in: directory, id: id, of: machine, settings: settings, machines: machines,
-            handlers: handlers, logger: logger, client: client
-        ) {
-            $0.kernel.machineThreads = machineThreads
-            configure(&$0)
-        }
+            machines: machines, machineThreads: machineThreads, handlers: handlers, logger: logger, client: client,
+            configure: configure)
     }
 
     /// Validates the addresses and builds the node's configuration.

@@ -53,10 +53,13 @@ public final class TestCluster<Machine: StateMachine> {
     ///   - members: the number of members, 1 to 7. They are numbered from 1.
     ///   - settings: the encoded configuration of the state machine.
     ///   - seed: for all random choices, such as the first leader and the delays of messages.
+    ///   - strict: whether a call throws `internalError` if a property of the state does not survive a snapshot.
+    ///     Otherwise the cluster prints a warning.
     /// - Throws: `FlotillaError` with `invalidArgument` if `members` is out of range, if the state machine rejects its
     ///   configuration, or if a `CodableMachine` declares a property such as `versions` or `deadlines` with the wrong type.
     public init(
-        of machine: Machine.Type = Machine.self, members: Int = 3, settings: ByteBuffer = ByteBuffer(), seed: UInt64 = 1
+        of machine: Machine.Type = Machine.self, members: Int = 3, settings: ByteBuffer = ByteBuffer(), seed: UInt64 = 1,
+        strict: Bool = false
     ) throws(FlotillaError) {
         guard (1...7).contains(members) else {
             throw FlotillaError(.invalidArgument, "\(members) members, a test cluster has 1 to 7")
@@ -81,18 +84,6 @@ public final class TestCluster<Machine: StateMachine> {
         world.begin()
         guard world.awaitStart() else { throw caller.failure("start") }
         try stage.rules.throwIfBroken()
-    }
-
-    /// Starts a cluster that optionally treats warnings as errors.
-    ///
-    /// With `strict`, a call throws `internalError` if a property of the state does not survive a snapshot. Otherwise the
-    /// cluster prints a warning. The other parameters are those of ``init(of:members:settings:seed:)``.
-    public convenience init(
-        of machine: Machine.Type = Machine.self, members: Int = 3, settings: ByteBuffer = ByteBuffer(),
-        seed: UInt64 = 1,
-        strict: Bool
-    ) throws(FlotillaError) {
-        try self.init(of: machine, members: members, settings: settings, seed: seed)
         stage.determinism.storage.isStrict = strict
     }
 

@@ -15,26 +15,17 @@ extension FlotillaClient {
     /// If a removed node does return, it serves no requests until you start it with an empty data directory. If the
     /// node is already running with a new data directory, the call removes only the node's old ID.
     ///
+    /// - Parameters:
+    ///   - name: The node to remove.
+    ///   - force: Whether to remove a node that has never confirmed that it is empty. Clusters that no responding node
+    ///     hosts lose their member on the removed node.
+    ///   - timeout: The time limit for the whole call, or `nil` to use ``ClientConfiguration/timeout``.
     /// - Returns: The nodes that did not respond and cannot learn of the removal from other nodes. Repeat the call when
     ///   these nodes are reachable.
     /// - Throws: `FlotillaError` with the code `invalidArgument` if the node is up or unknown, or `refused` if another
     ///   requirement is not met.
     @discardableResult
-    public func forgetNode(_ name: NodeName, timeout: Duration? = nil) async throws -> [SilentNode] {
-        try await forgetNode(name, isForced: false, timeout: timeout)
-    }
-
-    /// Removes a node from the fleet, optionally without proof that the node hosts no members.
-    ///
-    /// See `forgetNode(_:timeout:)` for the other requirements, the result and the errors.
-    ///
-    /// - Parameters:
-    ///   - name: The node to remove.
-    ///   - isForced: Whether to remove a node that has never confirmed that it is empty. Clusters that no responding
-    ///     node hosts lose their member on the removed node.
-    ///   - timeout: The time limit for the whole call, or `nil` to use ``ClientConfiguration/timeout``.
-    @discardableResult
-    public func forgetNode(_ name: NodeName, isForced: Bool, timeout: Duration? = nil) async throws -> [SilentNode] {
+    public func forgetNode(_ name: NodeName, force: Bool = false, timeout: Duration? = nil) async throws -> [SilentNode] {
         let deadline = deadline(timeout)
         let (connected, silent) = try await wholeFleet(deadline)
         let addresses = connected.map(\.address)
@@ -54,7 +45,7 @@ extension FlotillaClient {
         if nodes.isEmpty, let refusal { throw refusal }
         let roster = try await roster(deadline) ?? Roster()
         for isTrial in [true, false] {
-            if !isTrial, !isForced { try checkIsEmpty(name, nodes, roster, connected: connected.map(\.node)) }
+            if !isTrial, !force { try checkIsEmpty(name, nodes, roster, connected: connected.map(\.node)) }
             for address in addresses {
                 let request = ClientRequest.forgetNode(
                     name, nodes.sorted(), isTrial: isTrial, timeoutMilliseconds: deadline.millisecondsLeft)

@@ -29,17 +29,17 @@ extension FlotillaClient {
     ///
     /// - Parameters:
     ///   - name: The name to release.
-    ///   - isForced: Whether to release the name even if nodes are unreachable. If such a node returns with the old
+    ///   - force: Whether to release the name even if nodes are unreachable. If such a node returns with the old
     ///     cluster, two clusters may have the same name.
     ///   - timeout: The time limit for the whole call, or `nil` to use ``ClientConfiguration/timeout``.
     /// - Throws: `FlotillaError`. The codes include:
-    ///   - `refused` if a node hosts a member of the cluster, or if a node is unreachable and `isForced` is `false`.
+    ///   - `refused` if a node hosts a member of the cluster, or if a node is unreachable and `force` is `false`.
     ///   - `unknownCluster` if the name is not in use.
     ///   - `outcomeUnknown` if no response arrived.
-    public func forgetCluster(_ name: ClusterName, isForced: Bool = false, timeout: Duration? = nil) async throws {
+    public func forgetCluster(_ name: ClusterName, force: Bool = false, timeout: Duration? = nil) async throws {
         let deadline = deadline(timeout)
         let address = try await connectedNodes(deadline)[0].address
-        do { try await perform(.forgetCluster(name, isForced: isForced), at: address, deadline) } catch {
+        do { try await perform(.forgetCluster(name, isForced: force), at: address, deadline) } catch {
             throw error.treatingTimeoutAsUnknown
         }
     }

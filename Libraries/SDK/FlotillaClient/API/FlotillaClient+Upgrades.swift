@@ -19,21 +19,21 @@ extension FlotillaClient {
     /// - Important: After this call, you cannot roll a node back to an earlier release.
     ///
     /// - Parameters:
-    ///   - isForced: Whether to skip nodes that do not respond or that run older code. A cluster with a member on a
+    ///   - force: Whether to skip nodes that do not respond or that run older code. A cluster with a member on a
     ///     skipped node upgrades only when that node runs the newer code. Skipped nodes learn of the approval from the
     ///     other nodes.
     ///   - timeout: The time limit for the whole call, or `nil` to use ``ClientConfiguration/timeout``.
     /// - Returns: The approved versions, and a description of each skipped node that includes the reason.
-    /// - Throws: `FlotillaError` with the code `refused` if `isForced` is `false` and a node does not respond or runs
+    /// - Throws: `FlotillaError` with the code `refused` if `force` is `false` and a node does not respond or runs
     ///   older code. The message lists those nodes.
     @discardableResult
     public func finishUpgrade(
-        isForced: Bool = false, timeout: Duration? = nil
+        force: Bool = false, timeout: Duration? = nil
     ) async throws -> (approved: [Approval], leftOut: [String]) {
         let deadline = deadline(timeout)
         let status = try await upgradeStatus(deadline)
         let leftOut = status.outdated.map(\.description) + status.silent.map(\.description)
-        guard isForced || leftOut.isEmpty else {
+        guard force || leftOut.isEmpty else {
             throw FlotillaError(.refused, "the upgrade is not finished: \(leftOut.joined(separator: "; "))")
         }
         let ready = status.nodes.filter { node in !status.outdated.contains { $0.name == node.name } }

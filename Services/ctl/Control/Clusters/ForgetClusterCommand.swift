@@ -28,7 +28,7 @@ struct ForgetClusterCommand: ControlCommand {
 
     func execute(_ context: ControlContext) async throws {
         try await global.withClient(context, about: name) {
-            try await $0.forgetCluster(try ClusterName(name), isForced: force)
+            try await $0.forgetCluster(try ClusterName(name), force: force)
         }
         if global.output == .json {
             try context.json(["forgotten": name])

@@ -48,7 +48,7 @@ struct NodeCommand: ParsableCommand {
 
         func execute(_ context: ControlContext) async throws {
             let name = try await global.node(node, context)
-            let silent = try await global.withClient(context) { try await $0.forgetNode(name, isForced: force) }
+            let silent = try await global.withClient(context) { try await $0.forgetNode(name, force: force) }
             guard silent.isEmpty else {
                 let nodes = silent.map(\.description).joined(separator: "; ")
                 throw ControlFailure(

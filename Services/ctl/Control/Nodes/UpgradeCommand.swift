@@ -71,7 +71,7 @@ struct UpgradeCommand: ParsableCommand {
 
         func execute(_ context: ControlContext) async throws {
             let (approved, leftOut) = try await global.withClient(context) { client in
-                try await client.finishUpgrade(isForced: force)
+                try await client.finishUpgrade(force: force)
             }
             if global.output == .json {
                 let versions = approved.map { ($0.machine, $0.version.rawValue) }
