@@ -17,7 +17,7 @@ import Testing
         data-dir: /data/Zoë
         peers: [n2=127.0.0.1:7402, n3=127.0.0.1:7403]
         log-level: INFO
-        wal-compute-checksums: TRUE
+        auto-heal: TRUE
         log-format:
 
         """
@@ -102,7 +102,7 @@ import Testing
         ("peers: n2=a:1 n3=b:1", "peers: invalid address"), ("peers: [n2=a:1, n2=b:1]", "n2 has two addresses"),
         ("wal-data-dir: ~/wal", "wal-data-dir: '~/wal' begins with '~'"),
         ("zone: a\nzone: b", "is neither YAML nor JSON"), ("zone: a\n---\ntls: require", "is neither YAML nor JSON"),
-        ("wal-sync-method: sync\nwal-write-strategy: fast", "'fast' is not one of"),
+        ("wal-sync-method: fast", "'fast' is not one of"),
     ])
     func `an invalid settings file is rejected with the reason`(text: String, reason: String) throws {
         let flags: [SettingKey: String] = [.name: "n1", .listen: "127.0.0.1:0", .dataDirectory: "/data"]
@@ -151,10 +151,9 @@ import Testing
 
     @Test func `settings that have no effect get a note`() throws {
         let flags: [SettingKey: String] = [
-            .walSyncMethod: "sync", .walWriteStrategy: "o_sync", .walComputeChecksums: "false",
             .clusterSettings: "*-jobs:log-tail-entries=7,jobs-*:log-tail-entries=7",
         ]
         let notes = try NodeSettings.notes(on: SettingLayers(flags: flags, environment: [:], file: nil))
-        #expect(notes.map { $0.prefix(9) } == ["cluster-s", "wal-write", "wal-compu"])
+        #expect(notes.map { $0.prefix(9) } == ["cluster-s"])
     }
 }

@@ -32,8 +32,8 @@ tests:
       - {series: 'flotilla_wal_disk_full{node="n1"}', values: '0x400'}
       - {series: 'flotilla_wal_limit_reached{node="n1"}', values: '0x400'}
       # One sync of a second among quick ones.
-      - {series: 'flotilla_wal_last_sync_seconds{node="n1"}', values: '0.002x50 1 0.002x349'}
-      - {series: 'flotilla_wal_syncs_total{node="n1"}', values: '0+10x450'}
+      - {series: 'flotilla_wal_sync_seconds_sum{node="n1"}', values: '0+0.02x50 2+0.02x399'}
+      - {series: 'flotilla_wal_sync_seconds_count{node="n1"}', values: '0+10x450'}
       - {series: 'flotilla_leaderships_left_for_disk_total{node="n1"}', values: '3x400'}
       - {series: 'flotilla_failed_reads_total{node="n1"}', values: '2x400'}
       - {series: 'flotilla_entries_repaired_total{node="n1"}', values: '2x400'}
@@ -290,8 +290,8 @@ tests:
       - {series: 'up{job="flotilla-archiver", instance="archiver:9465"}', values: '1x800'}
       - {series: 'flotilla_wal_disk_full{node="n1"}', values: '0x60 1x60 0x680'}
       - {series: 'flotilla_wal_limit_reached{node="n2"}', values: '0x60 1x60 0x680'}
-      - {series: 'flotilla_wal_last_sync_seconds{node="n3"}', values: '0.002x60 0.2x90 0.002x650'}
-      - {series: 'flotilla_wal_syncs_total{node="n3"}', values: '0+10x450'}
+      - {series: 'flotilla_wal_sync_seconds_sum{node="n3"}', values: '0+0.02x60 3.2+2x90 183.22+0.02x298'}
+      - {series: 'flotilla_wal_sync_seconds_count{node="n3"}', values: '0+10x450'}
       - {series: 'flotilla_leaderships_left_for_disk_total{node="n3"}', values: '0x60 2x740'}
       - {series: 'flotilla_failed_reads_total{node="n4"}', values: '0x60 1x740'}
       - {series: 'flotilla_entries_repaired_total{node="n4"}', values: '0x800'}

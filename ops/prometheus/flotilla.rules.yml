@@ -398,9 +398,6 @@ groups:
         expr: >-
           (flotilla_wal_sync_seconds_sum - flotilla_wal_sync_seconds_sum offset 1m)
           / (flotilla_wal_sync_seconds_count - flotilla_wal_sync_seconds_count offset 1m > 0) > 0.05
-          or (avg_over_time(flotilla_wal_last_sync_seconds[1m]) > 0.05
-          and flotilla_wal_syncs_total > flotilla_wal_syncs_total offset 1m
-          unless flotilla_wal_sync_seconds_count)
         for: 5m
         labels: {severity: warning}
         annotations:

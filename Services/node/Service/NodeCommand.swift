@@ -86,11 +86,8 @@ package struct NodeCommand: AsyncParsableCommand {
             files (default 4 to 12).
             """)
     var walMaxFilesBehind: String?
-    @Option(help: "true or false. Has no effect, because checksums are always verified.")
-    var walComputeChecksums: String?
     @Option(help: "How the write-ahead log is synced to disk: auto, datasync, sync or o_sync (default auto).")
     var walSyncMethod: String?
-    @Option(help: "default or o_sync: the old name of --wal-sync-method.") var walWriteStrategy: String?
     @Option(
         help: """
             The node's memory limit. Half is for state machine data; when that half is used up, commands that add data \
@@ -177,8 +174,8 @@ package struct NodeCommand: AsyncParsableCommand {
             (.majorCompactionInterval, majorCompactionInterval), (.walMaxSize, walMaxSizeBytes),
             (.walMaxTotal, walMaxTotalBytes), (.walPreparedFiles, walPreparedFiles),
             (.walMaxFilesBehind, walMaxFilesBehind),
-            (.walComputeChecksums, walComputeChecksums), (.walSyncMethod, walSyncMethod),
-            (.walWriteStrategy, walWriteStrategy), (.memoryMax, memoryMaxBytes), (.memoryTableMax, memoryTableMaxBytes),
+            (.walSyncMethod, walSyncMethod),
+            (.memoryMax, memoryMaxBytes), (.memoryTableMax, memoryTableMaxBytes),
             (.commandMax, commandMaxBytes), (.electionTimeout, electionTimeoutMs), (.sessionLease, sessionLeaseSeconds),
             (.sessionsPerCluster, sessionsPerCluster), (.keepDiscardedDays, keepDiscardedDays),
             (.rebuildAfter, rebuildAfterSeconds), (.autoHeal, autoHeal), (.replaceAfter, replaceAfterSeconds),

@@ -30,8 +30,10 @@ struct NodeSettings {
         if let size = try layers.size(.walMaxSize) { node.walFileBytes = size }
         if let size = try layers.size(.walMaxTotal) { node.walTotalBytes = size }
         if let count = try layers.size(.walPreparedFiles) { node.walPreparedFiles = count }
-        let (method, strategy) = try Self.syncMethods(layers)
-        if let method = method ?? strategy { node.walSyncMethod = method }
+        let methods: [(String, WALSyncMethod)] = [
+            ("auto", .auto), ("datasync", .datasync), ("sync", .sync), ("o_sync", .oSync),
+        ]
+        if let method = try layers.choice(.walSyncMethod, methods) { node.walSyncMethod = method }
         try Self.setStorage(&node, layers)
         node.ownsProcess = true
         node.kernel.memoryMaxBytes = try Self.size(.memoryMax, layers, atLeast: MemoryPlan.leastLimit, atMost: 1 << 50)
@@ -44,7 +46,6 @@ struct NodeSettings {
         }
         try Self.applyDiskLimits(layers, &node.kernel)
         node.kernel.clusters = try ClusterSettingsText.read(layers)
-        _ = try Self.computesChecksums(layers)
         self.node = node
         logLevel =
             try layers.choice(.logLevel, Logger.Level.allCases.map { ($0.rawValue, $0) }) ?? .info
@@ -54,12 +55,6 @@ struct NodeSettings {
     /// Returns warnings about settings that are ignored, or that cannot take full effect.
     static func notes(on layers: SettingLayers) throws -> [String] {
         var notes = try ClusterSettingsText.notes(on: layers)
-        if case (let method?, let strategy?) = try syncMethods(layers), method != strategy {
-            notes.append("wal-write-strategy has no effect, since wal-sync-method is set")
-        }
-        if try computesChecksums(layers) == false {
-            notes.append("wal-compute-checksums has no effect: entries are always verified")
-        }
         if let limit = try layers.size(.memoryMax) {
             if limit < 1 << 30 {
                 notes.append("memory-max-bytes is below 1 GiB, so buffers may take the node above it")
@@ -149,27 +144,11 @@ struct NodeSettings {
         return peers
     }
 
-    /// Returns the values of `wal-sync-method` and of its old name, `wal-write-strategy`.
-    private static func syncMethods(_ layers: SettingLayers) throws -> (WALSyncMethod?, WALSyncMethod?) {
-        let methods: [(String, WALSyncMethod)] = [
-            ("auto", .auto), ("datasync", .datasync), ("sync", .sync), ("o_sync", .oSync),
-        ]
-        // `wal-write-strategy` accepts only two of the sync methods, and calls `auto` "default".
-        let strategies: [(String, WALSyncMethod)] = [("default", .auto), ("o_sync", .oSync)]
-        return try (layers.choice(.walSyncMethod, methods), layers.choice(.walWriteStrategy, strategies))
-    }
-
     private static func applyDiskLimits(_ layers: SettingLayers, _ kernel: inout KernelConfiguration) throws {
         if let limit = try layers.seconds(.diskStallLimit) { kernel.diskStallLimit = limit }
         if let limit = try layers.seconds(.diskHangLimit) { kernel.diskHangLimit = limit }
         guard kernel.diskHangLimit > kernel.diskStallLimit else {
             throw SettingError(.diskHangLimit, "must be longer than \(SettingKey.diskStallLimit.rawValue)")
         }
-    }
-
-    /// Parses `wal-compute-checksums`. The setting has no effect, because checksums are always computed, but an invalid
-    /// value is still rejected.
-    private static func computesChecksums(_ layers: SettingLayers) throws -> Bool? {
-        try layers.choice(.walComputeChecksums, [("true", true), ("false", false)])
     }
 }
