@@ -13,7 +13,6 @@ builder:
         - FlotillaTestKit
         - FlotillaEmbedded
         - Flotilla
-        - FlotillaStore
         - FlotillaClient
         - FlotillaTesting
         - FlotillaNode

@@ -157,12 +157,6 @@ let libraries: [Target] = [
             "FlotillaDNS", "FlotillaSecurity", "FlotillaWire", "FlotillaMemory", "FlotillaMachine", "FlotillaMachines",
             "CFlotilla", nioCore, nioPosix, deque, logging, lifecycle,
         ], settings: hot),
-    library(
-        "FlotillaStore", in: "SDK",
-        [
-            "FlotillaClient", "FlotillaText", "FlotillaNode", "FlotillaMachine", "FlotillaMachines", "FlotillaWire",
-            nioCore, logging,
-        ]),
     // The client SDK, which adds convenience methods for each built-in state machine to `FlotillaClient`.
     library(
         "Flotilla", in: "SDK",
@@ -284,7 +278,7 @@ let testTargets: [Target] = [
     tests(
         "DocsTests",
         [
-            "FlotillaKit", "FlotillaEmbeddedKit", "FlotillaTestKit", "FlotillaStore", "Hall", hummingbird, lifecycle,
+            "FlotillaKit", "FlotillaEmbeddedKit", "FlotillaTestKit", "Hall", hummingbird, lifecycle,
             logging, metrics, signals,
         ]),
     tests("HallTests", ["Hall", "FlotillaTesting", "FlotillaWire"]),
@@ -306,7 +300,7 @@ let testTargets: [Target] = [
     tests(
         "FlotillaStoreTests",
         [
-            "FlotillaStore", "Flotilla", "FlotillaClient", "FlotillaNode", "FlotillaSecurity", "FlotillaMachine",
+            "FlotillaEmbedded", "Flotilla", "FlotillaClient", "FlotillaNode", "FlotillaSecurity", "FlotillaMachine",
             "FlotillaMachines", "FlotillaWire", nioCore, logging,
         ]),
     tests(
@@ -448,12 +442,6 @@ let products: [Product] = [
     .library(name: "Flotilla", targets: clientModules),
     .library(
         name: "FlotillaClient", targets: ["FlotillaClient", "FlotillaMachine", "FlotillaMachines", "FlotillaWire"]),
-    .library(
-        name: "FlotillaStore",
-        targets: [
-            "FlotillaStore", "FlotillaNode", "FlotillaClient", "FlotillaMachine", "FlotillaMachines",
-            "FlotillaWire",
-        ]),
     .library(
         name: "FlotillaEmbedded",
         targets: ["FlotillaEmbedded", "FlotillaNode"] + clientModules),

@@ -11,7 +11,7 @@ import Testing
         "StateMachines/FlotillaMachine",
         "StateMachines/FlotillaMachines", "StateMachines/FlotillaCoding", "Node/FlotillaKernel", "Support/FlotillaDNS",
         "Protocol/FlotillaSecurity", "Node/FlotillaNode", "Node/FlotillaSimulation", "StateMachines/FlotillaTesting",
-        "SDK/FlotillaClient", "SDK/FlotillaStore", "SDK/Flotilla", "SDK/FlotillaEmbedded",
+        "SDK/FlotillaClient", "SDK/Flotilla", "SDK/FlotillaEmbedded",
         // The highest, as only a program may choose their conformances.
         "StateMachines/FlotillaFoundation", "StateMachines/FlotillaResult",
         "SDK/FlotillaKit", "SDK/FlotillaEmbeddedKit", "SDK/FlotillaTestKit",

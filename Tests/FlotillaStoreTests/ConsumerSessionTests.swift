@@ -1,5 +1,4 @@
 import FlotillaMachines
-import FlotillaStore
 import FlotillaWire
 import NIOCore
 import Synchronization

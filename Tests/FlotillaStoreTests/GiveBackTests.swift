@@ -1,7 +1,6 @@
 import Dispatch
 import FlotillaClient
 import FlotillaMachines
-import FlotillaStore
 import FlotillaWire
 import NIOCore
 import TestSupport

@@ -1,7 +1,6 @@
 import FlotillaClient
 import FlotillaMachine
 import FlotillaMachines
-import FlotillaStore
 import FlotillaWire
 import NIOCore
 import TestSupport
@@ -10,7 +9,7 @@ import Testing
 /// Tests adding, removing and querying members, with real nodes in the test process.
 @Suite(.timeLimit(.minutes(2)), .realTime) struct MemberTests {
     /// Joins all other nodes to the store of the first node.
-    private func join(_ nodes: [StoreNode]) async throws {
+    private func join(_ nodes: [StoreHost]) async throws {
         for node in nodes[1...] { try await node.store.join(nodes[0].store.node.address, timeout: .seconds(30)) }
         // Apply a command, which ensures that the last membership change is committed, so that the next change is
         // permitted.
@@ -19,7 +18,7 @@ import Testing
     }
 
     /// Returns the state that a node reports for its member of the store, or `nil` if the node has no such member.
-    private func state(of node: StoreNode) async throws -> String? {
+    private func state(of node: StoreHost) async throws -> String? {
         try await node.store.client.overview(at: node.store.node.address).servers
             .first { $0.id == node.store.server }?.state
     }

@@ -1,7 +1,6 @@
 import FlotillaClient
 import FlotillaMachine
 import FlotillaMachines
-import FlotillaStore
 import FlotillaWire
 import TestSupport
 import Testing

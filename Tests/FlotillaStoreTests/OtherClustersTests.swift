@@ -1,7 +1,6 @@
 import Flotilla
 import FlotillaClient
 import FlotillaMachines
-import FlotillaStore
 import FlotillaWire
 import TestSupport
 import Testing

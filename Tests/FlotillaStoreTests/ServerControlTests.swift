@@ -1,7 +1,6 @@
 import FlotillaClient
 import FlotillaMachine
 import FlotillaMachines
-import FlotillaStore
 import FlotillaWire
 import Foundation
 import Logging
@@ -11,12 +10,12 @@ import Testing
 
 /// Tests calls that read from or control individual members, against a real node.
 @Suite(.timeLimit(.minutes(2)), .realTime) struct ServerControlTests {
-    private func withNode(_ body: (StoreNode, ClusterClient<Counter>) async throws -> Void) async throws {
+    private func withNode(_ body: (StoreHost, ClusterClient<Counter>) async throws -> Void) async throws {
         let directory = NSTemporaryDirectory() + "flotilla-control-" + UUID().uuidString
         defer { try? FileManager.default.removeItem(atPath: directory) }
         var logger = Logger(label: "n1")
         logger.logLevel = .error
-        let node = try await StoreNode.start(
+        let node = try await StoreHost.start(
             in: directory, listen: NodeAddress(host: "127.0.0.1", port: 0), name: try NodeName("n1"),
             id: try ClusterName("tally"), machine: "counter", timeout: .seconds(20), logger: logger)
         let result: Result<Void, any Error>

@@ -1,6 +1,5 @@
 import FlotillaClient
 import FlotillaMachines
-import FlotillaStore
 import FlotillaWire
 import NIOCore
 import Synchronization

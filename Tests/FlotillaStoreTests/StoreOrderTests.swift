@@ -1,5 +1,4 @@
 import FlotillaClient
-import FlotillaStore
 import FlotillaWire
 import Foundation
 import TestSupport
@@ -13,7 +12,7 @@ import Testing
     ) async throws {
         let directory = NSTemporaryDirectory() + "flotilla-stores-" + UUID().uuidString
         defer { try? FileManager.default.removeItem(atPath: directory) }
-        var nodes: [StoreNode] = []
+        var nodes: [StoreHost] = []
         for number in 1...3 {
             nodes.append(try await startNode(number, in: directory))
             if number > 1 { try await nodes[number - 1].store.join(nodes[0].store.node.address, timeout: .seconds(20)) }
@@ -27,7 +26,7 @@ import Testing
     @Test(arguments: [[1, 2, 3], [1, 3, 2], [2, 1, 3], [2, 3, 1], [3, 1, 2], [3, 2, 1]])
     func `a store's nodes can restart in any order, and serve as soon as two are running`(order: [Int]) async throws {
         try await withStopped { directory, addresses in
-            func start(_ number: Int) async throws -> StoreNode {
+            func start(_ number: Int) async throws -> StoreHost {
                 // Give the first node a short timeout. It cannot elect a leader alone, but its start must still
                 // succeed.
                 let timeout = Duration.milliseconds(number == order[0] ? 500 : 20_000)
@@ -47,7 +46,7 @@ import Testing
     @Test func `members cannot join the empty store of a member that has lost its data directory`() async throws {
         try await withStopped { directory, addresses in
             try FileManager.default.removeItem(atPath: "\(directory)/n1")
-            var nodes: [StoreNode] = []
+            var nodes: [StoreHost] = []
             for number in [2, 3, 1] {
                 nodes.append(
                     try await startNode(

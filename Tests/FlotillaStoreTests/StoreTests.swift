@@ -1,7 +1,6 @@
 import FlotillaClient
 import FlotillaMachine
 import FlotillaMachines
-import FlotillaStore
 import FlotillaWire
 import Foundation
 import Logging
@@ -41,7 +40,7 @@ import Testing
     }
 
     /// Checks for each node that a local query sees a write after `replyFrom` has waited for that node's member.
-    private func replies(of nodes: [StoreNode]) async throws {
+    private func replies(of nodes: [StoreHost]) async throws {
         for (number, node) in nodes.enumerated() {
             let key = KeyValue.Key("reply \(number)")
             let command = KeyValue.Command.put(key, ByteBuffer(string: "x"), ifIndex: nil)
@@ -170,27 +169,6 @@ import Testing
             "\($0)".contains("can't listen on \(taken)")
         }
         try await node.stop()
-    }
-
-    @Test func `starting a store that this process already runs returns the same instance`() async throws {
-        let directory = NSTemporaryDirectory() + "flotilla-stores-" + UUID().uuidString
-        defer { try? FileManager.default.removeItem(atPath: directory) }
-        async let first = startNode(1, in: directory)
-        async let second = startNode(1, in: directory)
-        let (one, other) = try await (first, second)
-        #expect(one === other)
-        try await put("a", "1", one)
-        try await one.store.stop()
-        // Use a different spelling of the same directory.
-        let again = try await startNode(1, in: "\(directory)/../\(directory.split(separator: "/").last ?? "")/.")
-        #expect(again === one)
-        #expect(try await get("a", again) == "1", "it runs again")
-        #expect(await code { _ = try await startNode(1, in: directory, id: "other") } == .invalidArgument)
-        try await one.stop()
-        let next = try await startNode(1, in: directory)
-        #expect(next !== one)
-        #expect(try await get("a", next) == "1")
-        try await next.stop()
     }
 
     /// Joining discards the node's own store, so at most one of the two concurrent joins may proceed.

@@ -7,7 +7,6 @@ package enum VariableReader: String, CaseIterable, Sendable {
     case archiver = "flotilla-archiver"
     case exporter = "flotilla-exporter"
     case gateway = "flotilla-etcd"
-    case storeNode = "StoreNode"
     case storeService = "StoreService"
 
     private static let prefix = "FLOTILLA_"
@@ -44,7 +43,6 @@ package enum VariableReader: String, CaseIterable, Sendable {
                 "CERT_FILE", "KEY_FILE", "TRUSTED_CA_FILE", "CLIENT_CERT_AUTH", "TLS_MIN_VERSION", "PLAIN_CLIENTS",
                 "MAX_TXN_OPS", "MAX_REQUEST_BYTES",
             ]
-        case .storeNode: ["LISTEN", "NAME", "DATA_DIR", "CERTS_DIR", "ACCESS_FILE", "TLS", "STORE_ID"]
         case .storeService: ["CERTS_DIR", "ACCESS_FILE", "TLS", "STORE_ID"]
         }
     }
