@@ -89,15 +89,6 @@ import Testing
         }
     }
 
-    @Test func `the client locates the cluster itself if some nodes run an earlier release`() async throws {
-        try await Bench.with { cluster in
-            [answering({ ClusterSearch(proposal: [cluster.nodes[0].name], upCount: 1, hasOlderNodes: true) }, cluster)]
-        } _: { bench throws in
-            #expect(try await create(bench) == bench.cluster.machine)
-            #expect(!requests(bench.nodes[0]).contains { $0.frameType == .startCluster })
-        }
-    }
-
     @Test func `a nonexistent cluster fails with unknownCluster even while an endpoint is down`() async throws {
         try await Bench.with(nodes: 2) { cluster in
             cluster.nodes.map { _ in cluster.leads(Adder()) }

@@ -88,7 +88,7 @@ private final class RandomRun: LogScenario {
             host.membersDown = pick([], [], [memberA], [memberA, memberB])
         case 6:
             for part in exchange(&host.queuedChunks, with: []) where part.address.sender == server.uid {
-                _ = store.confirmSending(part, from: server, over: connection(acceptsEarlyChunks: oneIn(2)))
+                _ = store.confirmSending(part, from: server, over: connection(isUp: oneIn(2)))
             }
         default:
             retryJobs(after: pick(0, 1, 1, 11))

@@ -28,7 +28,7 @@ import Testing
         #expect(log.outgoing[memberA]?.acknowledgedBytes == 100)
     }
 
-    @Test func `a snapshot's file and entries are read ahead if the receiver accepts unrequested chunks`() throws {
+    @Test func `a snapshot's file and entries are read ahead while the receiver is up`() throws {
         let chunks: [(String, SnapshotPart.Content)] = [
             ("at 0", fileChunk), ("at 100", fileChunk), ("at 200", fileChunk),
             ("after entry 0", .entries(entries([2, 4]), more: true)),
@@ -37,13 +37,13 @@ import Testing
         receiveRequest(for: 10)
         for (position, content) in chunks {
             try finish("read 10 \(position)", with: .part(content))
-            #expect(confirmChunks(over: connection(acceptsEarlyChunks: true)) == [true])
+            #expect(confirmChunks(over: connection(isUp: true)) == [true])
         }
         #expect(jobs == [])
     }
 
     @Test func `reading ahead pauses at its limit until the member acknowledges a chunk`() throws {
-        let (link, half) = (connection(acceptsEarlyChunks: true), ChunkStream.aheadBytes / 2)
+        let (link, half) = (connection(isUp: true), ChunkStream.aheadBytes / 2)
         receiveRequest(for: 10)
         for offset in [0, half] {
             try finish(
@@ -57,7 +57,7 @@ import Testing
 
     @Test func `a requested chunk is resent only once a later ping shows that it is no longer in flight`() throws {
         receiveRequest(for: 10)
-        receiveRequest(for: 10, over: connection(acceptsEarlyChunks: true))
+        receiveRequest(for: 10, over: connection(isUp: true))
         try finish("read 10 at 0")
         #expect(confirmChunks() == [true])
         var pings = PingExchange()

@@ -14,7 +14,7 @@ extension Sample {
     private static let fleetBetweenNodes: [Sample] = [
         Sample(
             "hello-peer-fleet", "node n1 dials another node, and says that it keeps a roster",
-            .hello(Hello(role: .peer(node(1), .log, Hello.Start(number: 5)), features: Hello.fleetFeature))),
+            .hello(Hello(role: .peer(node(1), .log, Hello.Start(number: 5)), features: 1))),
         Sample(
             "roster-introduction", "the frame after hello: n1 has dialled, has peers, and sees n2 up",
             .peer(
@@ -85,7 +85,7 @@ extension Sample {
             "cluster-search-proposal", "nobody holds it; two nodes are proposed, of which one is up",
             .search(
                 ClusterSearch(
-                    proposal: [node(2).name, node(1).name], upCount: 1, hasOlderNodes: true, obstacle: "n1 is silent"))),
+                    proposal: [node(2).name, node(1).name], upCount: 1, obstacle: "n1 is silent"))),
         response(
             "server-page", "a leader and a lost server, more follow",
             .servers(ServerPage(servers: [leading, summary(of: 4, .lost)], more: true))),

@@ -176,10 +176,7 @@ extension Sample {
                         checksum: 0x5566_7788)))),
         Sample(
             "replacement", "a member that has halted for good may go once the others can do without it",
-            .peer(.replacement(Replacement(address: from2To1, isGranted: false)))),
-        Sample(
-            "replacement-granted", "now they can",
-            .peer(.replacement(Replacement(address: from2To1.reversed, isGranted: true)))),
+            .peer(.replacement(Replacement(address: from2To1)))),
     ]
 
     static let from2To1 = ConsensusAddress(cluster: cluster, sender: uid(2), target: uid(1))

@@ -1,18 +1,14 @@
 /*
  * Two seeds of a founded fleet return with empty disks. Each holds back cluster creation for two redial intervals. A seed
- * that a survivor dials adopts the fleet as a candidate, passes the identity on, and starts no clusters. If the survivor
- * has release 0.4, both sides refuse the connection, and the seed extends its hold.
+ * that a survivor dials adopts the fleet as a candidate, passes the identity on, and starts no clusters.
  *
- * Checked: the seeds never found a second fleet, and both sides of a handshake reach the same decision.
+ * Checked: the seeds never found a second fleet.
  *
  * The seeds start and connect to each other at any time. The fleet has a row for each, and dials its correct address at
- * least once per interval, from survivors of either release. A handshake takes less than one interval.
+ * least once per interval. A handshake takes less than one interval.
  *
  * Must fail with SHORT_HOLD: the hold lasts one interval.
- * Must fail with NO_EXTENSION: a refused dial does not extend the hold.
  * Must fail with CANDIDATE_STARTS: a candidate starts clusters.
- * Must fail with NO_FEATURE_BIT: an empty seed accepts a survivor of release 0.4.
- * Must fail with CURRENT_ROSTER: a seed decides by its current roster instead of the one that it sent.
  * Must fail with ONE_REACHABLE: the fleet reaches only one seed. This is a limit of the protocol.
  */
 
@@ -24,23 +20,10 @@
 #else
 #define HOLD (2 * INTERVAL)
 #endif
-#ifdef NO_EXTENSION
-#define EXTENDED hold[_pid]
-#else
-#define EXTENDED (4 * INTERVAL)
-#endif
 #ifdef CANDIDATE_STARTS
 #define MAY_START true
 #else
 #define MAY_START (!isCandidate[_pid])
-#endif
-#define SURVIVOR_CONNECTS (hasFeature || sentFleet)
-#if defined(NO_FEATURE_BIT)
-#define SEED_CONNECTS true
-#elif defined(CURRENT_ROSTER)
-#define SEED_CONNECTS (hasFeature || isCandidate[_pid])
-#else
-#define SEED_CONNECTS SURVIVOR_CONNECTS
 #endif
 #ifdef ONE_REACHABLE
 #define IS_REACHED(seed) (isUp[seed] && seed == 0)
@@ -55,24 +38,11 @@ bool isUp[2], isCandidate[2];
 byte hold[2], deadline[2];
 
 active [2] proctype Seed() {
-    /* The current handshake: the survivor's feature bit, and whether the seed's roster named the fleet. */
-    bool isDialled, hasFeature, sentFleet;
+    bool isDialled;
     d_step { isUp[_pid] = true; hold[_pid] = HOLD; deadline[_pid] = INTERVAL }
     do
-    :: atomic {
-        IS_REACHED(_pid) && !isDialled;
-        if :: hasFeature = true :: skip fi;
-        isDialled = true; sentFleet = isCandidate[_pid]; deadline[_pid] = HANDSHAKE
-    }
-    :: d_step {
-        isDialled;
-        assert(SEED_CONNECTS == SURVIVOR_CONNECTS);
-        if
-        :: SEED_CONNECTS -> isCandidate[_pid] = true
-        :: else -> hold[_pid] = EXTENDED
-        fi;
-        isDialled = false; hasFeature = false; sentFleet = false; deadline[_pid] = INTERVAL
-    }
+    :: d_step { IS_REACHED(_pid) && !isDialled; isDialled = true; deadline[_pid] = HANDSHAKE }
+    :: d_step { isDialled; isCandidate[_pid] = true; isDialled = false; deadline[_pid] = INTERVAL }
     :: d_step { isCandidate[1 - _pid]; isCandidate[_pid] = true }
     /* A client asks for a cluster. On an empty seed, that would found a fleet. */
     :: assert(!(hold[_pid] == 0 && MAY_START))

@@ -27,9 +27,6 @@ package struct NodeAdmission {
         /// The nodes connect. A node without a fleet joins the other node's fleet.
         case connect
         case differentFleets(reason: String)
-        /// The other node's fleet considers this node to be one of its nodes, but the other node refuses the connection
-        /// because it runs release 0.4.
-        case refusedClaim(reason: String)
         /// The given node is rejected, because a node with the same name is already running on a different data
         /// directory.
         case shutOut(Hello.Node)
@@ -37,23 +34,18 @@ package struct NodeAdmission {
 
     private let own: Side
     private let other: Side
-    private let honoursClaims: Bool
 
     /// Creates the admission check for a connection between this node (`own`) and another node.
-    ///
-    /// - Parameter features: The feature bits in the other node's `Hello` message.
-    package init(own: Side, other: Side, features: UInt64) {
+    package init(own: Side, other: Side) {
         self.own = own
         self.other = other
-        honoursClaims = features & Hello.claimsFeature != 0
     }
 
     package var decision: Decision {
         let rosterMatch = RosterMatch(own: own, other: other)
-        let isClaimed = honoursClaims && (own.claims(other) || other.claims(own))
+        let isClaimed = own.claims(other) || other.claims(own)
         if let reason = obstacleOfIdentities ?? rosterMatch.obstacle(isClaimed: isClaimed) {
-            return other.claims(own) && rosterMatch.obstacle(isClaimed: true) == nil
-                ? .refusedClaim(reason: reason) : .differentFleets(reason: reason)
+            return .differentFleets(reason: reason)
         }
         var known = own.roster
         known.merge(other.roster)

@@ -15,7 +15,7 @@ extension NodeAdmission.Side {
 }
 
 /// Compares the rosters (lists of known nodes) of two nodes to decide whether the nodes belong to the same fleet or may
-/// form a fleet. Nodes of release 0.3 use only this check.
+/// form a fleet.
 struct RosterMatch {
     let own: NodeAdmission.Side
     let other: NodeAdmission.Side

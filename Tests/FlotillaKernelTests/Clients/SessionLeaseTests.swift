@@ -73,8 +73,8 @@ import Testing
         #expect(try session().leaseMilliseconds == 2_000)
     }
 
-    @Test func `with members of an earlier release, no lease is stored and the leader's default applies`() throws {
-        fleet.olderNodes = Set(fleet.nodes.map(\.name))
+    @Test func `at format level 0, no lease is stored and the leader's default applies`() throws {
+        try fleet.keepOriginalLevel()
         try fleet.start("c", on: [1, 2, 3])
         let opened = try session(lease: 2_000)
         #expect(opened.leaseMilliseconds == 30_000)

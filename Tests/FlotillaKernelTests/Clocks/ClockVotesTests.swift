@@ -5,16 +5,12 @@ import Testing
 @Suite struct ClockVotesTests {
     /// Returns the majority range for the local clock `own` and the clocks of the other voters.
     ///
-    /// - Parameters:
-    ///   - times: the clock of each other voter, or `nil` for a clock that is not known.
-    ///   - abstentions: the number of additional voters that never report their clocks.
-    private func majority(_ own: UInt64, _ times: [UInt64?] = [], abstentions: Int = 0) -> ClosedRange<UInt64> {
+    /// - Parameter times: the clock of each other voter, or `nil` for a clock that is not known.
+    private func majority(_ own: UInt64, _ times: [UInt64?] = []) -> ClosedRange<UInt64> {
         var votes = ClockVotes()
         votes.begin(with: 1)
-        votes.abstain()
         votes.begin(with: own)
         for time in times { votes.add(time) }
-        for _ in 0..<abstentions { votes.abstain() }
         return votes.majority()
     }
 
@@ -37,13 +33,5 @@ import Testing
         #expect(majority(100, [101, 102, nil, nil]) == 100...102)
         #expect(majority(100, [101, nil, nil]) == 100...101)
         #expect(majority(100, [nil, nil]) == 100...100)
-    }
-
-    @Test func `a voter that never reports its clock is assumed to agree with most other voters`() {
-        #expect(majority(100, abstentions: 2) == 100...100)
-        #expect(majority(100, [nil], abstentions: 1) == 100...100)
-        #expect(majority(100, [9_000], abstentions: 1) == 100...9_000)
-        #expect(majority(100, [101, 9_000], abstentions: 2) == 101...101)
-        #expect(majority(100, [101, 9_000, nil], abstentions: 1) == 101...101)
     }
 }

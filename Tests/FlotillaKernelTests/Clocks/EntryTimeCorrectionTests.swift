@@ -23,28 +23,6 @@ import Testing
         #expect(try fleet.leadOfNewEntry().isNear(.seconds(86_400)))
     }
 
-    /// The other nodes run a release that reports no clock. If `isDown` is set, one of them has been down since the
-    /// leader's node started.
-    @Test(arguments: [false, true])
-    func `a down node does not block a clock correction if no peer reports its clock`(isDown: Bool) throws {
-        let fleet = try KernelFleet(3)
-        try fleet.start("c", on: [1, 2, 3])
-        _ = try fleet.leadOfNewEntry()
-        for node in fleet.nodes { fleet.kill(node) }
-        for number in 1...(isDown ? 2 : 3) { try fleet.restart(fleet[number]) }
-        #expect(fleet.waitForLeader())
-        let leader = try #require(fleet.leader(of: "c"))
-        fleet.clockLeads[fleet[leader].name] = Self.hour
-        fleet.run(milliseconds: 12_000)
-        #expect(fleet.leader(of: "c") == leader)
-        // Simulate pings from an earlier release, which contain no wall clock.
-        for peer in fleet[leader].kernel.peers where peer.isUp {
-            peer.wallClock = nil
-            peer.features.notePing(PeerMessage.Ping(sequence: 0, digest: 0, count: 0, lastBatch: 0))
-        }
-        #expect(try fleet.leadOfNewEntry().isNear(Self.hour))
-    }
-
     /// Simulates a host without a clock battery, whose clock is earlier than its log's timestamps until the clock is
     /// set.
     @Test func `a clock that was earlier than the log is trusted as soon as it is corrected`() throws {

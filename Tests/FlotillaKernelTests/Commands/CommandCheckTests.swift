@@ -134,7 +134,7 @@ private struct Till<Release: Code>: StateMachine {
     }
 
     @Test func `at an old format level, an undecodable command is skipped, logged and counted`() throws {
-        fleet.olderNodes = Set(fleet.nodes.map(\.name))
+        try fleet.keepOriginalLevel()
         try fleet.start("c", machine: "till", on: [1, 2, 3])
         let (server, node) = try fleet.servingLeader()
         #expect(try fleet.add(7, at: node) == 7)

@@ -7,13 +7,11 @@ import Testing
 @Suite struct FoundingStateTests {
     private let initial = FoundingState(waitingFor: .seconds(1), now: .zero)
 
-    @Test func `an empty node waits longer after an existing fleet has tried and failed to admit it`() throws {
-        var state = initial
+    @Test func `an empty node waits a limited time for an existing fleet`() {
+        let state = initial
         let later = Instant.zero + .seconds(1)
         #expect(state.reasonToWait(with: Roster(), at: .zero) != nil)
         #expect(state.reasonToWait(with: Roster(), at: later) == nil)
-        state.noteRefusedClaim(by: try KernelFleet(1)[1].kernel.identity, at: later)
-        #expect(state.reasonToWait(with: Roster(), at: later) != nil)
     }
 
     @Test func `a merged or recovered fleet ID switches all rules to those of a founded fleet`() throws {

@@ -12,7 +12,7 @@ import Testing
 struct EmptyDiskTests {
     /// Returns a fleet whose seed nodes n1 and n2 list only each other as peers, and have just restarted with empty
     /// data directories. The cluster "c" is on n3.
-    private func emptySeeds(hasOlderSurvivor: Bool) throws -> KernelFleet {
+    private func emptySeeds() throws -> KernelFleet {
         let fleet = try KernelFleet.healing("aa")
         try fleet.addNode("n3", peers: ["n1": 1])
         fleet.run(milliseconds: 500)
@@ -20,8 +20,6 @@ struct EmptyDiskTests {
         for number in [1, 2] { fleet.kill(fleet[number]) }
         fleet.run(milliseconds: 3_000)
         fleet.configuration.awaitsFleet = true
-        if hasOlderSurvivor { fleet.olderNodes = [fleet[3].name] }
-        fleet.olderFeatures = Hello.nodeFeatures & ~Hello.claimsFeature
         for number in [1, 2] {
             let disk = NodeID(high: 8, low: UInt64(number))
             fleet.peersOfNodes[disk] = [1, 2].map { (fleet[$0].name, fleet[$0].address) }
@@ -31,25 +29,13 @@ struct EmptyDiskTests {
     }
 
     @Test func `empty nodes rejoin as candidates when their fleet connects to them`() throws {
-        let fleet = try emptySeeds(hasOlderSurvivor: false)
+        let fleet = try emptySeeds()
         #expect(
             try fleet.tryStart(id: 5, on: [1, 2], .named)?.failure?.message.contains("flotilla node rebuild n1") == true
         )
         #expect(fleet.run { fleet.sees(1, 3) })
         #expect(try fleet.search(at: 1).holder?.node == fleet[3].name)
         #expect(fleet.obstacle(of: 1)?.hasPrefix("the fleet expects another data directory") == true)
-    }
-
-    @Test func `empty nodes create no cluster while a node of release 0.4 tries to connect to them`() throws {
-        let fleet = try emptySeeds(hasOlderSurvivor: true)
-        fleet.run(milliseconds: 20_000)
-        #expect(
-            try fleet.tryStart(id: 5, on: [1, 2], .named)?.failure?.message.contains("node of an existing fleet")
-                == true)
-        #expect(fleet.obstacle(of: 1)?.contains("node n3") == true)
-        fleet.kill(fleet[3])
-        fleet.run(milliseconds: 15_000)
-        #expect(fleet.obstacle(of: 1) == nil)
     }
 
     @Test func `an empty node is not treated as its predecessor, except when a member is added to it`() throws {

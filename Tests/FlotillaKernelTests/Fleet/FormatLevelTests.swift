@@ -10,21 +10,18 @@ import Testing
 /// Tests that a cluster uses a new format level only after the nodes of all its members have written that level to
 /// their data directories.
 @Suite struct FormatLevelTests {
-    /// Returns a fleet of three nodes that run an earlier release and host the cluster `c`.
-    private func olderFleet(_ upgrade: MachineUpgrade) throws -> KernelFleet {
-        var configuration = KernelConfiguration()
-        configuration.machineUpgrade = upgrade
-        let fleet = try KernelFleet(3, configuration: configuration)
-        fleet.olderNodes = Set(fleet.nodes.map(\.name))
+    /// Returns a fleet of three nodes at format level 0 that host the cluster `c`.
+    private func olderFleet() throws -> KernelFleet {
+        let fleet = try KernelFleet(3)
+        try fleet.keepOriginalLevel()
         try fleet.start("c", on: [1, 2, 3])
         return fleet
     }
 
+    /// Restarts nodes with a setting that offers the highest format level.
     private func upgrade(_ numbers: ClosedRange<Int>, of fleet: KernelFleet) throws {
         for number in numbers {
-            fleet.olderNodes.remove(fleet[number].name)
-            fleet[number].roster = nil
-            try fleet.restart(number)
+            try fleet.restart(number) { $0.machineUpgrade = .all }
             fleet.run(milliseconds: 1_500)
         }
     }
@@ -44,7 +41,7 @@ import Testing
     }
 
     @Test func `the format level is raised only when the last node is upgraded`() throws {
-        let fleet = try olderFleet(.all)
+        let fleet = try olderFleet()
         try upgrade(1...2, of: fleet)
         let member = try #require(fleet.server("c", on: 3)).uid
         let spare = try fleet.addNode("n4", peers: ["n1": 1])
@@ -61,8 +58,8 @@ import Testing
 
     @Test(arguments: [MachineUpgrade.manual, .quorum])
     func `in manual and quorum mode, only an operator raises the format level`(setting: MachineUpgrade) throws {
-        let fleet = try olderFleet(setting)
-        try upgrade(1...3, of: fleet)
+        let fleet = try olderFleet()
+        fleet.configuration.machineUpgrade = setting
         for number in 1...3 { try fleet.restart(number) }
         fleet.run(milliseconds: 3_000)
         #expect(levels(fleet) == [.original])
@@ -73,8 +70,7 @@ import Testing
     }
 
     @Test func `an approval that times out does not claim that the format level is reached`() throws {
-        let fleet = try olderFleet(.manual)
-        try upgrade(1...3, of: fleet)
+        let fleet = try olderFleet()
         fleet[1].savesRosterPromptly = false
         let client = fleet.client(of: fleet[1])
         let asked = client.ask(.fleet(.approveFormatLevel(.moves)))
@@ -83,8 +79,7 @@ import Testing
     }
 
     @Test func `a cluster keeps its format level until all of its nodes have stored the new level`() throws {
-        let fleet = try olderFleet(.manual)
-        try upgrade(1...3, of: fleet)
+        let fleet = try olderFleet()
         fleet[3].savesRosterPromptly = false
         #expect(fleet.ask(.fleet(.approveFormatLevel(.moves)), at: 1)?.roster != nil)
         try fleet.start("d", on: [3, 1, 2])
@@ -96,18 +91,6 @@ import Testing
             fleet.run { ["c", "d"].allSatisfy { fleet.server($0, on: 3)?.core.configuration.formatLevel == .moves } })
     }
 
-    @Test func `a node that was rolled back to an earlier release prevents a format upgrade`() throws {
-        let fleet = try olderFleet(.all)
-        try upgrade(1...2, of: fleet)
-        fleet.olderNodes.insert(fleet[1].name)
-        fleet[1].roster = nil
-        try fleet.restart(1)
-        fleet.run(milliseconds: 500)
-        try upgrade(3...3, of: fleet)
-        fleet.run(milliseconds: 2_000)
-        #expect(levels(fleet) == [.original])
-    }
-
     @Test func `a new node does not raise its format level until it has connected to its peers`() throws {
         let fleet = try KernelFleet(2)
         fleet.kill(fleet[2])
@@ -115,22 +98,8 @@ import Testing
         #expect(fleet[1].formatLevel == .original)
     }
 
-    @Test func `a node of an earlier release can host only clusters at the original format level`() throws {
-        let fleet = try KernelFleet(3)
-        try fleet.start("c", on: [1, 2, 3])
-        fleet.olderNodes = [try NodeName("n4")]
-        try fleet.addNode("n4", peers: ["n1": 1])
-        #expect(fleet.run { fleet.sees(1, 4) })
-        let error = try fleet.changeMembers(.add(on: fleet[4].name, .voter))?.failure
-        #expect(error?.code == .clusterChangeNotPermitted && error?.message.contains("format level 3") == true)
-        try fleet.start("d", on: [1, 4])
-        fleet.run(milliseconds: 2_000)
-        #expect(fleet.server("d", on: 4)?.core.configuration.formatLevel == .original)
-    }
-
     @Test func `a node with a new data directory adopts the fleet's format level and is rebuilt`() throws {
-        let fleet = try olderFleet(.manual)
-        try upgrade(1...3, of: fleet)
+        let fleet = try olderFleet()
         fleet.ask(.fleet(.approveFormatLevel(.moves)), at: 1)
         #expect(fleet.run { levels(fleet) == [.moves] })
         fleet.kill(fleet[3])
@@ -144,8 +113,7 @@ import Testing
     ///   the highest level before the fleet connects to it.
     @Test(arguments: [true, false])
     func `replacing every disk does not finish a manual upgrade`(knowsPeers: Bool) throws {
-        let fleet = try olderFleet(.manual)
-        try upgrade(1...3, of: fleet)
+        let fleet = try olderFleet()
         _ = fleet.ask(.fleet(.approveFormatLevel(.moves)), at: 1)
         for number in 1...3 {
             let disk = NodeID(high: 8, low: UInt64(number))

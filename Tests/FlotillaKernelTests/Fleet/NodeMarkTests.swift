@@ -56,9 +56,7 @@ import Testing
     }
 
     @Test func `a leaving node rejects a new member even if the coordinator is unaware of the mark`() throws {
-        fleet.olderNodes = [fleet[1].name]
-        try fleet.restart(1)
-        #expect(fleet.run { fleet.sees(1, 4) })
+        fleet.delay = { [fleet] from, _ in from === fleet[4] ? .milliseconds(100) : .zero }
         fleet.mark(4, .leaving, at: 4)
         let error = try fleet.client(of: fleet[1]).start("d", machine: "counter", on: ["n1", "n4"])?.failure
         #expect(error?.code == .clusterNotFormed && error?.message.contains("n4 is leaving") == true)

@@ -46,14 +46,6 @@ import Testing
         for name in 1...10 { #expect(try find("c\(name)", size: 2, at: 1).proposal.contains(fleet[4].name)) }
     }
 
-    @Test func `a cluster search reports whether nodes of an earlier release are up`() throws {
-        #expect(try !find(at: 1).hasOlderNodes)
-        fleet.olderNodes = [fleet[4].name]
-        try fleet.restart(4)
-        fleet.run(milliseconds: 200)
-        #expect(try find(at: 1).hasOlderNodes)
-    }
-
     @Test func `the number of cluster searches that wait for an unresponsive node is limited`() throws {
         fleet.delay = { [fleet] from, _ in from === fleet[2] ? nil : .zero }
         let (client, request) = (fleet.client(of: fleet[1]), FleetRequest.findCluster(try ClusterName("c"), size: 0))

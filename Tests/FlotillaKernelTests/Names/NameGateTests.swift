@@ -178,14 +178,6 @@ import Testing
         #expect(fleet.answer(to: start)?.started != nil)
     }
 
-    @Test func `a running node of an earlier release is neither asked about names nor deemed unreachable`() throws {
-        let fleet = try KernelFleet(2)
-        fleet.olderNodes = [fleet[2].name]
-        fleet.run(milliseconds: 200)
-        #expect(try fleet.tryStart(id: 1, on: [1], .chosen)?.started?.silent == [])
-        #expect(Set(fleet[1].sentToPeers).isDisjoint(with: [.whoHas, .roster]))
-    }
-
     // MARK: Nodes that have never connected
 
     private func fleetWithoutThird() throws -> KernelFleet {

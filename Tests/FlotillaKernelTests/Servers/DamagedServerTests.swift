@@ -84,17 +84,6 @@ import Testing
         #expect(try fleet.add(1, at: 1) == 8)
     }
 
-    @Test func `a corrupted member ignores an older leader's permission to delete itself`() throws {
-        let fleet = try fleet(3, delay: 0)
-        fleet.kill(fleet[3])
-        let (leader, damaged) = (try #require(fleet.server("c", on: 1)), try fleet.damageSnapshot(on: 2))
-        let address = ConsensusAddress(cluster: leader.creation.clusterID, sender: leader.uid, target: damaged.uid)
-        let peer = try #require(fleet[1].kernel.peersByID[fleet[2].id])
-        fleet[1].kernel.send(.replacement(Replacement(address: address, isGranted: true)), to: peer)
-        fleet.run(milliseconds: 3_000)
-        #expect(try !damaged.isObsolete && fleet.add(1, at: 1) == 8)
-    }
-
     @Test func `a corrupted member that is intact after a restart is not replaced later`() throws {
         let fleet = try fleet(3, delay: 0)
         fleet.kill(fleet[3])

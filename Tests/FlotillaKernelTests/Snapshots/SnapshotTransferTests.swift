@@ -106,24 +106,21 @@ import Testing
         #expect(server.applied.rawValue + 5 >= source.applied.rawValue)
     }
 
-    @Test(arguments: [false, true])
-    func `snapshot chunks are pipelined unless the receiver runs an older release`(isOlder: Bool) async throws {
+    @Test func `snapshot chunks are pipelined`() async throws {
         for number in 0..<40 { #expect(await files.put("k\(number)", String(repeating: "x", count: 200_000))) }
         await snapshot()
-        if isOlder { fleet.olderNodes = [fleet[behind].name] }
         fleet.delay = { _, _ in .milliseconds(125) }
         fleet.heal()
         #expect(await files.run { server.log.incoming != nil })
         let began = fleet.now
         #expect(await files.run(atMost: 20_000) { server.counters.snapshotsInstalled == 1 })
-        #expect(isOlder ? fleet.now - began > .seconds(10) : fleet.now - began < .seconds(2))
+        #expect(fleet.now - began < .seconds(2))
         #expect(fleet[leader].sentToPeers.count { $0 == .snapshotPart } == 41)
     }
 
     @Test func `the unsent part of a snapshot counts towards the bytes queued for the peer`() async throws {
         for number in 0..<40 { #expect(await files.put("k\(number)", String(repeating: "x", count: 200_000))) }
         await snapshot()
-        fleet.olderNodes = [fleet[behind].name]
         fleet.delay = { _, _ in .milliseconds(50) }
         fleet.heal()
         let kernel = fleet[leader].kernel

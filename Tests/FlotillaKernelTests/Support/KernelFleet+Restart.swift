@@ -59,6 +59,16 @@ extension KernelFleet {
         )
     }
 
+    /// Gives the nodes of a fleet that has not run yet the data directories of an unfinished upgrade from format level 0.
+    func keepOriginalLevel() throws {
+        configuration.machineUpgrade = .manual
+        for node in nodes {
+            kill(node)
+            (node.roster, node.formatLevel) = (Roster(), .original)
+        }
+        for node in nodes { try restart(node) }
+    }
+
     /// Restarts a killed node with an empty data directory. The node keeps its name and address, but gets the new ID
     /// `id`.
     func wipe(_ node: Node, as id: NodeID) throws {

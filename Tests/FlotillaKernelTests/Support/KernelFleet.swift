@@ -105,10 +105,8 @@ final class KernelFleet {
     var machinesOfNodes: [NodeName: MachineRegistry] = [:]
     /// The `peers` setting of each node that was added with `addNode`.
     var peersOfNodes: [NodeID: [(name: NodeName, address: NodeAddress)]] = [:]
-    /// The nodes that simulate an earlier release. Handshakes from and to these nodes lack `Hello.fleetFeature`.
+    /// The nodes that simulate an unsupported release, whose handshakes announce no features.
     var olderNodes: Set<NodeName> = []
-    /// The feature bits that handshakes from and to `olderNodes` announce instead of the current features.
-    var olderFeatures: UInt64 = 0
     /// For each node, the random numbers that identify its next run and its previous run. Nodes without an entry use
     /// zeros.
     var starts: [NodeName: (number: UInt64, previous: UInt64)] = [:]
@@ -371,7 +369,7 @@ final class KernelFleet {
             case .client(let client): client.receive(&bytes)
             case .node(let target, let link):
                 note(bytes, from: node)
-                if !olderNodes.isDisjoint(with: [node.name, target.name]) { removeFeatures(from: &bytes) }
+                if olderNodes.contains(node.name) { removeFeatures(from: &bytes) }
                 do { try target.kernel.receive(&bytes, on: link) } catch { Issue.record("\(error)") }
                 #expect(bytes.readableBytes == 0, "a kernel left whole frames behind")
             }
@@ -379,7 +377,7 @@ final class KernelFleet {
         return delivered
     }
 
-    /// Replaces the feature bits with `olderFeatures` if `bytes` starts with a handshake frame.
+    /// Clears the feature bits if `bytes` starts with a handshake frame.
     private func removeFeatures(from bytes: inout ByteBuffer) {
         let start = bytes.readerIndex + FrameHeader.byteCount
         guard let type = bytes.getInteger(at: bytes.readerIndex + 4, as: UInt8.self).flatMap(FrameType.init),
@@ -387,7 +385,7 @@ final class KernelFleet {
             var reader = bytes.getSlice(at: start, length: bytes.writerIndex - start).map({ WireReader($0) }),
             var hello = try? Hello(from: &reader)
         else { return }
-        hello.features = olderFeatures
+        hello.features = 0
         var body = ByteBuffer()
         hello.encode(into: &body)
         bytes.setBuffer(body, at: start)

@@ -5,8 +5,8 @@ import Testing
 
 @testable import FlotillaLog
 
-func connection(_ pings: PingExchange = PingExchange(), acceptsEarlyChunks: Bool = false) -> ChunkConnection {
-    ChunkConnection(node: NodeID(high: 1, low: 1), pings: pings, acceptsEarlyChunks: acceptsEarlyChunks)
+func connection(_ pings: PingExchange = PingExchange(), isUp: Bool = false) -> ChunkConnection {
+    ChunkConnection(node: NodeID(high: 1, low: 1), pings: pings, isUp: isUp)
 }
 
 /// Helpers that deliver messages from other members, and that trigger the related timeouts.

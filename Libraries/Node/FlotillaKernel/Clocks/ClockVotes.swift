@@ -1,20 +1,15 @@
 /// Collects the wall-clock times of a cluster's voters at one instant, in order to find the time on which a majority
 /// agrees.
-///
-/// Nodes of release 0.1 do not send their time, and are assumed to agree with most of the other nodes. Without that
-/// assumption, a single voter that is down could prevent the remaining clocks from forming a majority.
 struct ClockVotes {
     /// The known wall-clock times of the voters, in nanoseconds since 1970.
     private var times: [UInt64] = []
     private var voters = 0
-    private var abstentions = 0
 
     /// Discards the previous votes, and starts a new count with the local wall-clock time. Reuses the allocated
     /// storage.
     mutating func begin(with time: UInt64) {
         times.removeAll(keepingCapacity: true)
         voters = 0
-        abstentions = 0
         add(time)
     }
 
@@ -24,19 +19,12 @@ struct ClockVotes {
         if let time { times.append(time) }
     }
 
-    /// Adds a voter whose node runs a release that never reports its wall-clock time.
-    mutating func abstain() {
-        voters += 1
-        abstentions += 1
-    }
-
     /// Returns the range of times that a majority supports: more than half of the clocks are at or after the lower
     /// bound, and more than half are at or before the upper bound. If too few clocks are known, returns the range of
     /// all known clocks.
     mutating func majority() -> ClosedRange<UInt64> {
         precondition(!times.isEmpty, "nobody has said what a clock shows")
-        let most = max(voters / 2 + 1 - abstentions, times.count / 2 + 1)
-        let majority = min(most, times.count)
+        let majority = min(voters / 2 + 1, times.count)
         times.sort()
         return times[times.count - majority]...times[majority - 1]
     }

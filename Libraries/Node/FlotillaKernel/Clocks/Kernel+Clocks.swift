@@ -28,13 +28,7 @@ extension Kernel {
     /// local clock, which may not have been set yet.
     func timeOfFleet() -> ClosedRange<UInt64> {
         clockVotes.begin(with: wallClock)
-        for peer in peers where peer.isUp {
-            if peer.features.sendsWallClock {
-                clockVotes.add(peer.wallClock?.expected(at: now))
-            } else {
-                clockVotes.abstain()
-            }
-        }
+        for peer in peers where peer.isUp { clockVotes.add(peer.wallClock?.expected(at: now)) }
         return clockVotes.majority()
     }
 
@@ -64,12 +58,8 @@ extension Kernel {
     private func followMajority(_ server: HostedServer, own time: UInt64) {
         clockVotes.begin(with: time)
         for member in server.members where member.isVoter {
-            if member.peer?.features.sendsWallClock == false {
-                clockVotes.abstain()
-            } else {
-                // For a node that is down, extrapolate from the last time that the node reported.
-                clockVotes.add(member.peer?.wallClock?.expected(at: now))
-            }
+            // For a node that is down, extrapolate from the last time that the node reported.
+            clockVotes.add(member.peer?.wallClock?.expected(at: now))
         }
         server.logClock.advance(to: now, within: clockVotes.majority())
     }

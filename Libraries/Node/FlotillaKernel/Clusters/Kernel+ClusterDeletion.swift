@@ -113,7 +113,7 @@ extension Kernel {
         guard let ending = server.ending, now < ending.since + Self.deletionTimeout else { return true }
         let following = server.members.filter { server.core.isUp($0.uid) }
         let others = peers.filter { peer in
-            peer.isUp && peer.features.confirmsDeletions && peer.id.map(ending.heardBy.contains) == false
+            peer.isUp && peer.id.map(ending.heardBy.contains) == false
                 && !following.contains { $0.peer === peer }
         }
         if ending.nextNotice <= now {

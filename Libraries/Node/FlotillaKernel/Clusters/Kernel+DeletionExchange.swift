@@ -51,7 +51,7 @@ extension Kernel {
     }
 
     func sendDeletions(to peer: Peer) {
-        guard deletions.endCount > 0, peer.features.confirmsDeletions else { return }
+        guard deletions.endCount > 0 else { return }
         sendClusterEnds(of: peer.deletions.markDueAsSent(from: deletions, at: now), to: peer)
     }
 
@@ -120,7 +120,7 @@ extension Kernel {
             }
             if starts[end.cluster] == nil, !deletions.mayForget(end.cluster) { confirmed.append(end.cluster) }
         }
-        if peer.features.confirmsDeletions, !confirmed.isEmpty { send(.deletionsHeard(confirmed), to: peer) }
+        if !confirmed.isEmpty { send(.deletionsHeard(confirmed), to: peer) }
     }
 
     /// Returns whether `server` trusts a report from `peer` that its cluster was deleted.
@@ -194,7 +194,7 @@ extension Kernel {
     private func warnOfManyDeletions(heard: UInt64) {
         guard deletions.claimWarning() else { return }
         let nodes = peers.filter {
-            $0.id?.isPlaceholder == false && $0.deletions.heard == heard && !($0.isUp && $0.features.confirmsDeletions)
+            $0.id?.isPlaceholder == false && $0.deletions.heard == heard && !$0.isUp
         }
         .map(\.name).sorted()
         output.events.append(.manyDeletions(deletions.endCount, limit: configuration.deletionsMax, unheardBy: nodes))

@@ -95,7 +95,7 @@ extension Kernel {
     }
 
     /// Returns whether `peer` is up and runs the same executable as this node.
-    private func isComparable(_ peer: Peer) -> Bool { peer.isUp && peer.features.runs(program: program) }
+    private func isComparable(_ peer: Peer) -> Bool { peer.isUp && program != nil && peer.program == program }
 
     // MARK: States
 

@@ -7,14 +7,14 @@ import FlotillaWire
 ///
 /// 1. *Waiting.* The node has started without data, and an existing fleet may be about to claim the node. The node
 ///    creates no cluster, and otherwise behaves as in the next state.
-/// 2. *Unfounded.* The fleet has no ID and no catalogue of names. The fleet may contain nodes of release 0.3 or
-///    earlier, so the procedures in `Kernel+UnfoundedFleet.swift` apply.
+/// 2. *Unfounded.* The fleet has no ID and no catalogue of names. Every new fleet begins in this state, in which
+///    the procedures in `Kernel+UnfoundedFleet.swift` apply.
 /// 3. *Founded.* The fleet has received an ID from its first census, which creates the catalogue and requires format
 ///    level 2 on all nodes. This state is permanent.
 struct FoundingState {
     /// The fleet IDs in the roster. There are several IDs after fleets have been joined.
     private var fleets: [FleetID] = []
-    private var wait: NodeAdmission.Founding
+    private let wait: NodeAdmission.Founding
 
     /// - Parameter delay: how long an empty node waits for an existing fleet.
     init(waitingFor delay: Duration, now: Instant) { wait = NodeAdmission.Founding(after: delay, now: now) }
@@ -31,16 +31,11 @@ struct FoundingState {
     /// neither creates clusters nor becomes ready.
     func reasonToWait(with roster: Roster, at now: Instant) -> String? { wait.obstacle(with: roster, at: now) }
 
-    /// Extends the wait for an existing fleet, because `node` has tried to add this node to its fleet but runs a
-    /// release that cannot admit this node.
-    mutating func noteRefusedClaim(by node: Hello.Node, at now: Instant) { wait.noteRefusedClaim(by: node, at: now) }
-
     // MARK: Unfounded
 
     /// Whether the node may adopt a fleet ID.
     var mayAdoptFleet: Bool { !isFounded }
-    /// Whether a node that reconnects after its data directory was marked `replaced` clears that mark itself, as nodes
-    /// of release 0.3 expect.
+    /// Whether a node that reconnects after its data directory was marked `replaced` clears that mark itself.
     var clearsReplacedMark: Bool { !isFounded }
     /// Whether the census that creates the catalogue must wait until every node in the `peers` setting has connected to
     /// the fleet at least once.

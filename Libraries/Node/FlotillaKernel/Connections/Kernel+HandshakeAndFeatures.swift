@@ -6,9 +6,8 @@ import NIOCore
 /// Implements the handshake, in which both sides of a new connection identify themselves and negotiate features.
 ///
 /// 1. The side that connects sends a hello, and the other side responds with a welcome. Each frame lists the features
-///    of its sender. The receiver stores the list in `Link.features`, and uses only the listed features.
-/// 2. Nodes that keep a roster (the table of the fleet's nodes) exchange their rosters. See
-///    `Kernel+RosterHandshake.swift`.
+///    of its sender. A client's features are stored in `Link.features`, and a node that lacks a feature is refused.
+/// 2. Nodes exchange their rosters (the table of the fleet's nodes). See `Kernel+RosterHandshake.swift`.
 /// 3. Between nodes, `finishHandshake` puts the connection into use.
 extension Kernel {
     // MARK: Hello
@@ -47,15 +46,14 @@ extension Kernel {
             link.role = clientRole(of: link)
             sendHello(.welcome, as: .server(identity), correlation: header.correlation, on: link)
         case .peer(let node, .log, let start):
-            let keepsRoster = link.features.keepsRoster
-            if let refusal = refusal(of: node, start) ?? (keepsRoster ? nil : refusal(ofForgotten: node)) {
+            let tooOld = hello.lacksNodeFeatures ? FlotillaError(.refused, Hello.refusal(ofOldNode: node.name)) : nil
+            if let refusal = tooOld ?? refusal(of: node, start) {
                 return refuseConnection(link, refusal, sendsError: true)
             }
             if dialled == nil {
                 sendHello(.welcome, as: .peer(identity, .log, self.start), correlation: header.correlation, on: link)
             }
-            guard !keepsRoster else { return introduce(on: link, to: node, start, dialled: dialled) }
-            finishHandshake(with: node, start, willingness: .willing, on: link, dialled: dialled)
+            introduce(on: link, to: node, start, dialled: dialled)
         case .peer(_, .bulk, _), .client, .server:
             refuseConnection(link, FlotillaError(.unsupported, "connection role not supported"), sendsError: true)
         }
@@ -114,16 +112,12 @@ extension Kernel {
     /// Completes the handshake after both nodes have accepted each other. Puts the connection into use. If another
     /// connection to the node is in use, the new connection is closed or kept as a standby.
     ///
-    /// - Parameter willingness: the node's willingness to host leaders, as sent with its roster, or `willing` for a
-    ///   node without a roster.
+    /// - Parameter willingness: the node's willingness to host leaders, as sent with its roster.
     func finishHandshake(
         with node: Hello.Node, _ start: Hello.Start, willingness: Willingness, on link: Link, dialled: Peer?
     ) {
         updateRoster(with: Roster.Node(node))
         let peer = findOrAddPeer(node.id, named: node.name, at: node.address)
-        // The node has connected, so its data directory still exists. Clear the directory's `replaced` state in the
-        // roster, unless the node's release keeps a roster itself and so manages its own state.
-        if !link.features.keepsRoster, let row = roster[node.id], row.mark == .replaced { setMark(.active, of: row) }
         // If a different node responded at the address, record the attempt as failed, so that the intended node is not
         // redialled immediately.
         if let dialled { dialEnded(dialled, failed: dialled !== peer) }
@@ -136,7 +130,7 @@ extension Kernel {
             peer.incarnation = node.incarnation
             peer.address = node.address
             peer.machines.removeAll()
-            peer.features.noteRestart()
+            peer.program = nil
             peer.emptyNodes.removeAll()
             peer.wasReached = false
         }
@@ -148,7 +142,6 @@ extension Kernel {
                         nodeID: node.id, name: node.name, address: node.address, incarnation: node.incarnation,
                         start: start.number)))
         }
-        peer.features.noteHandshake(link.features)
         peer.willingness = willingness
         peer.refusalOfStranger = nil
         peer.start = start

@@ -7,10 +7,9 @@ import NIOCore
 
 /// Sends and dispatches `HealingMessage` frames between nodes, and `HealingRequest` frames from clients.
 extension Kernel {
-    /// Sends a message to `peer`. Drops the message if the peer is not connected, or runs a release that does not
-    /// support healing messages.
+    /// Sends a message to `peer`. Drops the message if the peer is not connected.
     func send(_ message: HealingMessage, to peer: Peer) {
-        guard let link = peer.link, link.features.acceptsHealingMessages else { return }
+        guard let link = peer.link else { return }
         link.write { $0.writeFrame(number: HealingMessage.frameType) { message.encodeBody(into: &$0) } }
         markDirty(link)
     }

@@ -24,9 +24,7 @@ extension Kernel {
     /// node learns about other nodes.
     func lowerOfferedLevel() {
         guard configuration.machineUpgrade != .all, !ownRow.isUsed else { return }
-        // A node without a roster runs a release that has no format levels.
-        let hasOldPeer = peers.contains { $0.isUp && !$0.features.keepsRoster }
-        let level = hasOldPeer ? .original : FormatRules.levelToKeepOffering(by: ownRow, in: roster)
+        let level = FormatRules.levelToKeepOffering(by: ownRow, in: roster)
         updateOwnRow { $0.offeredLevel = level }
     }
 

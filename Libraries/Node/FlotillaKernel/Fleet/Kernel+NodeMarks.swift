@@ -41,7 +41,7 @@ extension Kernel {
         guard count == 0 else { return FlotillaError(.refused, "node \(row.name) still has members: \(count)") }
         if let server = catalogueServer, !server.core.isRemoved, server.core.configuration.isVoter(server.uid),
             knownLeader(of: server) != nil,
-            peers.contains(where: { $0.isUp && $0.linkFeatures.canHostCatalogue && self.mark(of: $0.id) == .active })
+            peers.contains(where: { $0.isUp && self.mark(of: $0.id) == .active })
         {
             return FlotillaError(.busy, "node \(row.name) is still transferring its copy of the catalogue of names")
         }

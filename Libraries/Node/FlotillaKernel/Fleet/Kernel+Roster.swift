@@ -133,9 +133,8 @@ extension Kernel {
         output.healing.append(.fleetAdopted(fleet))
     }
 
-    /// Sends roster rows to `peer`, unless the peer runs a release that keeps no roster.
+    /// Sends roster rows to `peer`.
     func send(_ rows: Roster, to peer: Peer) {
-        guard peer.features.keepsRoster else { return }
         send(.roster(PeerMessage.RosterUpdate(roster: rows, willingness: willingness)), to: peer)
     }
 

@@ -38,12 +38,10 @@ extension Kernel {
             let introduction = update.introduction, update.roster[greeting.node.id] != nil
         else { throw WireError(.malformed, "frame of type \(header.type) instead of the roster") }
         let node = greeting.node
-        let admission = link.features.admission(
+        let admission = NodeAdmission(
             own: NodeAdmission.Side(node: identity, roster: roster, introduction: greeting.introduction),
             other: NodeAdmission.Side(node: node, roster: update.roster, introduction: introduction))
-        let decision = admission.decision
-        if case .refusedClaim = decision { rosterBook.founding.noteRefusedClaim(by: node, at: now) }
-        switch decision {
+        switch admission.decision {
         case .connect: break
         // If the other roster marks this node as forgotten, continue, so that merging the roster informs this node of
         // its removal.
@@ -51,7 +49,7 @@ extension Kernel {
         case .shutOut(let candidate):
             if candidate.id == identity.id, !peers.contains(where: \.isUp) { shutOut() }
             return refuseConnection(link, refusal(ofCandidate: candidate), sendsError: false)
-        case .differentFleets(let obstacle), .refusedClaim(let obstacle):
+        case .differentFleets(let obstacle):
             dialled?.refusalOfStranger = obstacle
             let reason =
                 "nodes \(identity.name) at \(identity.address) and \(node.name) at \(node.address) belong to different "
@@ -68,7 +66,7 @@ extension Kernel {
         }
         // Wait until the other node has adopted this fleet's ID and sent its roster again, because it may be joining a
         // different fleet at the same time.
-        if greeting.founding.offersFleet(to: update.roster), link.features.adoptsFleetID { return }
+        if greeting.founding.offersFleet(to: update.roster) { return }
         if founding.joinsFleet(of: update.roster), dialled == nil, !ownRow.isUsed {
             output.healing.append(.fleetClaimed(by: node))
         }

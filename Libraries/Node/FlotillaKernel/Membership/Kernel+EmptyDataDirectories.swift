@@ -110,12 +110,10 @@ extension Kernel {
     }
 
     /// Returns whether the nodes of the cluster's other voters also report `node` as empty. If they do not, the old
-    /// member is healthy, and only its connection to this node is broken. Nodes of earlier releases cannot send these
-    /// reports, and are ignored.
+    /// member is healthy, and only its connection to this node is broken.
     private func isMissedByOthers(_ node: EmptyNode, of server: HostedServer) -> Bool {
         server.members.allSatisfy { member in
-            guard let peer = member.peer, peer !== node.old, member.isVoter, server.core.isUp(member.uid),
-                peer.features.reportsEmptyNodes
+            guard let peer = member.peer, peer !== node.old, member.isVoter, server.core.isUp(member.uid)
             else { return true }
             return peer.emptyNodes.contains(node.new.name)
         }

@@ -149,8 +149,7 @@ extension Kernel {
 
     /// Asks `member` to report its applied index and whether it can become leader.
     func askForProgress(of member: ServerUID, _ server: HostedServer) {
-        guard server.core.isUp(member), let peer = server.members.first(where: { $0.uid == member })?.peer,
-            peer.features.answersProgressQueries
+        guard server.core.isUp(member), let peer = server.members.first(where: { $0.uid == member })?.peer
         else { return }
         send(
             .progressQuery(ConsensusAddress(cluster: server.creation.clusterID, sender: server.uid, target: member)),

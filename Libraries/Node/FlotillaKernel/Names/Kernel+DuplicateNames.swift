@@ -14,7 +14,7 @@ struct Namesake {
 }
 
 /// Detects different clusters that have the same name, and reports them in the log output and to clients. The clusters
-/// are neither merged nor stopped. Duplicates can result from an earlier release, from creating a cluster while nodes
+/// are neither merged nor stopped. Duplicates can result from old data, from creating a cluster while nodes
 /// were unreachable, or from joining two fleets.
 extension Kernel {
     /// The time for which two clusters with the same name must both be alive before the duplicate is reported.
@@ -25,13 +25,13 @@ extension Kernel {
         guard peer.isUp, let time = peer.nameSurveyAt, time <= now else { return }
         peer.nameSurveyAt = nil
         let names = hostedServers.filter { !$0.core.isRemoved }.map(\.creation.clusterName)
-        if peer.features.answersNameInquiries { ask(peer, aboutNamesakesOf: names) }
+        ask(peer, aboutNamesakesOf: names)
     }
 
     /// Records that `peer` may host a different cluster named `name`, so that the next call to `checkNamesakes` asks
     /// the peer.
     func suspectNamesake(of name: ClusterName, on peer: Peer) {
-        if peer.isUp, peer.features.answersNameInquiries, peer.namesakes[name] == nil {
+        if peer.isUp, peer.namesakes[name] == nil {
             peer.namesakes[name] = Namesake()
         }
     }

@@ -16,7 +16,7 @@ extension Kernel {
     func sendInquiries() {
         let items = inquiries.unsent
         inquiries.unsent = []
-        ask(peers.filter { $0.isUp && $0.features.answersNameInquiries }, items, includingSelf: true)
+        ask(peers.filter(\.isUp), items, includingSelf: true)
     }
 
     /// Immediately sends questions about cluster names to `nodes`, split into pages.
@@ -84,13 +84,9 @@ extension Kernel {
         }
     }
 
-    /// Returns the nodes that may host members and have not responded to a name inquiry. A node of an earlier release
-    /// cannot be asked, and is included only while it is down.
+    /// Returns the nodes that may host members and have not responded to a name inquiry.
     private func silentNodes(besides answered: Set<NodeID>) -> [Roster.Node] {
-        roster.nodes.filter { node in
-            guard node.id != identity.id, node.mark.mayHaveServers, !answered.contains(node.id) else { return false }
-            return peersByID[node.id].map { !$0.isUp || $0.features.answersNameInquiries } ?? true
-        }
+        roster.nodes.filter { $0.id != identity.id && $0.mark.mayHaveServers && !answered.contains($0.id) }
     }
 
     // MARK: Answering
@@ -122,8 +118,7 @@ extension Kernel {
     private func answerSearch(
         _ name: ClusterName, size: Int, _ holders: [ServerSummary], silent: [Roster.Node], _ ticket: RequestTicket
     ) {
-        var search = ClusterSearch(
-            holder: holders.first, hasOlderNodes: peers.contains { $0.isUp && !$0.features.answersNameInquiries })
+        var search = ClusterSearch(holder: holders.first)
         if holders.isEmpty, size > 0 {
             (search.proposal, search.upCount) = proposeNodes(for: name, size: size, silent: silent)
             let doubt =

@@ -26,7 +26,6 @@ extension Kernel {
         // standby.
         send(roster, to: peer)
         becameUp(peer, isNewConnection: true)
-        lowerOfferedLevel()
         sendMachineVersions(to: peer)
         sendApprovals(to: peer)
         sendTreeNames(to: peer)
@@ -270,7 +269,7 @@ extension Kernel {
         // Network delay makes the peer's clock appear to lag. That error is harmless, because it can never move the
         // timestamps of a Raft log forward.
         peer.wallClock = ping.wallClock.map { ClockReading($0, at: now) }
-        peer.features.notePing(ping)
+        peer.program = ping.program
         compare(ping, with: peer)
     }
 }

@@ -76,10 +76,8 @@ final class Peer {
 
     // MARK: Status reported by the peer
 
-    /// The protocol features that the peer supports, according to its latest handshake and ping.
-    var features = RemoteCapabilities()
-    /// The protocol features of the current connection to the peer. Empty while the peer is disconnected.
-    var linkFeatures: RemoteCapabilities { link?.features ?? RemoteCapabilities() }
+    /// The checksum of the peer's executable, or `nil` until the running process has sent the checksum.
+    var program: UInt64?
     var willingness = Willingness.willing
     /// The names that this node and the peer are known or suspected to use for different clusters. All are only
     /// suspected while the peer is down.

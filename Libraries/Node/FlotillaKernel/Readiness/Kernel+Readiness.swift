@@ -44,7 +44,7 @@ extension Kernel {
 
     private func examineReadiness() {
         if let obstacle = obstacleOfNode { return readiness.block(obstacle) }
-        let up = [identity.id] + peers.filter { $0.isUp && $0.linkFeatures.reportsDuties }.compactMap(\.id)
+        let up = [identity.id] + peers.filter(\.isUp).compactMap(\.id)
         for node in readiness.nodesToAsk(among: up, at: now) {
             send(.dutyQuery(round: readiness.roundNumber), to: node)
         }
@@ -76,11 +76,10 @@ extension Kernel {
 
     private var obstacleOfNode: String? {
         if peers.contains(where: { !$0.wasTried && needsDial($0) }) { return "it is still connecting to other nodes" }
-        // Nodes of earlier releases do not report which clusters expect a member here, so check separately whether the
-        // fleet has members in another data directory with this node's name.
+        // An unfounded fleet has no candidates, so check separately whether the fleet has members in another data
+        // directory with this node's name.
         let isAfterOtherDisk =
-            peers.contains { $0.isUp && !$0.linkFeatures.reportsDuties && $0.emptyNodes.contains(identity.name) }
-            || !founding.tracksDiskGenerations && !ownRow.isUsed
+            !founding.tracksDiskGenerations && !ownRow.isUsed
                 && roster.nodes.contains { $0.name == identity.name && $0.isUsed && $0.mark.mayHaveServers }
         guard !isCandidate(identity.id), !isAfterOtherDisk else {
             return

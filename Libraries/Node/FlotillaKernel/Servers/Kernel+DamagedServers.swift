@@ -30,18 +30,18 @@ extension Kernel {
     /// Sends a corrupted member's replacement request to its leader, if the request is due.
     func repeatReplacementRequest(of server: HostedServer) {
         guard let time = server.nextReplacementRequest, time <= now, let leader = server.core.leader,
-            let peer = server.members.first(where: { $0.uid == leader })?.peer, peer.features.acceptsReplacementRequests
+            let peer = server.members.first(where: { $0.uid == leader })?.peer
         else { return }
         server.nextReplacementRequest = now + Self.requestInterval
         let address = ConsensusAddress(cluster: server.creation.clusterID, sender: server.uid, target: leader)
-        send(.replacement(Replacement(address: address, isGranted: false)), to: peer)
+        send(.replacement(Replacement(address: address)), to: peer)
     }
 
     // MARK: On the leader's node
 
     /// Handles a request from a member on `peer` that the leader on this node replace the member.
     func receive(_ replacement: Replacement, from peer: Peer) {
-        guard !replacement.isGranted, let (server, member) = server(addressedBy: replacement.address, from: peer),
+        guard let (server, member) = server(addressedBy: replacement.address, from: peer),
             server.core.role == .leader
         else { return }
         scheduleReplacement(of: member.uid, in: server)

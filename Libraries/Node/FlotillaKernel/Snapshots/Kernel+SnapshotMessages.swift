@@ -34,6 +34,6 @@ extension Peer {
     fileprivate var chunkConnection: ChunkConnection {
         ChunkConnection(
             node: id ?? .none, pings: pings,
-            acceptsEarlyChunks: isUp && link?.features.acceptsEarlyChunks == true)
+            isUp: isUp)
     }
 }

@@ -2,7 +2,7 @@ import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
-/// The procedures of release 0.3, which a fleet uses until its first census has created the catalogue. `FoundingState`
+/// The procedures that a fleet uses until its first census has created the catalogue. `FoundingState`
 /// decides when the procedures apply.
 extension Kernel {
     /// Returns the reason why a fleet without a catalogue may not create the cluster `name` on automatically chosen

@@ -15,12 +15,12 @@ package enum LogMessage {
 package struct ChunkConnection {
     let node: NodeID
     let pings: PingExchange
-    /// Whether the receiving node is up and accepts snapshot chunks that it has not requested yet.
-    let acceptsEarlyChunks: Bool
+    /// Whether the receiving node is up. Only then are chunks sent before they are requested.
+    let isUp: Bool
 
-    package init(node: NodeID, pings: PingExchange, acceptsEarlyChunks: Bool) {
+    package init(node: NodeID, pings: PingExchange, isUp: Bool) {
         self.node = node
         self.pings = pings
-        self.acceptsEarlyChunks = acceptsEarlyChunks
+        self.isUp = isUp
     }
 }

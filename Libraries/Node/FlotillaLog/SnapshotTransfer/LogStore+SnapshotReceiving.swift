@@ -183,7 +183,6 @@ extension LogStore {
     /// Notifies the sender that this member has no disk space for a snapshot, and ignores offers for a while.
     ///
     /// The notice is a request for the snapshot at index 0, which makes the sender stop retaining data for this member.
-    /// Releases before 0.3 reply that they do not have that snapshot.
     private func declineSnapshots(from sender: ServerUID, for server: Server) {
         server.log.offersIgnoredUntil = now + IncomingTransfer.fullDiskPause
         let request = SnapshotRequest(

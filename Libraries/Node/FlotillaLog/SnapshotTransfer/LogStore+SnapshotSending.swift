@@ -159,7 +159,7 @@ extension LogStore {
 
     private func readAhead(for member: ServerUID, of server: Server, over connection: ChunkConnection) {
         let log = server.log
-        guard connection.acceptsEarlyChunks, let file = log.outgoing[member]?.file,
+        guard connection.isUp, let file = log.outgoing[member]?.file,
             let position = log.outgoing[member]?.readAhead()
         else { return }
         let request = SnapshotRequest(

@@ -45,7 +45,8 @@ package final class ClientConnection: Party {
         guard let end else { return over() }
         self.end = end
         var hello = ByteBuffer()
-        hello.writeFrame(.hello) { Hello(role: role, features: Hello.noRoomFeature).encode(into: &$0) }
+        let features = if case .peer = role { Hello.nodeFeatures } else { Hello.noRoomFeature }
+        hello.writeFrame(.hello) { Hello(role: role, features: features).encode(into: &$0) }
         world.network.send(hello, from: end)
     }
 
@@ -81,7 +82,7 @@ package final class ClientConnection: Party {
         if arrived.readerIndex > 0 { arrived = arrived.slice() }
         arrived.writeImmutableBuffer(bytes)
         while !isOver, let frame = FrameChaos.nextFrame(of: &arrived) {
-            // Simulated clients ignore the notice, as clients of earlier releases do.
+            // Simulated clients ignore the notice.
             if frame.type == SlowQueryNotice.frameType { continue }
             let correlation: UInt64 = frame.bytes.getInteger(at: frame.bytes.readerIndex + 8, endianness: .little) ?? 0
             let start = frame.bytes.readerIndex + FrameHeader.byteCount

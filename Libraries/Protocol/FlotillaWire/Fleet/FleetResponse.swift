@@ -44,8 +44,6 @@ public struct ClusterSearch: Equatable, Sendable, WireCodable {
     public var proposal: [NodeName]
     /// The number of proposed nodes that are up and have free capacity. These nodes come first in `proposal`.
     public var upCount: Int
-    /// Whether the search skipped running nodes because their release does not support the search.
-    public var hasOlderNodes: Bool
     /// The reason why a cluster cannot currently be created on the proposed nodes, or an empty string.
     public var obstacle: String
     /// Whether the name is registered in the catalogue although none of the responding nodes hosts a cluster with the
@@ -60,13 +58,12 @@ public struct ClusterSearch: Equatable, Sendable, WireCodable {
     package var hadEarlierTree = false
 
     public init(
-        holder: ServerSummary? = nil, proposal: [NodeName] = [], upCount: Int = 0, hasOlderNodes: Bool = false,
+        holder: ServerSummary? = nil, proposal: [NodeName] = [], upCount: Int = 0,
         obstacle: String = ""
     ) {
         self.holder = holder
         self.proposal = proposal
         self.upCount = upCount
-        self.hasOlderNodes = hasOlderNodes
         self.obstacle = obstacle
     }
 
@@ -75,7 +72,8 @@ public struct ClusterSearch: Equatable, Sendable, WireCodable {
         holder?.encode(into: &buffer)
         buffer.writeList(proposal) { $0.writeText($1.description) }
         buffer.writeLittle(UInt8(clamping: upCount))
-        buffer.writeBool(hasOlderNodes)
+        // An unused flag.
+        buffer.writeBool(false)
         buffer.writeText(obstacle, limit: Limits.errorMessageBytes)
         guard isRegistered || isFromBlankNode || !fleets.isEmpty || hadEarlierTree else { return }
         buffer.writeBool(true)
@@ -89,8 +87,9 @@ public struct ClusterSearch: Equatable, Sendable, WireCodable {
         self.init(
             holder: try reader.bool() ? try ServerSummary(from: &reader) : nil,
             proposal: try reader.list(limit: Limits.members) { (reader) throws(WireError) in try reader.nodeName() },
-            upCount: Int(try reader.integer(as: UInt8.self)), hasOlderNodes: try reader.bool(),
-            obstacle: try reader.string(limit: Limits.errorMessageBytes))
+            upCount: Int(try reader.integer(as: UInt8.self)))
+        _ = try reader.bool()
+        obstacle = try reader.string(limit: Limits.errorMessageBytes)
         guard reader.hasAddedFields() else { return }
         isRegistered = try reader.bool()
         isFromBlankNode = try reader.bool()

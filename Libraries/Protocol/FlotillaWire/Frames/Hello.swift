@@ -85,26 +85,24 @@ public struct Hello: Equatable, Sendable {
     /// A bit for each optional feature that the sender understands.
     public var features: UInt64
 
-    /// The feature bit of nodes that keep a `Roster` of the fleet's nodes, and that respond to queries about cluster
-    /// names and their members' progress.
-    public static let fleetFeature: UInt64 = 1
-    /// The feature bit of nodes that accept snapshot chunks that they have not requested yet.
-    package static let earlyChunksFeature: UInt64 = 2
     /// The feature bit of clients that allow the queries of one frame to be answered from different states.
     package static let separateQueriesFeature: UInt64 = 4
-    /// The feature bit of nodes that support `HealingMessage` and fleet IDs.
-    package static let healingFeature: UInt64 = 8
     /// The feature bit of clients that understand the error `noRoom`. Other clients receive `busy` instead.
     package static let noRoomFeature: UInt64 = 16
-    /// The feature bit of nodes that let an established fleet adopt them. While no node that such a node knows has ever
-    /// hosted a member, the node joins a fleet that has a fleet ID, knows the node's name and connects to the node.
-    package static let claimsFeature: UInt64 = 32
     /// The feature bit of clients that inspect or repair the fleet. A node reserves a few connections for such clients.
     package static let operatorFeature: UInt64 = 64
     /// The features that a client of this release announces.
     package static let clientFeatures = separateQueriesFeature | noRoomFeature
-    /// The features that a node of this release announces.
-    package static let nodeFeatures = fleetFeature | earlyChunksFeature | healingFeature | claimsFeature
+    /// The feature bits 0, 1, 3 and 5, which every supported node announces. Nodes of release 0.6 test them.
+    package static let nodeFeatures: UInt64 = 0b10_1011
+
+    /// Whether a node that has sent this hello is too old for this release.
+    package var lacksNodeFeatures: Bool { features & Self.nodeFeatures != Self.nodeFeatures }
+
+    /// Returns the reason why a node of an unsupported release is refused.
+    package static func refusal(ofOldNode name: NodeName) -> String {
+        "node \(name) runs a release before 0.6. Stop all nodes, upgrade them, and start them again"
+    }
 
     public init(role: Role, version: FormatVersion = .wire, features: UInt64 = 0) {
         self.version = version

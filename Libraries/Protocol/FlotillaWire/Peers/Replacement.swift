@@ -6,23 +6,19 @@ import NIOCore
 @_documentation(visibility: internal)
 public struct Replacement: Equatable, Sendable {
     public var address: ConsensusAddress
-    /// Whether the message is a response from a leader of release 0.2, which permits the member to give up its vote.
-    /// Current nodes ignore such a response.
-    public var isGranted: Bool
 
-    public init(address: ConsensusAddress, isGranted: Bool) {
-        self.address = address
-        self.isGranted = isGranted
-    }
+    public init(address: ConsensusAddress) { self.address = address }
 }
 
 extension Replacement: WireCodable {
     public func encode(into buffer: inout ByteBuffer) {
         address.encode(into: &buffer)
-        buffer.writeBool(isGranted)
+        // An unused flag.
+        buffer.writeBool(false)
     }
 
     public init(from reader: inout WireReader) throws(WireError) {
-        self.init(address: try ConsensusAddress(from: &reader), isGranted: try reader.bool())
+        self.init(address: try ConsensusAddress(from: &reader))
+        _ = try reader.bool()
     }
 }

@@ -185,8 +185,7 @@ extension FlotillaClient {
             guard let size else { return ClusterSearch() }
             return try await proposeOlderNodes(for: name, size: size, deadline)
         }
-        guard case .search(var search) = response else { throw response.unexpected }
-        if search.holder == nil, search.hasOlderNodes { search.holder = try await locateHolder(of: name, deadline) }
+        guard case .search(let search) = response else { throw response.unexpected }
         return search
     }
 
