@@ -29,7 +29,7 @@ import Testing
                 guard case .request(let request) = received else { return [] }
                 if let response = answer(request) { return [.respond(response)] }
                 switch request {
-                case .listClusters: return [.respond(.clusters(ClusterPage(clusters: [], more: false)))]
+                case .fleet(.listServers): return [.respond(.fleet(.servers(ServerPage(servers: []))))]
                 case .overview:
                     return [.respond(.nodeOverview(NodeOverview(node: own, values: [], peers: [peer], servers: [])))]
                 case .archive(.restorePart(_, _, .file, _)):

@@ -22,7 +22,9 @@ import Testing
             let node = cluster.nodes[dials.change { exchange(&$0, with: $0 + 1) } % 3]
             let identity = Hello.Node(id: node.id, name: node.name, incarnation: Incarnation(1), address: node.address)
             var welcome = ByteBuffer()
-            welcome.writeFrame(.welcome) { Hello(role: .server(identity)).encode(into: &$0) }
+            welcome.writeFrame(.welcome) {
+                Hello(role: .server(identity), features: Hello.nodeFeatures).encode(into: &$0)
+            }
             return [.bytes(welcome)]
         }
         let client = try await FlotillaClient.connect(to: [balancer.address])

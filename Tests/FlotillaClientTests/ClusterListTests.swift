@@ -1,5 +1,6 @@
 import FlotillaTestNode
 import FlotillaWire
+import NIOCore
 import TestSupport
 import Testing
 
@@ -7,21 +8,21 @@ import Testing
 
 /// Tests that `clusterList` reports the nodes that did not respond.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct ClusterListTests {
-    private static let empty = ClientResponse.clusters(ClusterPage(clusters: [], more: false))
+    private static let empty = ClientResponse.fleet(.servers(ServerPage(servers: [])))
 
     private static func tells(_ nodes: [(TestNode, NodeAddress)], list: Reaction) -> TestNode.Script {
         let page = NodePage(nodes: nodes.map { NodePage.Node(name: $0.0.name, address: $0.1) }, more: false)
         return { received in
             switch received {
             case .request(.listNodes): [.respond(.nodes(page))]
-            case .request(.listClusters): [list]
+            case .request(.fleet(.listServers)): [list]
             default: []
             }
         }
     }
 
     private static func isAskedForClusters(_ received: [Received]) -> Bool {
-        received.contains { if case .request(.listClusters) = $0 { true } else { false } }
+        received.contains { if case .request(.fleet(.listServers)) = $0 { true } else { false } }
     }
 
     /// Waits until the client has read a node's `welcome` frame, which is later than the node's receipt of `hello`.
@@ -45,6 +46,19 @@ import Testing
         await client.shutdown()
         await first.stop()
         await again.stop()
+    }
+
+    @Test func `a node of an unsupported release is reported with the reason`() async throws {
+        let (first, second) = (try await TestNode.start("n1"), try await TestNode.start("n2"))
+        var welcome = ByteBuffer()
+        let old = Hello.Node(id: second.id, name: second.name, incarnation: Incarnation(1), address: second.address)
+        welcome.writeFrame(.welcome) { Hello(role: .server(old)).encode(into: &$0) }
+        second.follow { [welcome] _ in [.bytes(welcome)] }
+        let client = try await FlotillaClient.connect(to: [first.address, second.address])
+        let silent = try await client.clusterList().silent
+        #expect(silent.count == 1 && silent[0].reason.contains("node n2 runs a release before 0.6"), "\(silent)")
+        await client.shutdown()
+        for node in [first, second] { await node.stop() }
     }
 
     @Test func `a node that disconnects during a listing is reported as unreachable exactly once`() async throws {
@@ -86,7 +100,7 @@ import Testing
         second.follow { received in
             switch received {
             case .request(.listNodes): [.hold(.nodes(old))]
-            case .request(.listClusters): [.respond(Self.empty)]
+            case .request(.fleet(.listServers)): [.respond(Self.empty)]
             default: []
             }
         }

@@ -16,7 +16,7 @@ import Testing
         var welcome = ByteBuffer()
         let identity = Hello.Node(
             id: NodeID(high: 7, low: 2), name: second.name, incarnation: Incarnation(1), address: second.address)
-        welcome.writeFrame(.welcome) { Hello(role: .server(identity)).encode(into: &$0) }
+        welcome.writeFrame(.welcome) { Hello(role: .server(identity), features: Hello.nodeFeatures).encode(into: &$0) }
         // Give the client its own event loop, because the test blocks that loop while the nodes keep running.
         let threads = MultiThreadedEventLoopGroup(numberOfThreads: 1)
         var configuration = ClientConfiguration()

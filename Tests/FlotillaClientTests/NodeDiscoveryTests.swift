@@ -13,7 +13,6 @@ import Testing
             case .request(.locate(let name, _, _)):
                 [.respond(.error(FlotillaError(.unknownCluster, "no \(name) here")))]
             case .request(.listNodes): [.respond(.nodes(NodePage(nodes: nodes, more: false)))]
-            case .request(.listClusters): [.respond(.clusters(ClusterPage(clusters: [], more: false)))]
             default: []
             }
         }

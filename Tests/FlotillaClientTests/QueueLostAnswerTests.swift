@@ -151,9 +151,7 @@ import Testing
         }
     }
 
-    /// A leader of an earlier release responds with `malformed`, and a current leader responds with `unsupported`.
-    @Test(arguments: [FlotillaError.Code.malformed, .unsupported])
-    func `a delayed giveBack throws unsupported on an older queue version`(refusal: FlotillaError.Code) async throws {
+    @Test func `a delayed giveBack throws unsupported on an older queue version`() async throws {
         let refusals = Counted(1)
         try await Bench.with { cluster in
             let leads = cluster.leads(Queue())
@@ -162,7 +160,9 @@ import Testing
                     guard let item = received.commands.first, item.kind == Self.giveBackLater else {
                         return leads(received)
                     }
-                    if refusals.countDown() { return [cluster.rejections([item], refusal, from: cluster.nodes[0])] }
+                    if refusals.countDown() {
+                        return [cluster.rejections([item], .unsupported, from: cluster.nodes[0])]
+                    }
                     var reply = ByteBuffer()
                     Queue.Reply.done(count: 1).encode(into: &reply)
                     return [cluster.results([(item.correlation, 9, reply)], from: cluster.nodes[0])]

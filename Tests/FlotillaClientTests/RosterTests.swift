@@ -57,7 +57,7 @@ import Testing
         }
     }
 
-    @Test(arguments: [FlotillaError.Code.busy, .unsupported, .forbidden])
+    @Test(arguments: [FlotillaError.Code.busy, .forbidden])
     func `a new node at a known address is not used while its roster request fails temporarily`(
         answer: FlotillaError.Code
     ) async throws {

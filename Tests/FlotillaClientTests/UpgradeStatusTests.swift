@@ -46,14 +46,9 @@ import Testing
     }
 
     @Test func `nodes that run earlier releases are listed as outdated`() throws {
-        let first = UpgradeStatus.Node(
-            name: try NodeName("n3"), address: NodeAddress(host: "host", port: 3), versions: nil)
-        let status = UpgradeStatus(
-            nodes: [first, try node("n2", release: Release(major: 2, minor: 9), []), try node("n1", [])])
-        #expect(
-            status.outdated.map(\.description) == [
-                "node n2 runs release 2.9, others 3.1", "node n3 runs the first release",
-            ])
-        #expect(!status.isWhole)
+        let status = UpgradeStatus(nodes: [
+            try node("n2", release: Release(major: 2, minor: 9), []), try node("n1", []),
+        ])
+        #expect(status.outdated.map(\.description) == ["node n2 runs release 2.9, others 3.1"])
     }
 }

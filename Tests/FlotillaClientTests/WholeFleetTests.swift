@@ -7,14 +7,9 @@ import Testing
 /// Tests a client that has so far connected to only the first of several endpoints.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct WholeFleetTests {
     private func page(_ cluster: String, on node: TestNode) throws -> ClientResponse {
-        let name = try ClusterName(cluster)
-        return .clusters(
-            ClusterPage(
-                clusters: [
-                    ClusterPage.Cluster(
-                        id: ClusterID(high: 1, low: UInt64(node.address.port)), name: name, machine: "kv", leader: nil,
-                        members: [ServerID(cluster: name, node: node.name)])
-                ], more: false))
+        var cluster = try TestCluster(cluster, on: [node])
+        cluster.id.low = UInt64(node.address.port)
+        return cluster.answer(to: .listServers(after: nil), at: node)
     }
 
     @Test func `a newly connected client lists the clusters of all nodes`() async throws {
@@ -23,7 +18,7 @@ import Testing
             let node = try await TestNode.start("n\(number)")
             let answer = try page("c\(number)", on: node)
             node.follow { received in
-                if case .request(.listClusters) = received { [.respond(answer)] } else { [] }
+                if case .request(.fleet(.listServers)) = received { [.respond(answer)] } else { [] }
             }
             nodes.append(node)
         }

@@ -16,6 +16,8 @@ final class PretendedFleet: Sendable {
         var behind: [NodeName: UInt64] = [:]
         /// Nodes that have lost their member.
         var missing: Set<NodeName> = []
+        /// Nodes that keep the data of a removed member.
+        var removed: Set<NodeName> = []
         /// Overrides for the reported state of members, which is otherwise "leader" or "follower".
         var states: [NodeName: String] = [:]
         /// The notes of members whose snapshots are failing.
@@ -117,8 +119,18 @@ final class PretendedFleet: Sendable {
         switch request {
         case .listNodes:
             return .nodes(NodePage(nodes: nodes.map { NodePage.Node(name: $0.name, address: $0.address) }, more: false))
-        case .listClusters:
-            return .clusters(ClusterPage(clusters: clusters.filter { $0.isOn(node) }.map(page), more: false))
+        case .fleet(.listServers):
+            return .fleet(
+                .servers(ServerPage(servers: clusters.filter { $0.isOn(node) }.map { summary($0, on: node) })))
+        case .fleet(.inspectCluster(let name, _)):
+            let own = clusters.filter { $0.name == name && ($0.isOn(node) || $0.removed.contains(node)) }
+            return .fleet(.servers(ServerPage(servers: own.map { summary($0, on: node) })))
+        case .fleet(.findCluster(let name, let size)):
+            let holder = clusters.first { $0.name == name }.map { summary($0, on: $0.leader) }
+            let proposal = holder == nil ? nodes.map(\.name).filter { !down.contains($0) }.prefix(Int(size)) : []
+            return .fleet(.search(ClusterSearch(holder: holder, proposal: Array(proposal), upCount: proposal.count)))
+        case .fleet(.readRoster), .fleet(.markNode):
+            return .fleet(.roster(Roster(nodes.map { Roster.Node(id: $0.id, name: $0.name, address: $0.address) })))
         case .overview: return .nodeOverview(overview(of: node, clusters, down: down))
         case .locate(let name, _, _):
             guard let cluster = clusters.first(where: { $0.name == name && $0.isOn(node) }) else {
@@ -141,12 +153,11 @@ final class PretendedFleet: Sendable {
                 return .error(FlotillaError(.notLeader, "another member leads"))
             }
             return answer(to: request, &clusters[place])
-        case .controlServer(let name, .shrink, _):
+        case .controlServer(let name, .shrink, _), .fleet(.controlServer(let name, _, .shrink, _)):
             for place in clusters.indices where clusters[place].name == name {
                 clusters[place].alone = clusters[place].rivals.union([node])
             }
             return .done
-        case .fleet: return .error(FlotillaError(.unsupported, "these nodes keep no roster"))
         default: return .done
         }
     }
@@ -162,6 +173,7 @@ final class PretendedFleet: Sendable {
             return changed(cluster, node)
         case .changeMembers(_, .remove(let server), _, _):
             cluster.members.removeAll { $0 == server.node }
+            cluster.removed.insert(server.node)
             return changed(cluster, server.node)
         default:
             return .memberList(
@@ -183,7 +195,7 @@ final class PretendedFleet: Sendable {
     }
 
     private func overview(of node: NodeName, _ clusters: [Cluster], down: Set<NodeName>) -> NodeOverview {
-        NodeOverview(
+        var overview = NodeOverview(
             node: Hello.Node(
                 id: NodeID(high: 7, low: UInt64(address(node).port)), name: node, incarnation: Incarnation(1),
                 address: address(node)),
@@ -193,10 +205,12 @@ final class PretendedFleet: Sendable {
             },
             servers: clusters.filter { $0.isOn(node) }.map { server(of: $0, on: node, down: down) },
             zone: zones[node] ?? "", release: .current)
+        overview.detail = .all
+        return overview
     }
 
     private func server(of cluster: Cluster, on node: NodeName, down: Set<NodeName>) -> NodeOverview.Server {
-        NodeOverview.Server(
+        var server = NodeOverview.Server(
             id: ServerID(cluster: cluster.name, node: node), uid: uid(cluster, node), cluster: cluster.name,
             machine: "kv",
             state: cluster.states[node] ?? (cluster.leader == node ? "leader" : "follower"),
@@ -209,13 +223,21 @@ final class PretendedFleet: Sendable {
                 NamedValue("applied_index", 10_001),
                 NamedValue("snapshot_failing", cluster.snapshotFaults[node] == nil ? 0 : 1),
             ])
+        server.membership = ReportedMembership(cluster: id(cluster), seats: configuration(cluster).seatList())
+        return server
     }
 
-    private func page(_ cluster: Cluster) -> ClusterPage.Cluster {
-        ClusterPage.Cluster(
-            id: id(cluster), name: cluster.name, machine: "kv",
-            leader: ServerID(cluster: cluster.name, node: cluster.leader),
-            members: cluster.members.map { ServerID(cluster: cluster.name, node: $0) })
+    private func summary(_ cluster: Cluster, on node: NodeName) -> ServerSummary {
+        let reported = ServerSummary.State.allCases.first { "\($0)" == cluster.states[node] }
+        let role: ServerSummary.State = !cluster.isOn(node) ? .removed : cluster.leader == node ? .leading : .running
+        var own = configuration(cluster)
+        if cluster.alone.contains(node) { own.members.removeAll { $0.id.node != node } }
+        var summary = ServerSummary(
+            name: cluster.name, node: node, cluster: id(cluster), uid: uid(cluster, node), machine: "kv",
+            state: reported ?? role, configuration: own)
+        summary.leader = ServerID(cluster: cluster.name, node: cluster.leader)
+        (summary.lastIndex, summary.applied) = (10_000, 10_000)
+        return summary
     }
 
     private func configuration(_ cluster: Cluster) -> ClusterConfiguration {

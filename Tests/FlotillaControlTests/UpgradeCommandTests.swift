@@ -73,14 +73,15 @@ struct UpgradeCommandTests {
         let leads = try TestCluster(on: [old]).leadsKeyValue()
         old.follow { received in
             guard case .request(.listVersions) = received else { return leads(received) }
-            return [.respond(.error(FlotillaError(.unsupported, "frames of type 125 are not known here")))]
+            return [.respond(.versions(NodeVersions(release: .oldestSupported, isManual: true, machines: [])))]
         }
         try await withNode(Self.script) { endpoint, node in
             let endpoints = "\(endpoint),\(old.address)"
             let status = await flotilla("upgrade", "status", "--endpoints", endpoints)
-            #expect(status.output.hasSuffix("outdated: node n2 runs the first release\n"), "\(status)")
+            #expect(
+                status.output.hasSuffix("outdated: node n2 runs release 0.6, others \(Release.current)\n"), "\(status)")
             let refused = await flotilla("upgrade", "finish", "--endpoints", endpoints)
-            #expect(refused.exitCode == 1 && refused.errors.contains("node n2 runs the first release"), "\(refused)")
+            #expect(refused.exitCode == 1 && refused.errors.contains("node n2 runs release 0.6"), "\(refused)")
             #expect(approved(by: node).isEmpty)
             let forced = await flotilla("upgrade", "finish", "--force", "--endpoints", endpoints)
             #expect(forced.exitCode == 0 && forced.errors.contains("left out: node n2"), "\(forced)")

@@ -151,7 +151,7 @@ import Testing
 
     @Test func `settings that have no effect get a note`() throws {
         let flags: [SettingKey: String] = [
-            .clusterSettings: "*-jobs:log-tail-entries=7,jobs-*:log-tail-entries=7",
+            .clusterSettings: "*-jobs:log-tail-entries=7,jobs-*:log-tail-entries=7"
         ]
         let notes = try NodeSettings.notes(on: SettingLayers(flags: flags, environment: [:], file: nil))
         #expect(notes.map { $0.prefix(9) } == ["cluster-s"])

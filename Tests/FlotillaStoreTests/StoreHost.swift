@@ -14,7 +14,8 @@ struct StoreHost: Sendable {
 
     /// Starts a node, and opens or creates its store. Also succeeds if an existing store has no leader in time.
     static func start(
-        in directory: String, listen: NodeAddress, name: NodeName, id: ClusterName, machines: MachineRegistry = .shipped,
+        in directory: String, listen: NodeAddress, name: NodeName, id: ClusterName,
+        machines: MachineRegistry = .shipped,
         handlers: [String: MachineHandler] = [:], machine: String = "kv", settings: ByteBuffer = ByteBuffer(),
         timeout: Duration, logger: Logger
     ) async throws -> StoreHost {

@@ -46,6 +46,30 @@ public struct TestCluster: Sendable {
                 configuration: configuration))
     }
 
+    /// Returns a node's description of its member, which leads the cluster.
+    public func summary(at node: TestNode) -> ServerSummary {
+        var summary = ServerSummary(
+            name: name, node: node.name, cluster: id, uid: uid(node), machine: machine, state: .leading,
+            configuration: configuration)
+        summary.leader = server(node)
+        return summary
+    }
+
+    /// Returns the response of the leader's node to a request about the fleet, which consists of the cluster's nodes.
+    public func answer(to request: FleetRequest, at node: TestNode) -> ClientResponse {
+        switch request {
+        case .findCluster(name, _): return .fleet(.search(ClusterSearch(holder: summary(at: node))))
+        case .findCluster(_, let size):
+            let proposal = nodes.prefix(Int(size)).map(\.name)
+            return .fleet(.search(ClusterSearch(proposal: proposal, upCount: proposal.count)))
+        case .listServers, .inspectCluster(name, _): return .fleet(.servers(ServerPage(servers: [summary(at: node)])))
+        case .inspectCluster: return .fleet(.servers(ServerPage(servers: [])))
+        case .readRoster, .markNode, .approveFormatLevel:
+            return .fleet(.roster(Roster(nodes.map { Roster.Node(id: $0.id, name: $0.name, address: $0.address) })))
+        case .drainNode, .controlServer: return .done
+        }
+    }
+
     /// Returns a reaction that sends a `results` or `answers` frame with the given replies.
     public func results(
         _ items: [(correlation: UInt64, index: LogIndex, reply: ByteBuffer)], from node: TestNode, term: Term = 1,
@@ -223,7 +247,7 @@ public final class TestLeader<Machine: StateMachine>: Sendable {
                             ])))
             ]
         case .archive: [.respond(.error(FlotillaError(.unsupported, "this node archives nothing")))]
-        case .fleet: [.respond(.error(FlotillaError(.unsupported, "this node knows nothing of its fleet")))]
+        case .fleet(let request): [.respond(cluster.answer(to: request, at: node))]
         case .overview:
             [
                 .respond(

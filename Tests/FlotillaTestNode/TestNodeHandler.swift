@@ -50,7 +50,6 @@ final class TestNodeHandler: ChannelInboundHandler {
 
     private func receive(_ header: FrameHeader, _ body: ByteBuffer, _ context: ChannelHandlerContext) throws {
         guard let node else { return }
-        // Respond with `unsupported`, like a node whose release is too old to know the request.
         let unsupported = Reaction.respond(.error(FlotillaError(.unsupported, "frames of type \(header.type)")))
         guard let type = FrameType(rawValue: header.type) else { return perform([unsupported], header, context) }
         switch type {
@@ -69,7 +68,18 @@ final class TestNodeHandler: ChannelInboundHandler {
         default:
             guard let request = try ClientRequest.decode(type, body: body) else { return }
             let reactions = node.react(to: .request(request))
-            perform(request.isNewerThanFirstRelease && reactions.isEmpty ? [unsupported] : reactions, header, context)
+            perform(reactions.isEmpty ? Self.reactionsOfLoneNode(node, to: request) : reactions, header, context)
+        }
+    }
+
+    /// Answers the questions about the fleet that a script ignores, as a node without peers and members would.
+    private static func reactionsOfLoneNode(_ node: TestNode, to request: ClientRequest) -> [Reaction] {
+        switch request {
+        case .listNodes: [.respond(.nodes(NodePage(nodes: [], more: false)))]
+        case .fleet(.readRoster): [.respond(.fleet(.roster(Roster())))]
+        case .fleet(.listServers), .fleet(.inspectCluster): [.respond(.fleet(.servers(ServerPage(servers: []))))]
+        case .fleet(.findCluster): [.respond(.fleet(.search(ClusterSearch(proposal: [node.name], upCount: 1))))]
+        default: []
         }
     }
 
@@ -82,7 +92,8 @@ final class TestNodeHandler: ChannelInboundHandler {
         var buffer = ByteBuffer()
         buffer.writeFrame(.welcome) { buffer in
             let identity = Hello.Node(id: node.id, name: node.name, incarnation: Incarnation(1), address: node.address)
-            Hello(role: .server(node.state.withLock { $0.disguise } ?? identity)).encode(into: &buffer)
+            let role = Hello.Role.server(node.state.withLock { $0.disguise } ?? identity)
+            Hello(role: role, features: Hello.nodeFeatures).encode(into: &buffer)
         }
         context.writeAndFlush(wrapOutboundOut(buffer), promise: nil)
     }
@@ -128,15 +139,5 @@ extension ClientResponse {
         var buffer = ByteBuffer()
         buffer.writeFrame(frameType, correlation: correlation) { encodeBody(into: &$0) }
         return buffer
-    }
-}
-
-extension ClientRequest {
-    /// Whether the request was added after the first release, so that a client tolerates `unsupported` as its response.
-    fileprivate var isNewerThanFirstRelease: Bool {
-        switch self {
-        case .listNodes, .fleet: true
-        default: false
-        }
     }
 }

@@ -38,7 +38,7 @@ import Testing
         }
     }
 
-    /// The script simulates a node of release 0.2, whose access file lets the application write to one cluster and do
+    /// The script simulates a node whose access file lets the application write to one cluster and do
     /// nothing else.
     @Test func `create returns an existing cluster to an application that has only write permission`() async throws {
         let node = try await TestNode.start("n1")
@@ -58,7 +58,7 @@ import Testing
         try await kv.put("greeting", "hello")
         #expect(await failure { _ = try await client.create("kv", of: Locks.self) }?.code == .invalidArgument)
         let new = await failure { _ = try await client.create("new", of: Locks.self) }
-        #expect(new?.code == .forbidden && new?.message == "client/app may not observe all clusters")
+        #expect(new?.code == .forbidden && new?.message == "client/app may not administer cluster new")
         let named = await failure { _ = try await client.create("new", of: Locks.self, on: ["n1"]) }
         #expect(named?.message == "client/app may not administer cluster new")
         await client.shutdown()

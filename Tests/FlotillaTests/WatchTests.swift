@@ -37,7 +37,9 @@ import Testing
                 try await tree.raiseRevision(to: 100)
                 try await numbers.wait(forRevision: tree.put("/n/b", json: 2))
                 #expect(numbers.values == ["/n/b": 2])
-                #expect(await failure { try await numbers.wait(forRevision: 999, timeout: .milliseconds(10)) }?.code == .timeout)
+                #expect(
+                    await failure { try await numbers.wait(forRevision: 999, timeout: .milliseconds(10)) }?.code
+                        == .timeout)
             }
             #expect(await failure { _ = try await changes.next() }?.code == .compacted)
         }

@@ -5,7 +5,8 @@ extension NodeAdmission {
     /// Decides whether a node without data may start a new fleet. A node that has lost its data directory looks like a
     /// new node, so it first waits for an existing fleet to connect to it.
     package struct Founding {
-        private static let reason = "it has just started without data, and an existing fleet may be about to connect to it"
+        private static let reason =
+            "it has just started without data, and an existing fleet may be about to connect to it"
 
         private let until: Instant
 

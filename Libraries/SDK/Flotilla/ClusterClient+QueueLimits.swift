@@ -5,13 +5,11 @@ import FlotillaWire
 extension ClusterClient where Machine == Queue {
     /// Returns the current limits of the queue.
     ///
-    /// - Throws: `FlotillaError` with `unsupported` if the leader runs release 0.1. Otherwise, the errors of
-    ///   `query(_:consistency:timeout:)`.
+    /// - Throws: The errors of `query(_:consistency:timeout:)`.
     public func limits(timeout: Duration? = nil) async throws -> Queue.Settings {
         let answer = try await observed(as: "limits").query(.status, timeout: timeout)
         guard case .status(let status) = answer, let limits = status.limits else {
-            throw FlotillaError(
-                .unsupported, "the leader of \(name) has an earlier release, which does not report limits")
+            throw FlotillaError(.internalError, "the queue \(name) has not reported its limits")
         }
         return limits
     }

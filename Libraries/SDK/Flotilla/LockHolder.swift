@@ -13,7 +13,7 @@ public struct LockHolder: Equatable, Sendable {
     public let token: LogIndex
     /// How many other processes wait for the lock.
     public let waiting: Int
-    /// The holder's name, or `nil` if its client or the cluster is older than release 0.3.
+    /// The holder's name, or `nil` if the lock was acquired without a name.
     public let name: String?
 
     /// The default holder name, `host:pid`. Uses `gethostname`, because `ProcessInfo.hostName` can block on a DNS

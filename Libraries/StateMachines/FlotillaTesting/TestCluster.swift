@@ -58,7 +58,8 @@ public final class TestCluster<Machine: StateMachine> {
     /// - Throws: `FlotillaError` with `invalidArgument` if `members` is out of range, if the state machine rejects its
     ///   configuration, or if a `CodableMachine` declares a property such as `versions` or `deadlines` with the wrong type.
     public init(
-        of machine: Machine.Type = Machine.self, members: Int = 3, settings: ByteBuffer = ByteBuffer(), seed: UInt64 = 1,
+        of machine: Machine.Type = Machine.self, members: Int = 3, settings: ByteBuffer = ByteBuffer(),
+        seed: UInt64 = 1,
         strict: Bool = false
     ) throws(FlotillaError) {
         guard (1...7).contains(members) else {

@@ -26,8 +26,7 @@ struct FleetView: Encodable {
         var queries: UInt64
         var writtenBytes: UInt64
         var memoryBytes: UInt64
-        /// The node's release. This and the following optional values are `nil` if the node runs an earlier release
-        /// that does not report them.
+        /// The node's release. This and the following optional values are `nil` if the node has not reported them.
         var release: String?
         var uptimeSeconds: Double?
         /// The connections that count towards `maxConnections`.

@@ -76,11 +76,12 @@ final class FrameRig {
         let node = fleet[3]
         let identity = Hello.Node(id: node.id, name: node.name, incarnation: node.incarnation, address: node.address)
         var buffer = ByteBuffer()
-        buffer.writeFrame(.hello) { 
+        buffer.writeFrame(.hello) {
             Hello(role: .peer(identity, .log, Hello.Start()), features: Hello.nodeFeatures).encode(into: &$0)
         }
         let introduction = PeerMessage.Introduction(reason: .dialled, hasPeers: true, up: [node.id])
-        let roster = PeerMessage.roster(.init(roster: node.kernel.roster, willingness: .willing, introduction: introduction))
+        let roster = PeerMessage.roster(
+            .init(roster: node.kernel.roster, willingness: .willing, introduction: introduction))
         buffer.writeFrame(roster.frameType) { roster.encodeBody(into: &$0) }
         return Array(buffer.readableBytesView)
     }

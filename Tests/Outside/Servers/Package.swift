@@ -14,6 +14,6 @@ let package = Package(
             dependencies: [
                 .product(name: "FlotillaEmbeddedKit", package: "flotilla"),
                 .product(name: "Hummingbird", package: "hummingbird"),
-            ]),
+            ])
     ]
 )

@@ -47,7 +47,7 @@ package struct ObservedFleet: Sendable {
     }
 
     private static func clusters(named name: ClusterName, _ servers: [NodeOverview.Server]) -> [ObservedCluster] {
-        // Nodes of earlier releases report no ID for a member that was created during the observation.
+        // A member whose files are unusable may report no cluster ID.
         let known = servers.compactMap(\.membership)
         let all = Dictionary(grouping: servers) { server in
             (server.membership ?? known.first { $0.seats.contains { $0.node == server.id.node } } ?? known.first)?

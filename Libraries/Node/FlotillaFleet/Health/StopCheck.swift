@@ -115,7 +115,7 @@ package struct StopCheck: Sendable {
 
     private func intendedVoters(of cluster: ObservedCluster) -> Int {
         let source = cluster.leader ?? cluster.servers.first { stopping.contains($0.id.node) }
-        // Nodes before release 0.3 do not report the number, so count every member that may become a voter.
+        // If no member has reported the number, count every member that may become a voter.
         return source?["intended_voters"].map { Int(clamping: $0) }
             ?? cluster.seats.count { cluster.server(on: $0.node)?.state != "nonVoter" }
     }

@@ -80,7 +80,7 @@ extension Kernel {
         // directory with this node's name.
         let isAfterOtherDisk =
             !founding.tracksDiskGenerations && !ownRow.isUsed
-                && roster.nodes.contains { $0.name == identity.name && $0.isUsed && $0.mark.mayHaveServers }
+            && roster.nodes.contains { $0.name == identity.name && $0.isUsed && $0.mark.mayHaveServers }
         guard !isCandidate(identity.id), !isAfterOtherDisk else {
             return
                 """

@@ -18,7 +18,7 @@ package struct FleetObservation: Sendable {
     /// The overviews of the nodes that responded.
     package var nodes: [NodeOverview]
     package var silent: [Silence]
-    /// The fleet's list of its nodes, or `nil` if the list could not be read or the fleet runs a release before 0.3.
+    /// The fleet's list of its nodes, or `nil` if the list could not be read.
     package var roster: Roster?
     /// The clusters that are in the catalogue, but have no member on any node that responded.
     package var lostClusters: [ClusterName] = []

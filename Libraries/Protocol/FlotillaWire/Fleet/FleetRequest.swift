@@ -1,6 +1,6 @@
 import NIOCore
 
-/// A request about the cluster names and nodes of the whole fleet. Nodes before release 0.3 respond with `unsupported`.
+/// A request about the cluster names and nodes of the whole fleet.
 @_documentation(visibility: internal)
 public enum FleetRequest: Equatable, Sendable {
     /// Asks the node to search all nodes for a cluster name. The response is `search`, which is sent as soon as a

@@ -101,7 +101,7 @@ public struct Hello: Equatable, Sendable {
 
     /// Returns the reason why a node of an unsupported release is refused.
     package static func refusal(ofOldNode name: NodeName) -> String {
-        "node \(name) runs a release before 0.6. Stop all nodes, upgrade them, and start them again"
+        "node \(name) runs a release before \(Release.oldestSupported). Stop all nodes, upgrade them, and start them again"
     }
 
     public init(role: Role, version: FormatVersion = .wire, features: UInt64 = 0) {

@@ -16,8 +16,10 @@ public struct Release: Comparable, Sendable, CustomStringConvertible {
         self.minor = minor
     }
 
-    /// The release of this library. Nodes of release 0.1 do not report their release.
+    /// The release of this library.
     public static let current = Release(major: 0, minor: 7)
+    /// The oldest release whose nodes can run beside this release.
+    package static let oldestSupported = Release(major: 0, minor: 6)
     /// The patch number of this release. Nodes do not exchange this number, because patch releases change no format or
     /// protocol.
     package static let currentPatch = 0

@@ -5,12 +5,11 @@ import FlotillaWire
 extension ClusterClient where Machine == Tree {
     /// Returns the tree's settings, including its current limits.
     ///
-    /// - Throws: `FlotillaError`, with `unsupported` if the leader is older than release 0.4.
+    /// - Throws: `FlotillaError`.
     public func limits(timeout: Duration? = nil) async throws -> Tree.Settings {
         let reply = try await read(.status, as: "limits", .consistent, timeout)
         guard case .status(let status) = reply.outcome, let limits = status.limits else {
-            throw FlotillaError(
-                .unsupported, "the leader of \(name) has an earlier release, which does not report limits")
+            throw FlotillaError(.internalError, "the tree \(name) has not reported its limits")
         }
         return limits
     }
@@ -23,8 +22,8 @@ extension ClusterClient where Machine == Tree {
     ///     call.
     ///   - historyBytes: The maximum size of the history, or 0 to apply only `maxBytes`.
     ///   - timeout: The time limit for the whole call, or `nil` for the client's timeout.
-    /// - Throws: `FlotillaError`, with `invalidArgument` if a limit is out of range, or `unsupported` if a member's
-    ///   node is older than release 0.4.
+    /// - Throws: `FlotillaError`, with `invalidArgument` if a limit is out of range, or `unsupported` if the tree
+    ///   still runs version 0.
     public func changeLimits(
         maxBytes: Int? = nil, historySeconds: Int? = nil, historyBytes: Int? = nil, timeout: Duration? = nil
     ) async throws {
@@ -34,8 +33,6 @@ extension ClusterClient where Machine == Tree {
             _ = try await observed(as: "changeLimits").process(item: item(of: changes.encode), timeout: timeout)
         } catch let error as WireError {
             throw FlotillaError(.invalidArgument, error.message)
-        } catch let error as FlotillaError where error.code == .malformed {
-            throw FlotillaError(.unsupported, "the leader of \(name) has an earlier release, which can't change limits")
         }
     }
 }

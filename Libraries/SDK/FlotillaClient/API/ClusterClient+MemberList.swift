@@ -12,7 +12,7 @@ extension ClusterClient {
     ///   - voters: The number of voters, from 1 to 15.
     ///   - timeout: The time limit for the whole call, or `nil` to use ``ClientConfiguration/timeout``.
     /// - Throws: `FlotillaError` with the code `invalidArgument` if `voters` is out of range, `unsupported` if the
-    ///   upgrade of the cluster's nodes to release 0.4 is not finished, or `outcomeUnknown` if no response arrived.
+    ///   upgrade of the cluster's nodes is not finished, or `outcomeUnknown` if no response arrived.
     public func resize(to voters: Int, timeout: Duration? = nil) async throws {
         guard (1...Limits.members).contains(voters) else {
             throw FlotillaError(.invalidArgument, "\(voters) voters, a cluster has 1 to \(Limits.members)")
@@ -29,9 +29,6 @@ extension ClusterClient {
                 }
                 guard case .memberChanged = response else { throw response.unexpected }
                 return
-            } catch let error as FlotillaError where error.code == .unsupported {
-                throw FlotillaError(
-                    .unsupported, "the size of \(name) can't be set before the upgrade of its nodes is finished")
             } catch let error as FlotillaError
                 where error.code == .clusterChangeNotPermitted && deadline - .now() > .milliseconds(200)
             {

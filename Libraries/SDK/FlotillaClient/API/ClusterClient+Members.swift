@@ -168,14 +168,7 @@ extension ClusterClient {
     public func moveMember(
         _ member: ServerUID, to node: NodeName, timeout: Duration? = nil
     ) async throws -> MemberChanged {
-        let deadline = client.deadline(timeout)
-        // Check that the cluster supports moves, because a leader that runs an earlier release would treat a move
-        // request as a malformed frame.
-        guard try await members(timeout: timeout).configuration.formatLevel >= .moves else {
-            throw FlotillaError(
-                .unsupported, "members of \(name) can't be moved before the upgrade of its nodes is finished")
-        }
-        return try await change(.move(member, to: node), waiting: true, timeout: client.timeLeft(until: deadline))
+        try await change(.move(member, to: node), waiting: true, timeout: timeout)
     }
 
     /// Cancels the move of a member, so that the member stays on its current node.

@@ -167,7 +167,6 @@ extension FlotillaClient {
 
 extension FlotillaClient {
     /// Asks a member to retain its Raft log from `index` onwards, as `readLog` does, but without transferring entries.
-    /// Nodes before release 0.4 send the entries anyway.
     package func holdLog(from index: LogIndex, of server: ServerPlace) async throws {
         let request = ClientRequest.archive(.readLog(server.uid, from: index, timeoutMilliseconds: 0))
         let deadline = NIODeadline.now() + configuration.timeout.timeAmount
@@ -182,7 +181,7 @@ extension FlotillaClient {
     package func knowsDeletion(
         of cluster: ClusterID, named name: ClusterName, at address: NodeAddress, by deadline: NIODeadline
     ) async throws -> Bool {
-        try await inspect(name, cluster, at: address, deadline)?.isDeleted ?? false
+        try await inspect(name, cluster, at: address, deadline).isDeleted
     }
 
     /// Extends request deadlines by up to one minute while large responses are arriving on the same connection. On a

@@ -45,7 +45,7 @@ extension FlotillaClient {
     /// name is not registered. Retries for 500 ms, because a deleted cluster remains in the catalogue briefly.
     private func registeredObstacle(to name: ClusterName) async throws -> String? {
         let (deadline, end) = (NIODeadline.now() + .seconds(2), NIODeadline.now() + .milliseconds(500))
-        while case .search(let search)? = try await askAnyNode(.findCluster(name, size: 0), deadline),
+        while case .search(let search) = try await askAnyNode(.findCluster(name, size: 0), deadline),
             search.isRegistered
         {
             guard .now() < end else { return search.obstacle }
@@ -61,7 +61,7 @@ extension FlotillaClient {
             // Use a cluster search instead of reading the roster (the list of nodes), which requires permission for all
             // clusters. The node consults its own roster during the search.
             let answer = try await askAnyNode(.findCluster(name, size: 3), deadline)
-            guard case .search(let search)? = answer, search.obstacle.isEmpty else { return true }
+            guard case .search(let search) = answer, search.obstacle.isEmpty else { return true }
         }
         return try await onLoop { [known] core, complete in
             complete(.success(core.mayBeOnSilentNodes(core.cluster(name), roster: known)))
@@ -164,8 +164,7 @@ extension FlotillaClient {
     /// The time limit for each lookup after an attempt that may have deleted the cluster.
     private static let searchTime = TimeAmount.seconds(1)
 
-    /// Returns whether any member's node has recorded the cluster's deletion. Nodes of earlier releases cannot report
-    /// this.
+    /// Returns whether any member's node has recorded the cluster's deletion.
     private func isDeleted(_ found: Located, _ attempt: Deletion) async -> Bool {
         let deadline = min(attempt.deadline, .now() + Self.searchTime)
         return await withTaskGroup(of: Bool.self) { group in

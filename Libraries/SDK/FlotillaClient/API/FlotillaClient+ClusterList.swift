@@ -35,11 +35,8 @@ extension FlotillaClient {
         public var nodes: Set<NodeName>
         /// The nodes that did not respond. The list omits clusters whose members are all on these nodes.
         public var silent: [SilentNode]
-        /// The members that the responding nodes host, by cluster ID. Nodes before release 0.3 do not report their
-        /// members.
+        /// The members that the responding nodes host, by cluster ID.
         public var servers: [ClusterID: [ServerSummary]] = [:]
-        /// The clusters reported by nodes before release 0.3. Those nodes report only clusters with a running member.
-        var listedByOlderNodes: Set<ClusterID> = []
 
         /// The overall state of a cluster's members on the responding nodes.
         public enum Presence: String, Sendable {
@@ -72,7 +69,7 @@ extension FlotillaClient {
         /// - Parameter cluster: The ID of a cluster in this list. The result for any other ID is `lost`.
         public func presence(of cluster: ClusterID) -> Presence {
             let states = Set(servers[cluster, default: []].map(\.state))
-            if listedByOlderNodes.contains(cluster) || !states.isSubset(of: [.stopped, .removed, .lost]) {
+            if !states.isSubset(of: [.stopped, .removed, .lost]) {
                 return .running
             }
             return states.contains(.stopped) ? .stopped : states.contains(.removed) ? .removed : .lost
@@ -87,62 +84,28 @@ extension FlotillaClient {
     public func clusterList(timeout: Duration? = nil) async throws -> ClusterList {
         let deadline = deadline(timeout)
         let (connected, missing) = try await wholeFleet(deadline)
-        let answers = await askEach(connected) { try await self.rows(at: $0, deadline) }
+        let answers = await askEach(connected) { try await self.servers(at: $0, deadline) }
         var list = ClusterList(
             clusters: [], nodes: Set(answers.filter { $0.silence == nil }.map(\.node.name)),
             silent: missing + answers.compactMap(\.silence))
         if list.nodes.isEmpty, let first = answers.first { _ = try first.result.get() }
-        var best: [ClusterID: (row: Row, node: NodeName)] = [:]
-        for answer in answers {
-            for row in answer.value ?? [] {
-                let id = row.cluster.id
-                if let server = row.server {
-                    list.servers[id, default: []].append(server)
-                } else {
-                    list.listedByOlderNodes.insert(id)
-                }
-                if best[id].map({ $0.row.rank(on: $0.node) < row.rank(on: answer.node.name) }) ?? true {
-                    best[id] = (row, answer.node.name)
-                }
-            }
-        }
-        list.clusters = best.values.map(\.row.cluster).sorted { ($0.name, $0.id) < ($1.name, $1.id) }
+        list.servers = Dictionary(grouping: answers.compactMap(\.value).joined(), by: \.cluster)
+        list.clusters = list.servers.values.compactMap { $0.max { $0.rank < $1.rank } }.map { server in
+            ClusterPage.Cluster(
+                id: server.cluster, name: server.name, machine: server.machine, leader: server.leader,
+                members: server.configuration.members.map(\.id), version: server.version)
+        }.sorted { ($0.name, $0.id) < ($1.name, $1.id) }
         return list
     }
 
-    /// One member's view of its cluster.
-    struct Row: Sendable {
-        var cluster: ClusterPage.Cluster
-        /// The member that provided the row, or `nil` if the node's release is older than 0.3.
-        var server: ServerSummary?
-
-        /// Returns a sort key for the rows of one cluster. A row with a higher key is more likely to be current.
-        func rank(on node: NodeName) -> (Int, Int, Term, Int, LogIndex) {
-            (
-                cluster.leader?.node == node ? 1 : 0, server?.isAlive ?? true ? 1 : 0, server?.term ?? .zero,
-                cluster.leader == nil ? 0 : 1, server?.lastIndex ?? .zero
-            )
-        }
-    }
-
-    /// Returns a node's view of each of its clusters.
-    ///
-    /// - Parameter deadline: Evaluated once for each page.
-    func rows(at address: NodeAddress, _ deadline: @autoclosure () -> NIODeadline) async throws -> [Row] {
+    /// Returns all members on a node.
+    private func servers(at address: NodeAddress, _ deadline: NIODeadline) async throws -> [ServerSummary] {
         var servers: [ServerSummary] = []
         while true {
-            guard let response = try await ask(.listServers(after: servers.last?.name), at: address, deadline()) else {
-                return try await clusters(at: address, deadline()).map { Row(cluster: $0) }
-            }
+            let response = try await ask(.listServers(after: servers.last?.name), at: address, deadline)
             guard case .fleet(.servers(let page)) = response else { throw response.unexpected }
             servers += page.servers
-            guard page.more, !page.servers.isEmpty else { break }
-        }
-        return servers.map { server in
-            let cluster = ClusterPage.Cluster(
-                id: server.cluster, name: server.name, machine: server.machine, leader: server.leader,
-                members: server.configuration.members.map(\.id), version: server.version)
-            return Row(cluster: cluster, server: server)
+            guard page.more, !page.servers.isEmpty else { return servers }
         }
     }
 
@@ -155,5 +118,12 @@ extension FlotillaClient {
             clusters += page.clusters
             guard page.more, !page.clusters.isEmpty else { return clusters }
         }
+    }
+}
+
+extension ServerSummary {
+    /// A sort key for the members of one cluster. The view of a member with a higher key is more likely to be current.
+    fileprivate var rank: (Int, Int, Term, Int, LogIndex) {
+        (leader?.node == node ? 1 : 0, isAlive ? 1 : 0, term, leader == nil ? 0 : 1, lastIndex)
     }
 }

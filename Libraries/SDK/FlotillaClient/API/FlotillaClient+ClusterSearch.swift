@@ -177,58 +177,12 @@ extension FlotillaClient {
         )
     }
 
-    /// Asks one node to search the fleet for a cluster name. The client queries nodes of earlier releases directly.
+    /// Asks one node to search the fleet for a cluster name.
     func search(for name: ClusterName, size: Int?, _ deadline: NIODeadline) async throws -> ClusterSearch {
         let request = FleetRequest.findCluster(name, size: UInt8(clamping: size ?? Limits.members))
-        guard let response = try await askAnyNode(request, deadline) else {
-            if let holder = try await locateHolder(of: name, deadline) { return ClusterSearch(holder: holder) }
-            guard let size else { return ClusterSearch() }
-            return try await proposeOlderNodes(for: name, size: size, deadline)
-        }
+        let response = try await askAnyNode(request, deadline)
         guard case .search(let search) = response else { throw response.unexpected }
         return search
-    }
-
-    // MARK: Nodes of earlier releases
-
-    /// Finds a running member of a cluster with a `locate` request, which all releases support.
-    private func locateHolder(of name: ClusterName, _ deadline: NIODeadline) async throws -> ServerSummary? {
-        do {
-            let found = try await cluster(name, of: Counter.self).location(timeout: timeLeft(until: deadline))
-            let member = found.configuration.member(found.local) ?? found.configuration.members[0]
-            return ServerSummary(
-                name: name, node: member.id.node, cluster: found.cluster, uid: member.uid, machine: found.machine,
-                state: .running, configuration: found.configuration)
-        } catch let error as FlotillaError where error.code == .unknownCluster {
-            return nil
-        }
-    }
-
-    /// Chooses the nodes for a new cluster in a fleet that runs a release before 0.3, which keeps no roster (list of
-    /// nodes).
-    private func proposeOlderNodes(
-        for name: ClusterName, size: Int, _ deadline: NIODeadline
-    ) async throws -> ClusterSearch {
-        let (nodes, silent) = try await overviews(timeout: timeLeft(until: deadline) / 2)
-        if nodes.isEmpty, let first = silent.first {
-            // No node returned an overview. Repeat the request to one node to throw the actual error, which may be
-            // `forbidden`.
-            _ = try await overview(at: first.address, deadline)
-        }
-        let zones = Dictionary(nodes.map { ($0.node.name, $0.zone) }) { first, _ in first }
-        let down = silent.compactMap(\.name)
-        var placement = Placement(on: nodes.map(\.node.name) + down, down: Set(down), zones: zones)
-        let proposal = placement.place(name, size: size)
-        // Be stricter about unreachable nodes than with current releases. Earlier releases do not check the cluster's
-        // name in the first election, and a node whose name is unknown cannot be given a member.
-        let isUnsure = silent.count > proposal.count / 2 || down.count < silent.count && proposal.count < size
-        let obstacle =
-            """
-            can't determine whether cluster \(name) already exists, since nodes are unreachable: \
-            \(silent.map(\.description).joined(separator: "; ")). Name the nodes that should host it
-            """
-        return ClusterSearch(
-            proposal: proposal, upCount: proposal.count { !down.contains($0) }, obstacle: isUnsure ? obstacle : "")
     }
 }
 

@@ -25,7 +25,8 @@ extension FlotillaClient {
     /// - Throws: `FlotillaError` with the code `invalidArgument` if the node is up or unknown, or `refused` if another
     ///   requirement is not met.
     @discardableResult
-    public func forgetNode(_ name: NodeName, force: Bool = false, timeout: Duration? = nil) async throws -> [SilentNode] {
+    public func forgetNode(_ name: NodeName, force: Bool = false, timeout: Duration? = nil) async throws -> [SilentNode]
+    {
         let deadline = deadline(timeout)
         let (connected, silent) = try await wholeFleet(deadline)
         let addresses = connected.map(\.address)
@@ -33,8 +34,8 @@ extension FlotillaClient {
         var refusal: FlotillaError?
         for address in addresses {
             do throws(FlotillaError) {
-                let response = try await ask(
-                    address, .forgetNode(name, [], isTrial: true, timeoutMilliseconds: 0), deadline)
+                let response = try await send(
+                    .forgetNode(name, [], isTrial: true, timeoutMilliseconds: 0), to: address, deadline)
                 guard case .identities(let known) = response else { throw response.unexpected }
                 nodes.formUnion(known)
             } catch {
@@ -43,13 +44,13 @@ extension FlotillaClient {
             }
         }
         if nodes.isEmpty, let refusal { throw refusal }
-        let roster = try await roster(deadline) ?? Roster()
+        let roster = try await roster(deadline)
         for isTrial in [true, false] {
             if !isTrial, !force { try checkIsEmpty(name, nodes, roster, connected: connected.map(\.node)) }
             for address in addresses {
                 let request = ClientRequest.forgetNode(
                     name, nodes.sorted(), isTrial: isTrial, timeoutMilliseconds: deadline.millisecondsLeft)
-                let response = try await ask(address, request, deadline)
+                let response = try await send(request, to: address, deadline)
                 guard case .done = response else { throw response.unexpected }
             }
         }
@@ -57,7 +58,7 @@ extension FlotillaClient {
             core.forget(name)
             complete(.success(()))
         }
-        return roster.withoutRoster(silent.filter { $0.name != name })
+        return roster.strangers(among: silent.filter { $0.name != name })
     }
 
     /// Throws `refused` unless the roster proves that the data directories with these node IDs contain no members.
@@ -89,15 +90,5 @@ extension FlotillaClient {
             \(Set(silent.map(\.name.description)).sorted().joined(separator: ", ")). Wait for it, or add --force
             """
         )
-    }
-
-    private func ask(
-        _ address: NodeAddress, _ request: ClientRequest, _ deadline: NIODeadline
-    ) async throws(FlotillaError) -> ClientResponse {
-        do throws(FlotillaError) { return try await send(request, to: address, deadline) } catch {
-            guard error.code == .unsupported else { throw error }
-            throw FlotillaError(
-                .unsupported, "the node at \(address) has an earlier release, which can't forget nodes")
-        }
     }
 }

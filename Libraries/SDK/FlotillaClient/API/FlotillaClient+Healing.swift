@@ -13,7 +13,6 @@ extension FlotillaClient {
     /// - Throws: `FlotillaError`. The codes include:
     ///   - `notUpToDate` if the node is not ready in time. The message explains what the node is waiting for.
     ///   - `unreachable` if the node cannot be reached.
-    ///   - `unsupported` if the node runs a release before 0.4.
     public func waitUntilReady(_ name: NodeName? = nil, timeout: Duration? = nil) async throws {
         let deadline = deadline(timeout)
         let address = if let name { try await address(of: name, deadline) } else { try await endpoints()[0] }
@@ -106,14 +105,7 @@ extension FlotillaClient {
         _ action: HealingRequest.Action, at address: NodeAddress, of node: NodeName? = nil, _ deadline: NIODeadline
     ) async throws(FlotillaError) {
         let request = HealingRequest(action, timeoutMilliseconds: deadline.millisecondsLeft)
-        let response: ClientResponse
-        do { response = try await send(.healing(request), to: address, of: node, deadline) } catch {
-            guard error.code == .unsupported else { throw error }
-            throw FlotillaError(
-                .unsupported,
-                "the node at \(address) has an earlier release, and can't be asked \(NodeRequest.healing(request).purpose)"
-            )
-        }
+        let response = try await send(.healing(request), to: address, of: node, deadline)
         guard case .done = response else { throw response.unexpected }
     }
 

@@ -74,12 +74,14 @@ extension FlotillaClient {
         at address: NodeAddress, of node: NodeName? = nil, detail: OverviewDetail = .all,
         _ deadline: @autoclosure () -> NIODeadline
     ) async throws -> NodeOverview {
-        // Pages are small, so that a request delays neither the node's other work nor its messages to other nodes. The
-        // plain encoding of earlier releases takes 2 kB for each member.
+        // Pages are small, so that a request delays neither the node's other work nor its messages to other nodes.
         var overview = try await overview(at: address, of: node, after: nil, limit: 64, detail, deadline())
+        // Release 0.5 announces the same features as 0.6, but does not report the memberships.
+        if let release = overview.release, release < .oldestSupported {
+            throw FlotillaError(.unsupported, Hello.refusal(ofOldNode: overview.node.name))
+        }
         while overview.more, let last = overview.servers.last {
-            let limit: UInt32 = overview.detail == nil ? 64 : 512
-            let next = try await self.overview(at: address, of: node, after: last.id, limit: limit, detail, deadline())
+            let next = try await self.overview(at: address, of: node, after: last.id, limit: 512, detail, deadline())
             overview.servers += next.servers
             overview.more = next.more && !next.servers.isEmpty
         }

@@ -13,13 +13,12 @@ extension FlotillaClient {
         let fleet: (connected: [(address: NodeAddress, node: Hello.Node)], silent: [SilentNode])
         do { fleet = try await tryFleet(deadline(nil)) } catch { return (FleetObservation(nodes: []), error) }
         async let roster = fleet.connected.isEmpty ? nil : self.roster()
-        var answers = await askEach(fleet.connected) { try await self.report(at: $0, detail) }
-        answers += await askEach(Self.unlistedPeers(in: answers, besides: fleet.silent)) {
-            try await self.report(at: $0, detail)
+        let answers = await askEach(fleet.connected) {
+            try await self.overview(at: $0, detail: detail, self.deadline(nil))
         }
         let reports = answers.compactMap(\.value)
         var observation = FleetObservation(
-            nodes: Self.overviews(from: reports),
+            nodes: reports,
             silent: (fleet.silent + answers.compactMap(\.silence)).map { node in
                 let title = node.name.map { node.description.contains("node \($0) ") ? "" : "node \($0): " } ?? ""
                 return FleetObservation.Silence(
@@ -45,7 +44,7 @@ extension FlotillaClient {
     /// - Parameter name: The node's name, or `nil` for the node at the client's first endpoint.
     package func observe(node name: NodeName?) async throws -> NodeOverview {
         let address = if let name { try await address(of: name, deadline(nil)) } else { try await endpoints()[0] }
-        return Self.overviews(from: [try await report(at: address, of: name, .health)])[0]
+        return try await overview(at: address, of: name, detail: .health, deadline(nil))
     }
 
     /// Asks the catalogue for the clusters that exist although no responding node has a member, and adds them to an
@@ -69,66 +68,5 @@ extension FlotillaClient {
         } catch {
             observation.gaps.append("could not check for clusters that have no members left: \(error.reasonOfEnd)")
         }
-    }
-
-    // MARK: Nodes of earlier releases
-
-    /// A node's overview and, if the node runs a release before 0.6, its list of clusters.
-    private typealias Report = (overview: NodeOverview, rows: [Row])
-
-    private func report(
-        at address: NodeAddress, of node: NodeName? = nil, _ detail: OverviewDetail
-    ) async throws
-        -> Report
-    {
-        let overview = try await overview(at: address, of: node, detail: detail, deadline(nil))
-        guard overview.detail == nil, !overview.servers.isEmpty else { return (overview, []) }
-        return (overview, try await rows(at: address, deadline(nil)))
-    }
-
-    /// Returns the nodes that appear only as peers in the overviews of release 0.1, which cannot list its nodes.
-    private static func unlistedPeers(
-        in answers: [NodeAnswer<Report>], besides silent: [SilentNode]
-    ) -> [(address: NodeAddress, node: Hello.Node)] {
-        var known = Set(answers.map(\.node.name) + silent.compactMap(\.name))
-        let peers = answers.compactMap(\.value?.overview).filter { $0.release == nil }.flatMap(\.peers)
-        return peers.filter { known.insert($0.name).inserted }.map {
-            ($0.address, Hello.Node(id: .none, name: $0.name, incarnation: Incarnation(0), address: $0.address))
-        }
-    }
-
-    /// Returns the overviews, in which the members of earlier releases have the membership that their lists imply.
-    private static func overviews(from reports: [Report]) -> [NodeOverview] {
-        guard reports.contains(where: { !$0.rows.isEmpty }) else { return reports.map(\.overview) }
-        let all = reports.flatMap(\.overview.servers)
-        let learners = Set(all.filter { $0.state == "nonVoter" || $0.state == "promotable" }.map(\.id))
-        return reports.map { overview, rows in
-            var overview = overview
-            let named = Dictionary(grouping: rows, by: \.cluster.name)
-            for (position, server) in overview.servers.enumerated() {
-                guard let row = named[server.cluster]?.first(where: { $0.server?.uid ?? server.uid == server.uid })
-                else { continue }
-                overview.servers[position].membership = row.membership(of: server, learners: learners)
-            }
-            return overview
-        }
-    }
-}
-
-extension FlotillaClient.Row {
-    /// Returns the member's view of its cluster.
-    ///
-    /// - Parameter learners: The members that say that they have no vote. Releases before 0.3 do not list roles.
-    fileprivate func membership(of member: NodeOverview.Server, learners: Set<ServerID>) -> ReportedMembership {
-        var seats =
-            server?.configuration.seatList()
-            ?? cluster.members.map { ReportedMembership.Seat(node: $0.node, isVoter: !learners.contains($0)) }
-        // The list does not say which two voters of a move share a vote, so assume that any two may do so.
-        if member["open_moves"] == 1, member["voters"] ?? 0 > member["intended_voters"] ?? .max {
-            for position in seats.indices { seats[position].sharesVote = seats[position].isVoter }
-        }
-        return ReportedMembership(
-            cluster: cluster.id, seats: seats, appliesEntries: server?.state != .halted,
-            isEnding: server?.state == .ending)
     }
 }

@@ -10,7 +10,7 @@ extension FlotillaClient {
     /// - Warning: Never start a node on the old data directory again. Its members are no longer voters, but that node
     ///   would displace the new node.
     ///
-    /// - Returns: The nodes that did not respond or run an older release, and that cannot learn of the confirmation
+    /// - Returns: The nodes that did not respond, and that cannot learn of the confirmation
     ///   from other nodes. Clusters whose leader is on such a node are repaired only when you repeat the call.
     /// - Throws: `FlotillaError` with the code `invalidArgument` if no node knows an earlier data directory of this
     ///   node.
@@ -18,7 +18,7 @@ extension FlotillaClient {
     public func rebuildNode(_ name: NodeName, timeout: Duration? = nil) async throws -> [SilentNode] {
         let deadline = deadline(timeout)
         let (connected, missing) = try await wholeFleet(deadline)
-        let roster = try await roster(deadline) ?? Roster()
+        let roster = try await roster(deadline)
         let answers = await askEach(connected) { address in
             let response = try await self.send(.rebuildNode(name), to: address, deadline)
             guard case .done = response else { throw response.unexpected }
@@ -26,13 +26,10 @@ extension FlotillaClient {
         var silent = missing
         var refusal: (any Error)?
         for answer in answers {
-            guard case .failure(let error) = answer.result, var node = answer.silence else { continue }
+            guard case .failure(let error) = answer.result, let node = answer.silence else { continue }
             switch (error as? FlotillaError)?.code {
             // A node that does not know both the old and the new data directory has nothing to replace.
             case .invalidArgument?: refusal = error
-            case .unsupported?:
-                node.reason = "it has an earlier release, which replaces no members"
-                silent.append(node)
             case .timeout?, .unreachable?, .outcomeUnknown?:
                 refusal = refusal ?? error
                 silent.append(node)
@@ -40,7 +37,6 @@ extension FlotillaClient {
             }
         }
         if answers.allSatisfy({ $0.silence != nil }), let refusal { throw refusal }
-        let isStored = answers.contains { $0.silence == nil && roster[$0.node.id]?.zone != nil }
-        return isStored ? roster.withoutRoster(silent) : silent
+        return roster.strangers(among: silent)
     }
 }

@@ -6,12 +6,10 @@ extension FlotillaClient {
     /// Returns the roster, which is the list of the fleet's nodes.
     ///
     /// Every node stores a copy of the roster, and the client reads the copy of any one node.
-    ///
-    /// - Returns: The roster, or `nil` if the connected nodes run a release before 0.3, which has no roster.
-    public func roster(timeout: Duration? = nil) async throws -> Roster? { try await roster(deadline(timeout)) }
+    public func roster(timeout: Duration? = nil) async throws -> Roster { try await roster(deadline(timeout)) }
 
-    func roster(_ deadline: NIODeadline) async throws -> Roster? {
-        guard let response = try await askAnyNode(.readRoster, deadline) else { return nil }
+    func roster(_ deadline: NIODeadline) async throws -> Roster {
+        let response = try await askAnyNode(.readRoster, deadline)
         guard case .roster(let roster) = response else { throw response.unexpected }
         return roster
     }
@@ -32,13 +30,11 @@ extension FlotillaClient {
     ///
     /// A leaving node gets no new members. You can mark a node while it is down.
     ///
-    /// - Returns: `true` if the fleet stored the mark, or `false` if the fleet runs a release before 0.3.
     /// - Throws: `FlotillaError` with the code `invalidArgument` if the fleet has no node with this name.
-    @discardableResult
-    public func markNode(_ name: NodeName, asLeaving isLeaving: Bool, timeout: Duration? = nil) async throws -> Bool {
+    public func markNode(_ name: NodeName, asLeaving isLeaving: Bool, timeout: Duration? = nil) async throws {
         let deadline = deadline(timeout)
         let connected = try await reachableNodes(deadline)
-        guard let roster = try await roster(deadline) else { return false }
+        let roster = try await roster(deadline)
         let rows = roster.disks(named: name, connected: connected.first { $0.node.name == name }?.node.id)
         guard !rows.isEmpty else { throw FlotillaError(.invalidArgument, "the fleet has no node named \(name)") }
         for row in rows {
@@ -47,23 +43,20 @@ extension FlotillaClient {
             var response: FleetResponse?
             // An error can be ignored here: the fallback below asks any node and throws that node's error.
             if let own = connected.first(where: { $0.node.id == row.id }) {
-                response = try? await ask(request, at: own.address, min(deadline, Self.shortly))?.fleet()
+                response = try? await ask(request, at: own.address, min(deadline, Self.shortly)).fleet()
             }
-            if response == nil { response = try await askAnyNode(request, deadline) }
-            try await spread(response, of: row.id, to: connected, deadline)
+            let marked = if let response { response } else { try await askAnyNode(request, deadline) }
+            try await spread(marked, of: row.id, to: connected, deadline)
         }
-        return true
     }
 
     /// Marks a leaving node as empty, after the node has confirmed that it hosts no members.
     ///
     /// An empty node gets no new members.
     ///
-    /// - Returns: `true` if the node stored the mark, or `false` if the node runs a release before 0.3.
     /// - Throws: `FlotillaError` with the code `refused` if the node hosts a member or is not leaving, or `unreachable`
     ///   if the node cannot be reached.
-    @discardableResult
-    public func markNodeAsEmpty(_ name: NodeName, timeout: Duration? = nil) async throws -> Bool {
+    public func markNodeAsEmpty(_ name: NodeName, timeout: Duration? = nil) async throws {
         let deadline = deadline(timeout)
         let connected = try await reachableNodes(deadline)
         guard let own = connected.first(where: { $0.node.name == name }) else {
@@ -73,8 +66,7 @@ extension FlotillaClient {
             do {
                 let response = try await ask(
                     .markNode(own.node.id, .empty, count: 0), at: own.address, of: name, deadline)
-                try await spread(response?.fleet(), of: own.node.id, to: connected, deadline)
-                return response != nil
+                return try await spread(response.fleet(), of: own.node.id, to: connected, deadline)
             } catch let error as FlotillaError where error.code == .busy && deadline > .now() {
                 // Retry, because `busy` means that the deletion of the node's last member is not durable yet.
                 try await pause(before: deadline)
@@ -88,10 +80,9 @@ extension FlotillaClient {
     /// Sends a node's new mark, such as leaving or empty, to all nodes, so that the next request sees the mark on any
     /// node. Failures are ignored, because the nodes also forward marks to each other.
     private func spread(
-        _ response: FleetResponse?, of id: NodeID, to nodes: [(address: NodeAddress, node: Hello.Node)],
+        _ response: FleetResponse, of id: NodeID, to nodes: [(address: NodeAddress, node: Hello.Node)],
         _ deadline: NIODeadline
     ) async throws {
-        guard let response else { return }
         guard case .roster(let roster) = response, let row = roster[id] else { throw response.unexpected }
         guard row.markCount > 0 else { return }
         let limit = min(deadline, Self.shortly)
@@ -103,20 +94,17 @@ extension FlotillaClient {
     /// The mark lasts until the node restarts, and for at most ten minutes. The call does not transfer the leadership
     /// of any cluster.
     ///
-    /// - Returns: `true` if the node applied the change, or `false` if the node runs a release before 0.3.
     /// - Throws: `FlotillaError` with the code `unreachable` if the node cannot be reached.
-    @discardableResult
-    public func markNode(_ name: NodeName, asDrained isDrained: Bool, timeout: Duration? = nil) async throws -> Bool {
+    public func markNode(_ name: NodeName, asDrained isDrained: Bool, timeout: Duration? = nil) async throws {
         let deadline = deadline(timeout)
-        return try await ask(.drainNode(isDrained), at: try await address(of: name, deadline), of: name, deadline)
-            != nil
+        _ = try await ask(.drainNode(isDrained), at: try await address(of: name, deadline), of: name, deadline)
     }
 }
 
 extension Roster {
-    /// Returns the nodes in `silent` that are not known to keep a roster (the fleet's list of nodes), and therefore
-    /// cannot learn from other nodes of the roster changes that they missed.
-    func withoutRoster(_ silent: [SilentNode]) -> [SilentNode] {
+    /// Returns the nodes in `silent` that have never reported to this roster, and therefore may not
+    /// learn from other nodes of the roster changes that they missed.
+    func strangers(among silent: [SilentNode]) -> [SilentNode] {
         silent.filter { node in
             !nodes.contains {
                 // Also exclude an endpoint that is the address of a removed node, because a removed node needs no

@@ -101,31 +101,26 @@ extension FlotillaClient {
     /// Permanently deletes the data of the member with the given ID.
     ///
     /// This method works like `deleteServer(_:timeout:)`, but does not affect other members with the same name.
-    /// However, a node before release 0.3 ignores `uid` and selects the member by name.
     public func deleteServer(_ server: ServerID, uid: ServerUID, timeout: Duration? = nil) async throws {
         try await control(server, uid: uid, .delete, timeout)
     }
 
     /// Lists the members that a node hosts under the given name.
     ///
-    /// - Returns: At most one running or stopped member, and any members in the `lost` state. The result is `nil` if
-    ///   the node runs a release before 0.3.
+    /// - Returns: At most one running or stopped member, and any members in the `lost` state.
     /// - Throws: `FlotillaError` with the code `unreachable` if the node cannot be reached.
-    public func servers(named server: ServerID, timeout: Duration? = nil) async throws -> [ServerSummary]? {
+    public func servers(named server: ServerID, timeout: Duration? = nil) async throws -> [ServerSummary] {
         let deadline = deadline(timeout)
         let address = try await address(of: server.node, deadline)
-        return try await inspect(try ClusterName(server.name), at: address, of: server.node, deadline)?.servers
+        return try await inspect(try ClusterName(server.name), at: address, of: server.node, deadline).servers
     }
 
-    /// Asks a node for its members of clusters named `name`, and whether `cluster` has been deleted. Returns `nil` if
-    /// the node runs a release before 0.3.
+    /// Asks a node for its members of clusters named `name`, and whether `cluster` has been deleted.
     func inspect(
         _ name: ClusterName, _ cluster: ClusterID? = nil, at address: NodeAddress, of node: NodeName? = nil,
         _ deadline: NIODeadline
-    ) async throws -> ServerPage? {
-        guard let response = try await ask(.inspectCluster(name, cluster), at: address, of: node, deadline) else {
-            return nil
-        }
+    ) async throws -> ServerPage {
+        let response = try await ask(.inspectCluster(name, cluster), at: address, of: node, deadline)
         guard case .fleet(.servers(let page)) = response else { throw response.unexpected }
         return page
     }
@@ -148,8 +143,6 @@ extension FlotillaClient {
 
     /// Makes the member with the given ID the only member of its cluster.
     ///
-    /// A node before release 0.3 ignores `uid` and selects the member by name.
-    ///
     /// - Warning: This operation can lose data. See `shrinkCluster(to:timeout:)` for the risks and the errors.
     public func shrinkCluster(to server: ServerID, uid: ServerUID, timeout: Duration? = nil) async throws {
         try await control(server, uid: uid, .shrink, timeout)
@@ -163,9 +156,7 @@ extension FlotillaClient {
         let address = try await address(of: server.node, deadline)
         let uid = try await chosenServer(server, at: address, deadline)
         do { try await perform(.forceShrink(name, uid), at: address, of: server.node, deadline) } catch {
-            guard error.code == .unsupported else { throw error.treatingTimeoutAsUnknown }
-            // Earlier releases do not check for a leader or a majority, so the ordinary request has the same effect.
-            try await control(server, uid: uid, .shrink, timeLeft(until: deadline))
+            throw error.treatingTimeoutAsUnknown
         }
     }
 
@@ -208,22 +199,22 @@ extension FlotillaClient {
             { return nil }
         }
         var changed = try await remove()
-        let found: [ServerSummary]?
+        let found: [ServerSummary]
         do { found = try await servers(named: server, timeout: timeLeft(until: deadline)) } catch {
             throw halfDone(error, server, word)
         }
-        let own = found?.filter { $0.cluster == meant }
-        if changed == nil, own?.isEmpty == true, let other = found?.first {
+        let own = found.filter { $0.cluster == meant }
+        if changed == nil, own.isEmpty, let other = found.first {
             throw FlotillaError(
                 .unknownMember,
                 "\(server) is not a member of cluster \(meant), but of \(other.cluster); it was not changed"
             )
         }
         // Another client may have added a member on this node after the leader returned `unknownMember`.
-        if changed == nil, own?.contains(where: \.isAlive) == true { changed = try await remove() }
-        let ended = own?.filter { changed == nil || $0.uid == changed?.member || !$0.isAlive }
+        if changed == nil, own.contains(where: \.isAlive) { changed = try await remove() }
+        let ended = own.filter { changed == nil || $0.uid == changed?.member || !$0.isAlive }
         do {
-            for uid in ended?.map(\.uid) ?? [nil] {
+            for uid in ended.map(\.uid) {
                 try await control(server, uid: uid, action, timeLeft(until: deadline))
             }
         } catch {
@@ -248,10 +239,9 @@ extension FlotillaClient {
         _ server: ServerID, at address: NodeAddress, _ deadline: NIODeadline
     ) async throws -> ServerUID? {
         let name = try ClusterName(server.name)
-        guard let meant = configuration.clusterIDs[name],
-            let found = try await inspect(name, at: address, of: server.node, deadline)?.servers,
-            let first = found.first
-        else { return nil }
+        guard let meant = configuration.clusterIDs[name] else { return nil }
+        let found = try await inspect(name, at: address, of: server.node, deadline).servers
+        guard let first = found.first else { return nil }
         let own = found.filter { $0.cluster == meant }
         guard let chosen = own.first(where: { $0.state != .lost }) ?? own.first else {
             throw FlotillaError(
@@ -276,14 +266,11 @@ extension FlotillaClient {
         while true {
             let time = deadline.millisecondsLeft
             do throws(FlotillaError) {
-                var exact: ClientResponse?
-                if let uid {
-                    let request = FleetRequest.controlServer(cluster, uid, action, timeoutMilliseconds: time)
-                    exact = try await ask(request, at: address, of: server.node, deadline)
-                }
-                let byName = ClientRequest.controlServer(cluster, action, timeoutMilliseconds: time)
-                let response =
-                    if let exact { exact } else { try await send(byName, to: address, of: server.node, deadline) }
+                let request: ClientRequest =
+                    if let uid { .fleet(.controlServer(cluster, uid, action, timeoutMilliseconds: time)) } else {
+                        .controlServer(cluster, action, timeoutMilliseconds: time)
+                    }
+                let response = try await send(request, to: address, of: server.node, deadline)
                 guard case .done = response else { throw response.unexpected }
                 return
             } catch {

@@ -42,7 +42,7 @@ extension FlotillaClient {
             let response = try await send(.approveVersions(approved), to: node.address, of: node.name, deadline)
             guard case .done = response else { throw response.unexpected }
             // Send each node the format level of its own release, because a node rejects unknown levels.
-            let level = node.versions?.release.formatLevel ?? .original
+            let level = node.versions.release.formatLevel
             _ = try await ask(.approveFormatLevel(level), at: node.address, of: node.name, deadline)
         }
         return (approved, leftOut)
@@ -71,13 +71,9 @@ extension FlotillaClient {
             nodes: nodes, clusters: Array(clusters.values), silent: missing + answers.compactMap(\.silence))
     }
 
-    /// Returns the versions that a node supports, or `nil` if the node runs release 0.1.
-    private func versions(at address: NodeAddress, _ deadline: NIODeadline) async throws -> NodeVersions? {
-        let response: ClientResponse
-        do throws(FlotillaError) { response = try await send(.listVersions, to: address, deadline) } catch {
-            guard error.code == .unsupported else { throw error }
-            return nil
-        }
+    /// Returns the versions that a node supports.
+    private func versions(at address: NodeAddress, _ deadline: NIODeadline) async throws -> NodeVersions {
+        let response = try await send(.listVersions, to: address, deadline)
         guard case .versions(let versions) = response else { throw response.unexpected }
         return versions
     }

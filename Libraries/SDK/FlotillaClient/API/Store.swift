@@ -102,7 +102,7 @@ public struct Store: Sendable {
         } catch let error as FlotillaError where error.code == .alreadyStarted {
             // The member is running, but the node may have exited while a previous call was creating the store. The
             // node does not finish the creation automatically, so resume the creation here if necessary.
-            let found = try await client.inspect(id, at: node.address, deadline)?.servers.first
+            let found = try await client.inspect(id, at: node.address, deadline).servers.first
             if let found, !found.isEstablished, found.configuration.members.count == 1 {
                 try await begin(machine: machine, settings: settings, resuming: found.cluster, deadline)
             }

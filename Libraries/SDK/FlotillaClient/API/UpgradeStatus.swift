@@ -17,12 +17,11 @@ public struct UpgradeStatus: Sendable {
         public var name: NodeName
         /// The address at which the client reached the node.
         public var address: NodeAddress
-        /// The node's release and state machine versions, or `nil` if the node runs release 0.1, which does not report
-        /// them.
-        public var versions: NodeVersions?
+        /// The node's release and state machine versions.
+        public var versions: NodeVersions
 
         /// Creates a value from a node's name, address and reported versions.
-        public init(name: NodeName, address: NodeAddress, versions: NodeVersions?) {
+        public init(name: NodeName, address: NodeAddress, versions: NodeVersions) {
             self.name = name
             self.address = address
             self.versions = versions
@@ -61,8 +60,8 @@ public struct UpgradeStatus: Sendable {
     /// The nodes that run older code than other nodes, sorted by name.
     public var outdated: [Outdated]
 
-    /// Whether every node responded and reported the versions that it supports.
-    public var isWhole: Bool { silent.isEmpty && nodes.allSatisfy { $0.versions != nil } }
+    /// Whether every node responded.
+    public var isWhole: Bool { silent.isEmpty }
 
     /// Computes the status from the nodes' responses.
     ///
@@ -73,7 +72,7 @@ public struct UpgradeStatus: Sendable {
     public init(nodes: [Node], clusters: [ClusterPage.Cluster] = [], silent: [SilentNode] = []) {
         self.nodes = nodes.sorted { $0.name < $1.name }
         self.silent = silent
-        let all = nodes.compactMap(\.versions)
+        let all = nodes.map(\.versions)
         let machines = Dictionary(grouping: all.flatMap(\.machines), by: \.name)
         self.machines = machines.keys.sorted().compactMap { name in
             guard let own = machines[name], let highest = own.map(\.highest).min(),
@@ -90,9 +89,8 @@ public struct UpgradeStatus: Sendable {
 
     /// Describes how a node's code is older than the code of other nodes, or returns `nil` if the node is up to date.
     private static func lag(
-        of versions: NodeVersions?, behind release: Release?, _ machines: [String: [NodeVersions.Machine]]
+        of versions: NodeVersions, behind release: Release?, _ machines: [String: [NodeVersions.Machine]]
     ) -> String? {
-        guard let versions else { return "runs the first release" }
         if let release, versions.release < release { return "runs release \(versions.release), others \(release)" }
         for machine in versions.machines {
             guard let newest = machines[machine.name]?.map(\.highest).max(), machine.highest < newest else { continue }

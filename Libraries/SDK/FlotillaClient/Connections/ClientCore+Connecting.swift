@@ -148,13 +148,13 @@ extension ClientCore {
             PendingRequest(request: .fleet(.readRoster), deadline: .now() + limit) { answer in
                 timer.cancel()
                 guard self.link(of: connection) != nil else { return }
-                // Tolerate `forbidden`, because the node has then accepted the client's certificate, and `unsupported`,
-                // which comes from an earlier release. After any other error, the node's fleet is unknown.
-                if case .failure(let error) = answer, error.code != .unsupported, error.code != .forbidden {
+                // Tolerate `forbidden`, because the node has then accepted the client's certificate. After
+                // any other error, the node's fleet is unknown.
+                if case .failure(let error) = answer, error.code != .forbidden {
                     return connection.close(FlotillaError(.unreachable, "its roster can't be read: \(error.message)"))
                 }
-                // Accept a node whose fleet cannot be checked. A node of an earlier release has no roster (list of
-                // nodes), and a node that has not been used yet may not have contacted the other nodes.
+                // Accept a node whose fleet cannot be checked. A node that has not been used yet may not
+                // have contacted the other nodes.
                 guard case .success(.fleet(.roster(let roster))) = answer, roster.nodes.contains(where: \.isUsed)
                 else { return use() }
                 let known = self.links.filter { self.endpoints.contains($0.key.address) }.compactMap(\.lastNode)

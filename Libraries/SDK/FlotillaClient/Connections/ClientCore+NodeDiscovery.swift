@@ -90,8 +90,8 @@ extension ClientCore {
                     return self.ask(link, connection, forNodesAfter: last.name)
                 }
             }
-            // Finish the listing even if the request failed. Nodes of older releases do not support the request, and
-            // the client then knows only the endpoints and the members' nodes.
+            // Finish the listing even if the request failed. The client then knows only
+            // the endpoints and the members' nodes.
             link.isListingNodes = false
             link.nodesListedAt = .now()
             if case .success = answer { self.forgetOldNodes() }

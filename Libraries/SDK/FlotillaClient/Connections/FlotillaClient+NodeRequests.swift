@@ -62,19 +62,7 @@ extension FlotillaClient {
         if let found = connected.first(where: { $0.node.name == name }) { return found.address }
         let known: NodeAddress? = try await onLoop { core, complete in complete(.success(core.knownNodes[name])) }
         if let known { return known }
-        // Fall back to the nodes' overviews, because nodes of older releases report their peers only there.
-        var silent: [String] = []
-        for (position, (address, _)) in connected.enumerated() {
-            // Give each node a share of the remaining time, so that an unresponsive node leaves time to ask the other
-            // nodes.
-            let share = TimeAmount.nanoseconds((deadline - .now()).nanoseconds / Int64(connected.count - position + 1))
-            do {
-                let overview = try await overview(at: address, .now() + share)
-                if let peer = overview.peers.first(where: { $0.name == name }) { return peer.address }
-            } catch { silent.append("\(address): \(error)") }
-        }
-        let rest = silent.isEmpty ? "" : "; no response from \(silent.joined(separator: "; "))"
-        throw FlotillaError(.unreachable, "no node that is connected knows a node named \(name)\(rest)")
+        throw FlotillaError(.unreachable, "no node that is connected knows a node named \(name)")
     }
 
     /// Sends a request to the node at `address`, and returns the response.
@@ -104,9 +92,7 @@ extension FlotillaClient {
 
     /// Sends a request to the connected nodes and returns the first response. Retries until the deadline if the
     /// connections are lost.
-    ///
-    /// - Returns: `nil` if the nodes run an earlier release that does not support the request.
-    func askAnyNode(_ request: FleetRequest, _ deadline: NIODeadline) async throws -> FleetResponse? {
+    func askAnyNode(_ request: FleetRequest, _ deadline: NIODeadline) async throws -> FleetResponse {
         while true {
             _ = try await connectedNodes(deadline)
             do throws(FlotillaError) {
@@ -114,7 +100,6 @@ extension FlotillaClient {
                     core.sendToAnyNode(.fleet(request), deadline: deadline, complete: complete)
                 }.fleet()
             } catch {
-                if error.code == .unsupported { return nil }
                 guard error.code == .unreachable || error.code == .outcomeUnknown, deadline > .now() else {
                     throw error
                 }
@@ -124,15 +109,10 @@ extension FlotillaClient {
     }
 
     /// Sends a fleet request to the node at `address`, and returns the response.
-    ///
-    /// - Returns: `nil` if the node runs an earlier release that does not support the request.
     func ask(
         _ request: FleetRequest, at address: NodeAddress, of node: NodeName? = nil, _ deadline: NIODeadline
-    ) async throws(FlotillaError) -> ClientResponse? {
-        do { return try await send(.fleet(request), to: address, of: node, deadline) } catch {
-            guard error.code == .unsupported else { throw error }
-            return nil
-        }
+    ) async throws(FlotillaError) -> ClientResponse {
+        try await send(.fleet(request), to: address, of: node, deadline)
     }
 
     /// Calls `ask` for several nodes concurrently, so that an unresponsive node does not delay the requests to the

@@ -216,11 +216,12 @@ final class NodeConnection: ChannelInboundHandler {
         var reader = WireReader(body)
         switch FrameType(rawValue: header.type) {
         case .welcome:
-            let role = try Hello(from: &reader).role
-            guard case .server(let node) = role else {
+            let hello = try Hello(from: &reader)
+            guard case .server(let node) = hello.role else {
                 throw WireError(.malformed, "the welcome does not come from a node")
             }
-            if let reason = certifiedName?.refusal(of: role) {
+            let tooOld = hello.lacksNodeFeatures ? Hello.refusal(ofOldNode: node.name) : nil
+            if let reason = certifiedName?.refusal(of: hello.role) ?? tooOld {
                 isRefused = true
                 return close(FlotillaError(.unreachable, reason))
             }

@@ -4,7 +4,7 @@ import NIOCore
 /// A request from a client to a node, other than a state machine command or query.
 enum NodeRequest: Sendable {
     case plain(ClientRequest)
-    /// A request followed by an extra byte in its frame. Nodes of earlier releases ignore the byte.
+    /// A request followed by an extra byte in its frame.
     case flagged(ClientRequest, UInt8 = 1)
     case healing(HealingRequest)
 

@@ -107,7 +107,7 @@ extension ClientCore {
             abs((wanted.timeAmount - cluster.session.lease).nanoseconds) >= 1_000_000
         {
             logger.warning(
-                "\(cluster.name) gives a lease of \(opened.leaseMilliseconds) ms instead of \(wanted), until its upgrade to release 0.3 is finished"
+                "\(cluster.name) gives a lease of \(opened.leaseMilliseconds) ms instead of \(wanted), until the upgrade of its nodes is finished"
             )
         }
         cluster.session.life.session = number

@@ -23,8 +23,7 @@ extension SessionState {
     /// - Parameter time: The time at which the client sent the request.
     mutating func isKept(since time: NIODeadline) {
         if life.end != .distantPast, life.end < .now() { life.lapses += 1 }
-        // Reserve the last fifth of the lease, so that work has time to stop. The margin also covers clock drift, and
-        // part of the time during which a deposed leader before release 0.3 still acknowledges keep-alives.
+        // Reserve the last fifth of the lease, so that work has time to stop. The margin also covers clock drift.
         life.end = time + lease - .nanoseconds(lease.nanoseconds / 5)
     }
 }

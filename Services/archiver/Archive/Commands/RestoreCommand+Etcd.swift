@@ -102,7 +102,7 @@ extension RestoreCommand {
             for name in try await client.clusterList(timeout: .seconds(10)).nodes {
                 let id = try await client.overview(of: name, timeout: .seconds(10)).node.id
                 // A node that has lost its data directory runs under another ID.
-                if roster?.currentDisk(of: name).map({ $0.mark == .active && $0.id == id }) ?? true {
+                if roster.currentDisk(of: name).map({ $0.mark == .active && $0.id == id }) ?? true {
                     candidates.append(name)
                 }
             }

@@ -37,13 +37,9 @@ struct FleetSurvey: Sendable {
         let wanted = list.clusters.filter {
             [.running, .stopped].contains(list.presence(of: $0.id)) && names?.contains($0.name) ?? true
         }
-        let summarized = Set(list.servers.values.joined().map(\.node))
-        let older = list.nodes.subtracting(summarized).intersection(wanted.flatMap { $0.members.map(\.node) })
-        let olderReports = await reports(ofOlderNodes: nodes.filter { older.contains($0.name) }.map(\.address), client)
         let views = wanted.compactMap { cluster -> ClusterView? in
             let reports =
                 list.servers[cluster.id, default: []].compactMap { MemberReport($0, among: nodes) }
-                + cluster.members.compactMap { olderReports[$0] }
             // Skip a cluster without voters, because it is being restored and has only part of its data.
             guard reports.isEmpty || reports.contains(where: { $0.voters > 0 }) else { return nil }
             let ordered = reports.sorted { $0.place.id < $1.place.id }
@@ -70,25 +66,6 @@ struct FleetSurvey: Sendable {
             return nil
         }.compactMap { $0 }
     }
-
-    /// Fetches the status of members from the overviews of nodes that run a release before 0.3. The cluster lists of
-    /// such nodes do not include the status of members.
-    private static func reports(
-        ofOlderNodes addresses: [NodeAddress], _ client: FlotillaClient
-    ) async -> [ServerID: MemberReport] {
-        await withTaskGroup(of: [MemberReport].self) { group in
-            for address in addresses {
-                group.addTask {
-                    // If the request fails, the node's members are treated as unresponsive.
-                    let servers = try? await client.overview(at: address, timeout: timeout).servers
-                    return servers?.compactMap { MemberReport($0, at: address) } ?? []
-                }
-            }
-            return await group.reduce(into: [:]) { all, reports in
-                for report in reports { all[report.place.id] = report }
-            }
-        }
-    }
 }
 
 extension MemberReport {
@@ -105,16 +82,5 @@ extension MemberReport {
             last: AppliedEntry(index: server.lastIndex, term: server.lastTerm), applied: server.applied,
             leader: server.leader, hasVote: server.configuration.isVoter(server.uid),
             voters: server.configuration.voters.count)
-    }
-
-    /// Creates a report from a node's overview. Returns `nil` if the member is not running.
-    fileprivate init?(_ server: NodeOverview.Server, at address: NodeAddress) {
-        guard !["stopped", "lost", "removed"].contains(server.state) else { return nil }
-        func value(_ name: String) -> UInt64 { server.values.first { $0.name == name }?.value ?? 0 }
-        self.init(
-            place: ServerPlace(id: server.id, uid: server.uid, address: address), term: Term(value("term")),
-            last: AppliedEntry(index: LogIndex(value("last_index")), term: Term(value("last_term"))),
-            applied: LogIndex(value("applied_index")), leader: server.leader,
-            hasVote: !["nonVoter", "promotable"].contains(server.state), voters: Int(clamping: value("voters")))
     }
 }

@@ -123,7 +123,7 @@ struct FleetRestoration: Sendable {
                 """)
         }
         let roster = try await client.roster(timeout: Self.timeout)
-        let active = list.nodes.filter { roster?.currentDisk(of: $0)?.mark ?? .active == .active }.sorted()
+        let active = list.nodes.filter { roster.currentDisk(of: $0)?.mark ?? .active == .active }.sorted()
         guard !active.isEmpty else { throw FlotillaError(.refused, "nothing was restored: all nodes are leaving") }
         return active
     }

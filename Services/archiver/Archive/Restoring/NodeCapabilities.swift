@@ -53,12 +53,12 @@ extension NodeCapabilities {
         let reports = try await client.upgradeStatus(timeout: timeout).nodes
         var nodes: [NodeName: Node] = [:]
         for name in names {
-            guard let report = reports.first(where: { $0.name == name }), let versions = report.versions else {
+            guard let report = reports.first(where: { $0.name == name }) else {
                 throw FlotillaError(.unreachable, "nothing was deleted: node \(name) did not list its state machines")
             }
             try await Self.checkPermission(of: client, at: report.address)
             nodes[name] = Node(
-                mark: roster?.currentDisk(of: name)?.mark ?? .active, machines: versions.machines)
+                mark: roster.currentDisk(of: name)?.mark ?? .active, machines: report.versions.machines)
         }
         self.init(nodes: nodes)
     }

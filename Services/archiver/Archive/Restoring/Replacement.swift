@@ -83,7 +83,7 @@ struct Replacement {
     }
 
     private static func current(_ member: ServerSummary, _ client: FlotillaClient) async throws -> ServerSummary? {
-        try await client.servers(named: member.id, timeout: timeout)?.first { $0.uid == member.uid }
+        try await client.servers(named: member.id, timeout: timeout).first { $0.uid == member.uid }
     }
 }
 

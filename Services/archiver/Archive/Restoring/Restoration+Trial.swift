@@ -89,8 +89,7 @@ extension Result<MemberSize, RestoreFailure> {
     /// The resource for whose lack a trial has failed, if any.
     fileprivate var shortage: Eligibility.Resource? {
         guard case .failure(let failure) = self, let error = failure.cause as? FlotillaError else { return nil }
-        // A node of release 0.5 halts a member that does not fit.
-        return error.message.contains("memory-max-bytes") ? .memory : Eligibility.Shortfall.resource(of: error)
+        return Eligibility.Shortfall.resource(of: error)
     }
 }
 

@@ -65,7 +65,6 @@ struct Restoration {
         let site = try await RestoreSite(client, nodes: nodes, leaders: [nodes[0]], raisesRevision: raisesRevision)
         step("verifying \(source.label)")
         let verified = try await VerifiedSource(source)
-        // Check here whether the name is in use, because nodes that run an earlier release do not check it.
         let list = try await client.clusterList(timeout: .seconds(10))
         let replacement = Replacement(client: client, name: name, list: list, report: report)
         let isTaken = !replacement.holders.isEmpty

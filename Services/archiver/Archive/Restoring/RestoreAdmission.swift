@@ -96,10 +96,6 @@ extension Eligibility.Node {
     init(capacityOf overview: NodeOverview) {
         self.init(name: overview.node.name)
         freeCapacity = overview.freeCapacity
-        // Releases before 0.5 report only the free disk space.
-        if freeCapacity.disk == nil, let free = overview["disk_free_bytes"].map(Int.init(clamping:)) {
-            freeCapacity.disk = FreeCapacity.Space(freeBytes: free, bytesWithReserve: free, smallBytes: 0)
-        }
         // A node reports no negative free capacity, so compute how much of its reserves the node already uses.
         func value(_ name: String) -> Int { Int(clamping: overview[name] ?? 0) }
         if freeCapacity.disk?.freeBytes == 0, overview["disk_free_bytes"] != nil {

@@ -47,11 +47,11 @@ struct RestoreSite: Sendable {
             )
         }
         let roster = try await client.roster(timeout: .seconds(10))
-        let candidates = roster?.candidates ?? []
+        let candidates = roster.candidates
         if let name = nodes.values.filter({ candidates.contains($0.id) }).map(\.name).min() {
             throw FlotillaError(.refused, "nothing was restored: \(Eligibility.Obstacle.candidate.reason(on: name))")
         }
-        let hasFloors = names.allSatisfy { roster?.currentDisk(of: $0)?.level ?? .original >= .healing }
+        let hasFloors = names.allSatisfy { roster.currentDisk(of: $0)?.level ?? .original >= .healing }
         guard hasFloors || !raisesRevision else {
             throw FlotillaError(
                 .unsupported,

@@ -68,7 +68,7 @@ struct ResizeCommand: ControlCommand {
         let end = ContinuousClock.now + global.duration
         while true {
             let leader = try await client.cluster(name, of: Counter.self).members().leader
-            if let server = try await client.servers(named: leader)?.first(where: { $0.state == .leading }) {
+            if let server = try await client.servers(named: leader).first(where: { $0.state == .leading }) {
                 return !server.shortage.isEmpty
             }
             guard .now < end else {

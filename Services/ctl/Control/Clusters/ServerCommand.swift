@@ -75,16 +75,13 @@ struct ServerCommand: ParsableCommand {
             let server = try await global.server(target.server, context)
             let (before, after) = try await global.withClient(context, about: server.name) { client in
                 let before = try await client.servers(named: server)
-                if global.id != nil, before == nil {
-                    throw FlotillaError(.unsupported, "node \(server.node) runs a release that is too old for --id")
-                }
                 try await client.deleteServer(server)
                 // Ignore a failure of this request, because the member has already been deleted.
                 return (before, try? await client.servers(named: server))
             }
             try context.show("deleted", server, as: global.output)
-            let left = after?.filter { found in before?.contains { $0.uid == found.uid } ?? false } ?? []
-            if left.count == before?.count { context.errors.line("flotilla: there was no such member") }
+            let left = after?.filter { found in before.contains { $0.uid == found.uid } } ?? []
+            if left.count == before.count { context.errors.line("flotilla: there was no such member") }
             for found in left {
                 context.errors.line(
                     "flotilla: node \(server.node) still has a member of that name, with cluster ID \(found.cluster)")

@@ -33,27 +33,12 @@ extension Survivor {
             isVoter: server.state != .removed && configuration.isVoter(server.uid),
             end: (server.lastTerm.rawValue, server.lastIndex.rawValue), committed: server.applied.rawValue)
     }
-
-    fileprivate init(_ server: NodeOverview.Server, of cluster: FleetState.Cluster) {
-        self.init(
-            id: server.id, uid: server.uid, cluster: cluster.id, state: server.state,
-            leader: server.state == "stopped" ? nil : server.leader, members: cluster.members,
-            voters: Int(clamping: server["voters"] ?? .max),
-            isVoter: !["removed", "nonVoter", "promotable"].contains(server.state),
-            end: (server["last_term"] ?? 0, server["last_index"] ?? 0), committed: server["commit_index"] ?? 0)
-    }
 }
 
 extension FlotillaClient {
     /// Asks a node for the status of its members named `id`. This requires the `observe` permission only for that
     /// cluster.
     func survivors(named id: ServerID) async throws -> [Survivor] {
-        if let servers = try await servers(named: id) { return servers.map(Survivor.init) }
-        // Fall back to the overview, because nodes before release 0.3 report log positions only there. The overview
-        // requires permission to observe all clusters.
-        async let (overview, clusters) = (overview(of: id.node), clusters())
-        return try await FleetState(nodes: [overview], clusters: clusters).clusters.compactMap { cluster in
-            cluster.servers[id.node].flatMap { $0.id == id ? Survivor($0, of: cluster) : nil }
-        }
+        try await servers(named: id).map(Survivor.init)
     }
 }

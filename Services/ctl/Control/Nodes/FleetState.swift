@@ -25,8 +25,8 @@ struct FleetState: Sendable {
     var silent: [SilentNode]
     /// The clusters, sorted by name.
     var clusters: [Cluster]
-    /// The fleet's list of its nodes and their data directories; `nil` if the fleet runs a release before 0.3.
-    let roster: Roster?
+    /// The fleet's list of its nodes and their data directories.
+    let roster: Roster
     private let candidates: Set<NodeID>
 
     /// Combines the nodes' overviews with the cluster list.
@@ -34,7 +34,7 @@ struct FleetState: Sendable {
     /// - Parameter owners: the cluster ID of each member, if its node reports the ID. Other members are matched by
     ///   cluster name.
     init(
-        nodes: [NodeOverview], silent: [SilentNode] = [], clusters: [ClusterPage.Cluster], roster: Roster? = nil,
+        nodes: [NodeOverview], silent: [SilentNode] = [], clusters: [ClusterPage.Cluster], roster: Roster = Roster(),
         owners: [ServerUID: ClusterID] = [:]
     ) {
         self.nodes = nodes.sorted { $0.node.name < $1.node.name }
@@ -42,7 +42,7 @@ struct FleetState: Sendable {
         self.roster = roster
         // Also include nodes that report an unexpected data directory themselves, because the node that supplied the
         // roster may not know yet.
-        candidates = (roster?.candidates ?? []).union(nodes.filter { $0["candidate_disk"] == 1 }.map(\.node.id))
+        candidates = roster.candidates.union(nodes.filter { $0["candidate_disk"] == 1 }.map(\.node.id))
         let servers = Dictionary(grouping: nodes.flatMap(\.servers), by: \.cluster)
         self.clusters = clusters.map { cluster in
             let own = servers[cluster.name, default: []].filter { owners[$0.uid] ?? cluster.id == cluster.id }
@@ -78,7 +78,7 @@ struct FleetState: Sendable {
 
     /// Returns the roster's row for the node that currently has this name.
     func row(of name: NodeName) -> Roster.Node? {
-        roster?.disks(named: name, connected: overview(of: name)?.node.id).min { $0.mark < $1.mark }
+        roster.disks(named: name, connected: overview(of: name)?.node.id).min { $0.mark < $1.mark }
     }
 
     func mark(of name: NodeName) -> NodeMark { row(of: name)?.mark ?? .active }
@@ -96,7 +96,7 @@ struct FleetState: Sendable {
     func facts(about overview: NodeOverview) -> Eligibility.Node {
         var node = Eligibility.Node(name: overview.node.name)
         node.isCandidate = isCandidate(overview)
-        node.mark = roster?[overview.node.id]?.mark ?? .active
+        node.mark = roster[overview.node.id]?.mark ?? .active
         node.freeCapacity = overview.freeCapacity
         return node
     }

@@ -118,7 +118,7 @@ struct MemberMover: Sendable {
     /// Asks the leader why the move to `new` was cancelled. Returns a generic message if the leader has changed,
     /// because only the leader that cancelled the move knows the reason.
     private func reasonForCancelling(_ new: Member) async throws -> String {
-        let leader = try await client.servers(named: try await cluster.members().leader)?.first
+        let leader = try await client.servers(named: try await cluster.members().leader).first
         return leader.flatMap { $0.obstacle.isEmpty ? nil : $0.obstacle } ?? "the move to \(new.id.node) was cancelled"
     }
 
@@ -149,7 +149,7 @@ struct MemberMover: Sendable {
             return true
         }
         let meant = try await cluster.location().cluster
-        let found = isSourceUp ? try await askOldNode { try await client.servers(named: id) ?? [] } : nil
+        let found = isSourceUp ? try await askOldNode { try await client.servers(named: id) } : nil
         let remains = (found ?? []).filter { $0.cluster == meant }.map(\.uid)
         for uid in Set(remains + [old].compactMap { $0 }).sorted() {
             guard try await cluster.confirmRemoval(of: uid, from: from) else { return false }

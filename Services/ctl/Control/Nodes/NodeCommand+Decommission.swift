@@ -160,7 +160,7 @@ extension NodeCommand {
                         + "\(naming.joined(separator: " "))")
             }
             guard let node = state.currentDisk(of: name) else {
-                if state.row(of: name) == nil, state.roster?[NodeID(placeholderFor: name)] != nil {
+                if state.row(of: name) == nil, state.roster[NodeID(placeholderFor: name)] != nil {
                     throw ControlFailure(ControlFailure.incomplete, Self.neverMet(name))
                 }
                 if state.overview(of: name) != nil {
@@ -186,11 +186,10 @@ extension NodeCommand {
                         + "(flotilla server delete): \(list)")
             }
             for server in node.servers { try await client.deleteServer(server.id, uid: server.uid) }
-            let isMarked = try await client.markNodeAsEmpty(name)
+            try await client.markNodeAsEmpty(name)
             guard global.output == .text else { return }
-            let force = isMarked || state.roster == nil ? "" : " --force"
             context.output.line(
-                "\(name) has no members; stop it for good, then run: \(command: "flotilla node forget \(name)")\(force)"
+                "\(name) has no members; stop it for good, then run: \(command: "flotilla node forget \(name)")"
             )
         }
     }

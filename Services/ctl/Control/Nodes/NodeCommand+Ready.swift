@@ -21,7 +21,7 @@ extension NodeCommand {
         @Flag(
             help: """
                 Also require that the node is not isolated, and can store entries wherever its peers can. \
-                FLOTILLA_READY_WORKING=true has the same effect, and is ignored by earlier releases.
+                FLOTILLA_READY_WORKING=true has the same effect.
                 """)
         var working = false
         @OptionGroup var global: GlobalOptions

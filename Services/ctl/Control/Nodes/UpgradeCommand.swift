@@ -34,11 +34,10 @@ struct UpgradeCommand: ParsableCommand {
 
         static func lines(_ status: UpgradeStatus) -> [String] {
             let nodes = status.nodes.map { node in
-                guard let versions = node.versions else { return "node \(node.name): the first release" }
-                let upgrade = versions.isManual ? "waits for approval" : "does not wait for approval"
-                return "node \(node.name): release \(versions.release), \(upgrade)"
+                let upgrade = node.versions.isManual ? "waits for approval" : "does not wait for approval"
+                return "node \(node.name): release \(node.versions.release), \(upgrade)"
             }
-            let runners = status.isWhole ? "all nodes" : "all nodes that tell"
+            let runners = status.isWhole ? "all nodes" : "all responding nodes"
             let machines = status.machines.map { machine in
                 "machine \(machine.name): \(runners) can run version \(machine.highest), "
                     + "\(machine.approved) is approved, \(below(machine.clustersBelow))"
@@ -113,7 +112,7 @@ struct UpgradeView: Encodable {
         nodes = status.nodes.map { node in
             Node(
                 name: node.name.description, address: node.address.description,
-                release: node.versions?.release.description, manual: node.versions?.isManual)
+                release: node.versions.release.description, manual: node.versions.isManual)
         }
         machines = status.machines.map { machine in
             Machine(

@@ -231,11 +231,11 @@ final class Tenant: Sendable {
     }
 
     private func leader(of tree: ClusterClient<Tree>) async throws -> ServerSummary? {
-        try await client.servers(named: try await tree.members().leader)?.first
+        try await client.servers(named: try await tree.members().leader).first
     }
 
     private func cure() async -> String {
-        let nodes = try? await client.roster()?.nodes.filter { $0.mark == .active }.map(\.name)
+        let nodes = try? await client.roster().nodes.filter { $0.mark == .active }.map(\.name)
         let size = min(FlotillaClient.membersByDefault, nodes.map { max(1, Set($0).count) } ?? .max)
         return """
             . Restore the store with `flotilla-archiver restore --raise`, or create an empty store: \
