@@ -76,6 +76,11 @@ import Testing
 
 extension Received {
     fileprivate var isStart: Bool { if case .request(.startCluster) = self { true } else { false } }
-    fileprivate var isControl: Bool { if case .request(.controlServer) = self { true } else { false } }
+    fileprivate var isControl: Bool {
+        switch self {
+        case .request(.controlServer), .request(.fleet(.controlServer)): true
+        default: false
+        }
+    }
     fileprivate var isChange: Bool { if case .request(.changeMembers) = self { true } else { false } }
 }

@@ -353,7 +353,7 @@ struct LeaderTests {
     func silentNode() async throws {
         try await Bench.with(nodes: 2) { cluster in
             [
-                Self.follows(cluster, on: cluster.nodes[0]) { cluster.nodes[1] },
+                { if case .request(.fleet(.listServers)) = $0 { [.hold(.done)] } else { [] } },
                 cluster.leads(Adder(), on: cluster.nodes[1]),
             ]
         } _: { bench in

@@ -8,7 +8,7 @@ import Testing
 @Suite(.timeLimit(.minutes(1)), .realTime) struct WholeFleetTests {
     private func page(_ cluster: String, on node: TestNode) throws -> ClientResponse {
         var cluster = try TestCluster(cluster, on: [node])
-        cluster.id.low = UInt64(node.address.port)
+        cluster.id = ClusterID(high: 1, low: UInt64(node.address.port))
         return cluster.answer(to: .listServers(after: nil), at: node)
     }
 

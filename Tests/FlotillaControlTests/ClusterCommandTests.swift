@@ -207,7 +207,7 @@ struct ClusterCommandTests {
             let asked = node.received.compactMap { message -> String? in
                 switch message {
                 case .request(.changeMembers(_, let change, _, _)): change == removal ? "removed" : "\(change)"
-                case .request(.controlServer(_, let action, _)): "\(action)"
+                case .request(.fleet(.controlServer(_, _, let action, _))): "\(action)"
                 default: nil
                 }
             }

@@ -138,7 +138,9 @@ import Testing
                 ran.exitCode == 0 && ran.output.hasPrefix("moved a from n3 to n4\nmoved b from n3 to n4\n"), "\(ran)")
             #expect(ran.output.contains("flotilla node forget n3"))
             #expect(fleet.members == ["a": "n1 n2 n4*", "b": "n1* n2 n4", "c": "n1* n2"])
-            #expect(fleet.requests.count { if case .controlServer(_, .delete, _) = $0 { true } else { false } } == 2)
+            #expect(
+                fleet.requests.count { if case .fleet(.controlServer(_, _, .delete, _)) = $0 { true } else { false } }
+                    == 2)
             #expect(await fleet.run("node", "decommission", "n3", "--to", "n9").exitCode == 4)
             let own = await fleet.run("node", "decommission", "n2", "--to", "n2")
             #expect(own.exitCode == 2 && own.errors.contains("must include a node other than"), "\(own)")

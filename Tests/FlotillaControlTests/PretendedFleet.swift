@@ -121,14 +121,16 @@ final class PretendedFleet: Sendable {
             return .nodes(NodePage(nodes: nodes.map { NodePage.Node(name: $0.name, address: $0.address) }, more: false))
         case .fleet(.listServers):
             return .fleet(
-                .servers(ServerPage(servers: clusters.filter { $0.isOn(node) }.map { summary($0, on: node) })))
+                .servers(
+                    ServerPage(servers: clusters.filter { $0.isOn(node) }.map { summary($0, on: node, down: down) })))
         case .fleet(.inspectCluster(let name, _)):
             let own = clusters.filter { $0.name == name && ($0.isOn(node) || $0.removed.contains(node)) }
-            return .fleet(.servers(ServerPage(servers: own.map { summary($0, on: node) })))
+            return .fleet(.servers(ServerPage(servers: own.map { summary($0, on: node, down: down) })))
         case .fleet(.findCluster(let name, let size)):
-            let holder = clusters.first { $0.name == name }.map { summary($0, on: $0.leader) }
-            let proposal = holder == nil ? nodes.map(\.name).filter { !down.contains($0) }.prefix(Int(size)) : []
-            return .fleet(.search(ClusterSearch(holder: holder, proposal: Array(proposal), upCount: proposal.count)))
+            let holder = clusters.first { $0.name == name }.map { summary($0, on: $0.leader, down: down) }
+            var placement = Placement(on: nodes.map(\.name), down: down, zones: zones)
+            let proposal = holder == nil ? placement.place(name, size: Int(size)) : []
+            return .fleet(.search(ClusterSearch(holder: holder, proposal: proposal, upCount: proposal.count)))
         case .fleet(.readRoster), .fleet(.markNode):
             return .fleet(.roster(Roster(nodes.map { Roster.Node(id: $0.id, name: $0.name, address: $0.address) })))
         case .overview: return .nodeOverview(overview(of: node, clusters, down: down))
@@ -227,7 +229,7 @@ final class PretendedFleet: Sendable {
         return server
     }
 
-    private func summary(_ cluster: Cluster, on node: NodeName) -> ServerSummary {
+    private func summary(_ cluster: Cluster, on node: NodeName, down: Set<NodeName>) -> ServerSummary {
         let reported = ServerSummary.State.allCases.first { "\($0)" == cluster.states[node] }
         let role: ServerSummary.State = !cluster.isOn(node) ? .removed : cluster.leader == node ? .leading : .running
         var own = configuration(cluster)
@@ -235,7 +237,7 @@ final class PretendedFleet: Sendable {
         var summary = ServerSummary(
             name: cluster.name, node: node, cluster: id(cluster), uid: uid(cluster, node), machine: "kv",
             state: reported ?? role, configuration: own)
-        summary.leader = ServerID(cluster: cluster.name, node: cluster.leader)
+        summary.leader = down.contains(cluster.leader) ? nil : ServerID(cluster: cluster.name, node: cluster.leader)
         (summary.lastIndex, summary.applied) = (10_000, 10_000)
         return summary
     }

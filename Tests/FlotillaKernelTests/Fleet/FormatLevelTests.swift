@@ -42,6 +42,7 @@ import Testing
 
     @Test func `the format level is raised only when the last node is upgraded`() throws {
         let fleet = try olderFleet()
+        fleet.configuration.machineUpgrade = .all
         try upgrade(1...2, of: fleet)
         let member = try #require(fleet.server("c", on: 3)).uid
         let spare = try fleet.addNode("n4", peers: ["n1": 1])

@@ -119,13 +119,14 @@ import Testing
     }
 
     @Test func `the unsent part of a snapshot counts towards the bytes queued for the peer`() async throws {
-        for number in 0..<40 { #expect(await files.put("k\(number)", String(repeating: "x", count: 200_000))) }
+        // The snapshot is larger than the 8 MiB that are sent ahead.
+        for number in 0..<60 { #expect(await files.put("k\(number)", String(repeating: "x", count: 200_000))) }
         await snapshot()
         fleet.delay = { _, _ in .milliseconds(50) }
         fleet.heal()
         let kernel = fleet[leader].kernel
         let peer = try #require(kernel.peersByID[fleet[behind].id])
-        for range in [7_000_000...9_000_000, 3_000_000...4_000_000, 0...0] {
+        for range in [11_000_000...13_000_000, 3_000_000...4_000_000, 0...0] {
             #expect(await files.run { range.contains(kernel.queuedBytes(for: peer)) })
         }
     }

@@ -124,7 +124,7 @@ import Testing
             settings: settings, mode: .dataSync, start: WALStart(nodeID: Sample.nodeID), fileSystem: disk,
             handlers: WriteAheadLog.Handlers(
                 durable: { _, _ in }, failure: { failures.append($0) }, prepare: { file, _ in wanted.append(file) },
-                remove: { (_: [UInt64]) in }))
+                remove: { _, _ in }))
         log.start()
         let preparer = WALFilePreparer(settings: settings, mode: .dataSync, nodeID: Sample.nodeID)
         let others = MemoryDisk()

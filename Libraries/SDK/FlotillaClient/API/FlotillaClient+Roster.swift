@@ -22,8 +22,7 @@ extension FlotillaClient {
         let deadline = deadline(nil)
         let connected = try await reachableNodes(deadline, wanting: server.node)
         guard let address = connected.first(where: { $0.node.name == server.node })?.address else { return nil }
-        return try await inspect(try ClusterName(server.name), at: address, of: server.node, deadline)?.isFromCandidate
-            == true
+        return try await inspect(try ClusterName(server.name), at: address, of: server.node, deadline).isFromCandidate
     }
 
     /// Marks a node as leaving the fleet, or as active again.

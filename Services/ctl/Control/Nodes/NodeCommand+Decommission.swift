@@ -44,8 +44,7 @@ extension NodeCommand {
             let targets = try await global.nodes(to, of: "--to", context)
             try await global.withClient(context, forMembersOn: name) { client in
                 let state = try await client.fleetState()
-                if let roster = state.roster,
-                    !roster.nodes.contains(where: { $0.name == name && !$0.id.isPlaceholder }),
+                if !state.roster.nodes.contains(where: { $0.name == name && !$0.id.isPlaceholder }),
                     state.silent.contains(where: { $0.name == name }),
                     !state.clusters.contains(where: { $0.hasMember(on: name) })
                 {
