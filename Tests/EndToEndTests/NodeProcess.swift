@@ -55,6 +55,17 @@ func eventually<Value>(
     throw EndToEndError("\(what): not within \(seconds) s\(last.map { " (\($0))" } ?? "")")
 }
 
+extension [String] {
+    /// The options of a node without those that a later option overrides, because a node rejects conflicting options.
+    var withoutOverriddenOptions: [String] {
+        let overridden = indices.filter { position in
+            self[position].hasPrefix("--") && !["--peer", "--cluster-setting"].contains(self[position])
+                && self[(position + 1)...].contains(self[position])
+        }
+        return indices.filter { !overridden.contains($0) && !overridden.contains($0 - 1) }.map { self[$0] }
+    }
+}
+
 /// One `flotilla-node` process.
 final class NodeProcess: Sendable {
     let name: String
@@ -87,7 +98,7 @@ final class NodeProcess: Sendable {
             arguments += [name, "127.0.0.1:\(port)", data] + addresses
         } else {
             arguments += ["--name", name, "--listen", "127.0.0.1:\(port)", "--data-dir", data]
-            arguments += addresses.flatMap { ["--peer", $0] } + flags
+            arguments += addresses.flatMap { ["--peer", $0] } + flags.withoutOverriddenOptions
         }
         process.arguments = arguments
         try process.run(output: output)

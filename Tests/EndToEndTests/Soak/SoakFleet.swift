@@ -82,7 +82,7 @@ import Foundation
     ) throws -> SoakNode {
         try SoakNode(name, ports: ports, program: "flotilla-node", in: stage.directory, journal: stage.journal) {
             ["--name", name, "--listen", "\(ports.listen)", "--advertise", "\(ports.address)", "--data-dir", $0]
-                + settings + flags
+                + (settings + flags).withoutOverriddenOptions
         }
     }
 
