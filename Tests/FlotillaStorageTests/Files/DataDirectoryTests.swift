@@ -30,7 +30,7 @@ import Testing
         disk.disk.losePower()
         #expect(try await open().incarnation == Incarnation(2))
         #expect(
-            disk.disk.journal.suffix(4) == [
+            disk.disk.journal.filter { !$0.contains("/wal") }.suffix(4) == [
                 "write /data/n1/node.tmp 0 \(disk.disk.contents("/data/n1/node").count)", "sync /data/n1/node.tmp",
                 "rename /data/n1/node.tmp /data/n1/node", "sync /data/n1",
             ])

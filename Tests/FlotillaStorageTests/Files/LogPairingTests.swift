@@ -52,7 +52,7 @@ import Testing
     @Test mutating func `a data directory that is older than the log is refused`() async throws {
         try await start()
         let copy = disk.disk.contents(Self.node)
-        try await start().recordShutdown(disk.files)
+        try await start()
         #expect(await refusal(restoring: Self.node, copy)?.contains("data directory is older") == true)
     }
 
@@ -77,7 +77,7 @@ import Testing
     mutating func `a node starts after two crashes at any file operations`(keepingNames: Bool) async throws {
         try await start()
         let original = disk.disk
-        for (first, second) in (0..<32).flatMap({ first in (0..<32).map { (first, $0) } }) {
+        for (first, second) in (0..<40).flatMap({ first in (0..<40).map { (first, $0) } }) {
             disk = MemoryDisk(copying: original)
             disk.disk.die(after: first)
             _ = try? await start()
@@ -85,7 +85,7 @@ import Testing
             disk = MemoryDisk(copying: disk.disk)
             disk.disk.die(after: second)
             let finished = try? await start()
-            if second == 31 { #expect(finished != nil, "the crash points cover the whole startup") }
+            if second == 39 { #expect(finished != nil, "the crash points cover the whole startup") }
             disk.disk.losePower(keepingNames: keepingNames)
             disk = MemoryDisk(copying: disk.disk)
             try await start()

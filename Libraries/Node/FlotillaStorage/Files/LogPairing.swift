@@ -5,7 +5,7 @@ import NIOCore
 ///
 /// The identity files of both directories contain a token, which the node replaces at every startup and shutdown. The
 /// log's file is written first and also keeps the previous token, so the files still match after a crash between the
-/// two writes.
+/// two writes. A third write removes the previous token, which then belongs only to outdated copies.
 struct LogPairing: Equatable {
     /// The token, or 0 if the file has none. Release 0.6 removes the token when it rewrites the file `node`.
     private var token: UInt64 = 0
@@ -19,6 +19,9 @@ struct LogPairing: Equatable {
         (next.token, next.previous) = (max(1, token &+ random), token)
         return next
     }
+
+    /// Stops accepting the previous token. Call this method once the data directory's token is durable.
+    mutating func confirm() { previous = 0 }
 
     /// Returns whether a data directory with this pairing may use a write-ahead log with the pairing `log`.
     func accepts(log: LogPairing) -> Bool { token == 0 || token == log.token || token == log.previous }

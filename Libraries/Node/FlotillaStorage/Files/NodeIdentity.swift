@@ -148,14 +148,22 @@ extension NodeIdentity {
         }
         var next = self
         next.pairing = pairing.next(random: random)
-        do throws(StorageError) {
-            try await next.write(.writeAheadLog, in: log, files: files)
-            self = next
-        } catch {
-            // Keep the current pairing if the log's disk is full, because only a running node frees space there.
-            guard error.cause?.isOutOfSpace == true else { throw error }
+        // Keep the current pairing if the log's disk is full, because only a running node frees space there.
+        guard try await next.writeIfSpaceIsLeft(toLog: log, files) else {
+            return try await write(.data, in: directory, files: files)
         }
+        self = next
         try await write(.data, in: directory, files: files)
+        pairing.confirm()
+        _ = try await writeIfSpaceIsLeft(toLog: log, files)
+    }
+
+    private func writeIfSpaceIsLeft(toLog log: String, _ files: AsyncFiles) async throws(StorageError) -> Bool {
+        do { try await write(.writeAheadLog, in: log, files: files) } catch {
+            guard error.cause?.isOutOfSpace == true else { throw error }
+            return false
+        }
+        return true
     }
 
     /// Records a format level in the data directory's identity file. Never lowers the recorded level.
