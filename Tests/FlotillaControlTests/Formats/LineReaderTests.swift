@@ -65,11 +65,11 @@ import Testing
     }
 
     @Test func `bytes that are not text are stored unchanged, but only with the encoding binary`() throws {
-        let bytes: [UInt8] = [0xFF, 0xFE, 9, 0xE9, 0, 10, 0xEF, 0xBB, 0xBF, 9, 0x80]
+        let bytes: [UInt8] = [0xFF, 0xFE, 9, 0xE9, 0, 13, 10, 0xEF, 0xBB, 0xBF, 9, 0x80]
         #expect(throws: FileFinding.self) { try read(bytes) }
         let file = try read(bytes, encoding: .binary)
         #expect(file.records.map(\.key) == [[0xFF, 0xFE], UTF8Text.mark])
-        #expect(file.records.map(\.value) == [[0xE9, 0], [0x80]])
+        #expect(file.records.map(\.value) == [[0xE9, 0, 13], [0x80]])
     }
 
     @Test func `spreadsheet-style quotes are stored literally, with a note`() throws {

@@ -5,7 +5,7 @@ import FlotillaText
 /// A line ends with LF or CR LF, or with the end of the file. Lines of only spaces or TABs are skipped. A line without
 /// a TAB may be a JSON object. `RecordWriter` uses that form for pairs that don't fit on a plain line.
 struct LineReader: RecordParser {
-    /// Whether the bytes of a byte order mark are data, even at the start of a line.
+    /// Whether a byte order mark at the start of a line, and a CR at its end, are data.
     private let isBinary: Bool
     private var pending: [UInt8] = []
     /// How many bytes of `pending` are known to have no line end.
@@ -39,7 +39,7 @@ struct LineReader: RecordParser {
     }
 
     private mutating func record(_ text: ArraySlice<UInt8>, isAll: Bool) throws(FileFinding) -> FileRecord? {
-        var text = text.last == .carriageReturn ? text.dropLast() : text
+        var text = text.last == .carriageReturn && !isBinary ? text.dropLast() : text
         while !isBinary, text.starts(with: UTF8Text.mark) {
             text = text.dropFirst(UTF8Text.mark.count)
             noted.addSkippedMark(line: line)
