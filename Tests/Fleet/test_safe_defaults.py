@@ -143,6 +143,11 @@ class ReportTests(unittest.TestCase):
             self.assertFalse((fleet.folder / "ran").exists())
             self.assertEqual(fleet.voters("'team-$(touch ran)'"), ["n1", "n2"])
 
+    def test_a_mistyped_member_is_not_reported_as_removed(self):
+        with Nodes("a") as fleet:
+            fleet.flotilla("cluster start kv --size 1")
+            self.assertIn("kv@nx is not a member", fleet.flotilla("member remove kv@nx --delete", status=1))
+
     def test_a_move_succeeds_if_the_old_node_fails_meanwhile(self):
         with Nodes("aaaa") as fleet:
             fleet.create("kv", "--members n1,n2,n3")

@@ -201,7 +201,9 @@ extension FlotillaClient {
         var changed = try await remove()
         let found: [ServerSummary]
         do { found = try await servers(named: server, timeout: timeLeft(until: deadline)) } catch {
-            throw halfDone(error, server, word)
+            guard changed == nil else { throw halfDone(error, server, word) }
+            throw FlotillaError(
+                .unknownMember, "\(server) is not a member of its cluster, and was not \(word): \(error.reasonOfEnd)")
         }
         let own = found.filter { $0.cluster == meant }
         if changed == nil, own.isEmpty, let other = found.first {
