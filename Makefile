@@ -9,9 +9,7 @@ SHELL := /bin/bash -euo pipefail
 	test-etcd test-external test-fleet test-outside test-pieces test-programs test-repeat test-soak \
 	test-sources test-system test-threads test-tools test-units test-warnings test-worlds
 
-SOURCES := Package.swift Libraries Services Examples Tests Benchmarks/Package.swift Benchmarks/Sources Benchmarks/Codecs Benchmarks/Trees \
-	Benchmarks/Creation Benchmarks/Embedded Benchmarks/Halls Benchmarks/Neighbours Benchmarks/States Benchmarks/ThreeNodes \
-	Benchmarks/Workers
+SOURCES := Package.swift Libraries Services Examples Tests Benchmarks/Sources
 SEEDS ?= 1..10000
 WORLDS ?= $(if $(filter 1,$(FLOTILLA_TEST_ALL)),300,50)
 # Where `make install` puts things; DESTDIR stands for the root of the system.
@@ -30,8 +28,8 @@ CLOCKED := DocsTests FlotillaTests FlotillaArchiveTests FlotillaClientTests Flot
 EXTERNAL := (EndToEnd|Security)Tests\.(ArchiverMetrics|EncryptedPages|Exporter|OpenSSL|Shop|SlowName|SmallDisk)Tests(/|$$)
 # Swift 6.4 has another default build system, whose file layout differs and which cannot link Foundation statically.
 RELEASE_BUILD := swift build -c release --build-system native
-# How the package in Benchmarks is built.
-PIECES := -debug-info-format none --disable-index-store --package-path Benchmarks --scratch-path .build/pieces
+# The build of the programs in Benchmarks/Sources. Valgrind cannot read the compiler's debug information.
+BENCHMARK_BUILD := $(RELEASE_BUILD) -debug-info-format none --disable-index-store --scratch-path .build/pieces
 # The programs of a fleet, without the gateway.
 FLEET := FlotillaCommand,FlotillaNodeCommand,FlotillaArchiverCommand,FlotillaExporterCommand
 EXAMPLES := Bank,BankNode,Discovery,Jobs,LockWorker,SeatsNode,ShopServer
@@ -320,9 +318,7 @@ bench-peers: build
 
 pieces:
 	ops/need-packages $(LIBRARIES) python3 valgrind
-	# With the versions of the other builds.
-	if [ -f Package.resolved ]; then cp Package.resolved Benchmarks; fi
-	$(RELEASE_BUILD) $(PIECES) --product pieces
+	FLOTILLA_TARGETS=pieces $(BENCHMARK_BUILD)
 
 bench-check: build pieces
 	ops/need-packages binutils
@@ -330,12 +326,11 @@ bench-check: build pieces
 
 bench-codecs bench-create bench-neighbours bench-states bench-trees bench-workers: bench-%:
 	ops/need-packages $(LIBRARIES)
-	if [ -f Package.resolved ]; then cp Package.resolved Benchmarks; fi
-	$(RELEASE_BUILD) $(PIECES) --product $(*:create=creation)
+	FLOTILLA_TARGETS=$(*:create=creation) $(BENCHMARK_BUILD)
 	ulimit -Sn hard && .build/pieces/release/$(*:create=creation) $(FLAGS)
 
 benchmarks: programs pieces test-build
 	ops/need-packages binutils $(PEERS)
 	$(RELEASE_BUILD) --static-swift-stdlib --product EmbeddedHost
-	$(RELEASE_BUILD) $(PIECES)
+	FLOTILLA_TARGETS=codecs,creation,neighbours,states,trees,workers $(BENCHMARK_BUILD)
 	Benchmarks/scripts/save-benchmarks $(FLAGS)

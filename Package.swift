@@ -396,7 +396,7 @@ let testTargets: [Target] = [
             "LeaseUser", "Discovery", "FlotillaEtcdCommand",
         ]),
     // An application with an embedded node, for `make bench`.
-    program("EmbeddedHost", in: "Benchmarks/Embedded", inlinedModules + ["FlotillaEmbeddedKit", nioCore]),
+    program("EmbeddedHost", in: "Benchmarks/Sources/Embedded", inlinedModules + ["FlotillaEmbeddedKit", nioCore]),
     // An application with an embedded node, for the soak test.
     program("TenantHost", in: "Tests/TenantHost", ["Flotilla", "FlotillaEmbedded", "FlotillaKernel"]),
     // A program that holds locks or works on a queue, for the soak test.
@@ -415,6 +415,22 @@ let testTargets: [Target] = [
     part(
         "FlotillaTestNode", in: "Tests/FlotillaTestNode",
         ["FlotillaMachine", "FlotillaWire", "TestSupport", nioCore, nioPosix]),
+]
+
+func benchmark(_ name: String, in folder: String, _ dependencies: [Target.Dependency]) -> Target {
+    program(name, in: "Benchmarks/Sources/\(folder)", dependencies)
+}
+
+let benchmarks: [Target] = [
+    part("Halls", in: "Benchmarks/Sources/Halls", ["FlotillaCoding", nioCore]),
+    part("ThreeNodes", in: "Benchmarks/Sources/ThreeNodes", ["Halls", "FlotillaClient", "FlotillaNode", logging]),
+    benchmark("pieces", in: "Pieces", ["Halls", "FlotillaKernel", "FlotillaMachines", nioCore]),
+    benchmark("codecs", in: "Codecs", ["ThreeNodes"]),
+    benchmark("creation", in: "Creation", ["ThreeNodes", "Flotilla"]),
+    benchmark("neighbours", in: "Neighbours", ["ThreeNodes", "Flotilla", nioPosix]),
+    benchmark("states", in: "States", ["ThreeNodes", "Flotilla", hashTrees]),
+    benchmark("trees", in: "Trees", ["ThreeNodes", "Flotilla", nioPosix]),
+    benchmark("workers", in: "Workers", ["ThreeNodes", "Flotilla", nioPosix]),
 ]
 
 // MARK: The package
@@ -506,6 +522,8 @@ let package = Package(
 // SwiftPM builds either one product or all products, and always all tests. FLOTILLA_TARGETS=A,B reduces the package to
 // these targets and their dependencies, so that `make demo` and `make test FILTER=…` compile only what they run.
 if var pending = Context.environment["FLOTILLA_TARGETS"]?.split(separator: ",").map(String.init) {
+    // The benchmarks are built only on request.
+    package.targets += benchmarks
     var needed: Set<String> = []
     while let name = pending.popLast() {
         guard let target = package.targets.first(where: { $0.name == name }), needed.insert(name).inserted else {

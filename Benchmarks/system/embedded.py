@@ -19,7 +19,7 @@ START_SECONDS = 120
 
 
 class Host:
-    """One process of Benchmarks/Embedded."""
+    """One process of Benchmarks/Sources/Embedded."""
 
     def __init__(self, address: str, addresses: list[str], codec: str) -> None:
         directory = Path(fleet.DATA, address.replace(":", "-"))
