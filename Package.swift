@@ -470,7 +470,7 @@ let products: [Product] = [
     .library(
         name: "FlotillaNode",
         targets: ["FlotillaNode", "FlotillaKernel", "FlotillaMachine", "FlotillaMachines", "FlotillaWire"]),
-    // The synchronous core of a node, for callers that provide their own event loop and I/O.
+    // The settings of a node.
     .library(
         name: "FlotillaKernel",
         targets: [

@@ -1,7 +1,7 @@
 import FlotillaWire
 
 /// An operation that a `RaftServer` asks its caller to perform, or a state change that it reports.
-public enum Action: Equatable, Sendable {
+package enum Action: Equatable, Sendable {
     /// Send a message. For an `appendEntries` message with a count above zero, attach that many log entries, starting
     /// after the message's previous index.
     case send(ConsensusMessage, to: ServerUID)
@@ -47,20 +47,20 @@ public enum Action: Equatable, Sendable {
 }
 
 /// The actions that a `RaftServer` has produced in one or more steps.
-public struct Actions: Sendable {
+package struct Actions: Sendable {
     /// The actions, in the order in which they must be carried out.
-    public private(set) var list: [Action] = []
+    package private(set) var list: [Action] = []
 
-    public init() {}
+    package init() {}
 
     /// Whether every action in the list is a `send`.
-    public var areMessages: Bool { list.allSatisfy { if case .send = $0 { true } else { false } } }
+    package var areMessages: Bool { list.allSatisfy { if case .send = $0 { true } else { false } } }
 
     /// Appends an action.
-    public mutating func append(_ action: Action) { list.append(action) }
+    package mutating func append(_ action: Action) { list.append(action) }
 
     /// Empties the list. Call this method after performing the actions.
-    public mutating func removeAll(keepingCapacity: Bool = false) {
+    package mutating func removeAll(keepingCapacity: Bool = false) {
         guard keepingCapacity else { return list.removeAll() }
         // Remove the elements one by one. For a typical list of one or two actions, this is several times faster than
         // `Array.removeAll`.

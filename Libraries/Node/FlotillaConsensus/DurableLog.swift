@@ -6,7 +6,7 @@ import FlotillaWire
 /// grown again, those indexes hold different entries, which the notice must not confirm. Each truncation therefore
 /// increments a counter, the *epoch*, and each notice carries the epoch of its write. A notice from an earlier epoch
 /// confirms only the entries that no later truncation has removed.
-public struct DurableLog: Hashable, Sendable {
+package struct DurableLog: Hashable, Sendable {
     private struct Truncation: Hashable, Sendable {
         var epoch: LogEpoch
         var from: LogIndex
@@ -17,9 +17,9 @@ public struct DurableLog: Hashable, Sendable {
     private static let truncationsMax = 64
 
     /// The epoch with which new appends are labelled. Each truncation of the log increments the epoch.
-    public private(set) var epoch: LogEpoch = .zero
+    package private(set) var epoch: LogEpoch = .zero
     /// The log is durable through this index.
-    public private(set) var index: LogIndex
+    package private(set) var index: LogIndex
     /// Past truncations, in ascending order of both epoch and index. A new truncation replaces the earlier truncations
     /// at or after its index.
     private var truncations: [Truncation] = []
@@ -29,14 +29,14 @@ public struct DurableLog: Hashable, Sendable {
     ///
     /// - Parameter epoch: The initial epoch. Durability notices from earlier epochs are ignored, because they belong to
     ///   an earlier run of the member in this process.
-    public init(index: LogIndex, epoch: LogEpoch = .zero) {
+    package init(index: LogIndex, epoch: LogEpoch = .zero) {
         self.index = index
         self.epoch = epoch
         oldestKnownEpoch = epoch
     }
 
     /// Records that the entries from this index on were removed.
-    public mutating func truncate(from: LogIndex) {
+    package mutating func truncate(from: LogIndex) {
         precondition(from > .zero, "a truncation from index 0")
         epoch = epoch.next
         index = min(index, from.previous)
@@ -48,10 +48,10 @@ public struct DurableLog: Hashable, Sendable {
     }
 
     /// Records that a durable snapshot covers the log through an index.
-    public mutating func cover(through: LogIndex) { index = max(index, through) }
+    package mutating func cover(through: LogIndex) { index = max(index, through) }
 
     /// Records that a durable snapshot has replaced the whole log.
-    public mutating func reset(to snapshot: LogIndex) {
+    package mutating func reset(to snapshot: LogIndex) {
         truncate(from: LogIndex(1))
         index = snapshot
     }
@@ -59,7 +59,7 @@ public struct DurableLog: Hashable, Sendable {
     /// Handles a notice that the entries appended in `noticeEpoch` are durable through an index.
     ///
     /// - Returns: whether more of the log is durable than before.
-    public mutating func confirm(epoch noticeEpoch: LogEpoch, through: LogIndex) -> Bool {
+    package mutating func confirm(epoch noticeEpoch: LogEpoch, through: LogIndex) -> Bool {
         precondition(noticeEpoch <= epoch, "a durable notice of epoch \(noticeEpoch) before that epoch, \(epoch)")
         guard noticeEpoch >= oldestKnownEpoch else { return false }
         var confirmed = through

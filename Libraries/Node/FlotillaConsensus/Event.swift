@@ -1,7 +1,7 @@
 import FlotillaWire
 
 /// An input that the caller passes to `RaftServer.step`.
-public enum Event: Sendable {
+package enum Event: Sendable {
     /// `RaftServer.deadline` has passed.
     case tick
     /// A message has arrived. An `AppendEntries` message must be reported with the `appendEntries` case instead.

@@ -1,7 +1,7 @@
 import FlotillaWire
 
 /// Provides the sizes of log entries, so that a leader can decide how many entries to put into each message.
-public protocol LogExtents {
+package protocol LogExtents {
     /// Finds the longest range of entries that starts at `first`, ends at or before `last` and fits into `bytes`. The
     /// range always includes the first entry, however large.
     ///

@@ -1,15 +1,16 @@
 import FlotillaWire
 
 /// A sequence of consecutive log entries with the same term. A run ends where the next run begins.
-public struct TermRun: Hashable, Sendable {
+@usableFromInline
+package struct TermRun: Hashable, Sendable {
     /// The index of the first entry.
-    public var first: LogIndex
+    @usableFromInline package var first: LogIndex
     /// The term of every entry in the run.
-    public var term: Term
+    @usableFromInline package var term: Term
 
     /// Creates a run of entries with `term` that begins at index `first`.
     @inlinable
-    public init(first: LogIndex, term: Term) {
+    package init(first: LogIndex, term: Term) {
         self.first = first
         self.term = term
     }
@@ -19,35 +20,35 @@ public struct TermRun: Hashable, Sendable {
 ///
 /// The consensus algorithm needs only the terms of the entries. They take little memory however long the log is, so
 /// comparing logs and granting votes never requires a disk read.
-public struct LogTerms: Hashable, Sendable {
+package struct LogTerms: Hashable, Sendable {
     /// The index before the first entry: the last compacted index, or zero if the log has never been compacted.
-    public private(set) var baseIndex: LogIndex
+    package private(set) var baseIndex: LogIndex
     /// The term of the entry at `baseIndex`.
-    public private(set) var baseTerm: Term
+    package private(set) var baseTerm: Term
     /// The runs of entries with equal terms, in ascending order of index and term. The first run begins directly after
     /// `baseIndex`.
-    public private(set) var runs: [TermRun] = [] { didSet { lastRun = runs.last } }
+    package private(set) var runs: [TermRun] = [] { didSet { lastRun = runs.last } }
     /// A copy of `runs.last`. Most lookups concern the last run, and the copy saves them from loading the array from
     /// memory.
     private var lastRun: TermRun?
     /// The index of the last entry, or `baseIndex` if the log is empty.
-    public private(set) var lastIndex: LogIndex
+    package private(set) var lastIndex: LogIndex
 
     /// Creates an empty log whose first entry will follow `baseIndex`.
-    public init(baseIndex: LogIndex = .zero, baseTerm: Term = .zero) {
+    package init(baseIndex: LogIndex = .zero, baseTerm: Term = .zero) {
         self.baseIndex = baseIndex
         self.baseTerm = baseTerm
         lastIndex = baseIndex
     }
 
     /// The term of the last entry, or `baseTerm` if the log is empty.
-    public var lastTerm: Term { lastRun?.term ?? baseTerm }
+    package var lastTerm: Term { lastRun?.term ?? baseTerm }
 
     /// Whether the log has no entry after `baseIndex`.
-    public var isEmpty: Bool { runs.isEmpty }
+    package var isEmpty: Bool { runs.isEmpty }
 
     /// Returns the term at `index`, or `nil` if `index` is before `baseIndex` or after `lastIndex`.
-    public func term(at index: LogIndex) -> Term? {
+    package func term(at index: LogIndex) -> Term? {
         guard index >= baseIndex, index <= lastIndex else { return nil }
         guard index > baseIndex else { return baseTerm }
         if let lastRun, lastRun.first <= index { return lastRun.term }
@@ -55,15 +56,15 @@ public struct LogTerms: Hashable, Sendable {
     }
 
     /// Returns the index of the first entry with `term`, or `nil` if no entry after `baseIndex` has that term.
-    public func firstIndex(of term: Term) -> LogIndex? {
+    package func firstIndex(of term: Term) -> LogIndex? {
         runs.last { $0.term == term }?.first
     }
 
     /// Returns the last index whose term is at most `term`, or `baseIndex` if there is no such entry.
-    public func lastIndex(termAtMost term: Term) -> LogIndex { lastIndex(notAfter: lastIndex, termAtMost: term) }
+    package func lastIndex(termAtMost term: Term) -> LogIndex { lastIndex(notAfter: lastIndex, termAtMost: term) }
 
     /// Appends `count` entries with `term`, which must not be lower than `lastTerm`.
-    public mutating func append(count: Int, term: Term) {
+    package mutating func append(count: Int, term: Term) {
         precondition(count > 0 && term >= lastTerm, "\(count) entries of term \(term) behind \(self)")
         if lastRun?.term != term { runs.append(TermRun(first: lastIndex.next, term: term)) }
         lastIndex = lastIndex + count
@@ -71,7 +72,7 @@ public struct LogTerms: Hashable, Sendable {
 
     /// Appends those entries of `newRuns` that come after the end of the log, through `last`. The runs must ascend and
     /// leave no gap after the log.
-    public mutating func append(_ newRuns: [TermRun], through last: LogIndex) {
+    package mutating func append(_ newRuns: [TermRun], through last: LogIndex) {
         for position in newRuns.indices where lastIndex < last {
             let end = position + 1 < newRuns.count ? newRuns[position + 1].first.previous : last
             guard end > lastIndex else { continue }
@@ -81,7 +82,7 @@ public struct LogTerms: Hashable, Sendable {
     }
 
     /// Removes the entries from `index` on. `index` must be greater than `baseIndex`.
-    public mutating func truncate(from index: LogIndex) {
+    package mutating func truncate(from index: LogIndex) {
         precondition(index > baseIndex, "truncation of \(self) from \(index), at or before its base")
         guard index <= lastIndex else { return }
         while let last = runs.last, last.first >= index { runs.removeLast() }
@@ -90,7 +91,7 @@ public struct LogTerms: Hashable, Sendable {
 
     /// Discards the entries through `index`, which becomes the new `baseIndex`. Does nothing if `index` is at or before
     /// `baseIndex`.
-    public mutating func compact(through index: LogIndex) {
+    package mutating func compact(through index: LogIndex) {
         guard index > baseIndex else { return }
         precondition(index <= lastIndex, "compaction of \(self) through \(index), behind its end")
         let run = position(of: index)
@@ -122,7 +123,7 @@ public struct LogTerms: Hashable, Sendable {
 
 extension LogTerms: CustomStringConvertible {
     /// The index range of each term, for example `[1...3 of term 1, 4...5 of term 4]`.
-    public var description: String {
+    package var description: String {
         let base = baseIndex == .zero ? [] : ["base \(baseIndex) of term \(baseTerm)"]
         let parts = runs.indices.map { "\(runs[$0].first)...\(end(ofRunAt: $0)) of term \(runs[$0].term)" }
         return "[" + (base + parts).joined(separator: ", ") + "]"

@@ -1,7 +1,7 @@
 import FlotillaWire
 
 /// A membership change, which adds, removes or replaces one member (Ongaro 2014, chapter 4).
-public enum MembershipChange: Equatable, Sendable {
+package enum MembershipChange: Equatable, Sendable {
     /// Adds a member, or changes the role of the existing member with the same name and ID. For a promotable learner,
     /// the leader records its own last index as the index that the learner must reach before promotion.
     case add(Member)
@@ -18,7 +18,7 @@ public enum MembershipChange: Equatable, Sendable {
 }
 
 /// The reason why a membership change was rejected. No entry was appended to the log.
-public enum MembershipRefusal: Error, Equatable, Sendable {
+package enum MembershipRefusal: Error, Equatable, Sendable {
     /// This member is not the leader. `leader` is the current leader, if known.
     case notLeader(leader: ServerUID?)
     /// The change is not permitted yet, for example because the previous change or the no-op entry of the leader's term

@@ -23,23 +23,23 @@ struct Peer: Hashable, Sendable {
 }
 
 /// A read-only summary of a member's view of one of its peers.
-public struct PeerOverview: Hashable, Sendable {
+package struct PeerOverview: Hashable, Sendable {
     /// The peer's member ID.
-    public var uid: ServerUID
+    package var uid: ServerUID
     /// Whether the peer is a voter.
-    public var isVoter: Bool
+    package var isVoter: Bool
     /// Whether the connection to the peer's node is up.
-    public var isUp: Bool
+    package var isUp: Bool
     /// Whether the peer has acknowledged this leader since the connection to the peer was established.
-    public var isHeard: Bool
+    package var isHeard: Bool
     /// How the leader currently replicates to the peer.
-    public var state: ReplicationState
+    package var state: ReplicationState
     /// The highest index through which the peer's log is known to be durable and to match the leader's log.
-    public var match: LogIndex
+    package var match: LogIndex
     /// The next index to send.
-    public var next: LogIndex
+    package var next: LogIndex
     /// How many entries are in flight.
-    public var inFlightEntries: Int
+    package var inFlightEntries: Int
     /// How many bytes of entries are in flight.
-    public var inFlightBytes: Int
+    package var inFlightBytes: Int
 }

@@ -171,7 +171,7 @@ struct Progress: Hashable, Sendable {
 }
 
 /// The mode in which a leader replicates its log to a follower.
-public enum ReplicationState: Hashable, Sendable {
+package enum ReplicationState: Hashable, Sendable {
     /// The leader sends one message at a time, until a reply shows where the follower's log matches.
     case probe
     /// The leader sends messages without waiting for replies, up to the limits on unacknowledged bytes and entries.

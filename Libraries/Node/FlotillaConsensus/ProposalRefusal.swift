@@ -1,7 +1,7 @@
 import FlotillaWire
 
 /// The reason why a member rejects a proposal.
-public enum ProposalRefusal: Error, Equatable, Sendable {
+package enum ProposalRefusal: Error, Equatable, Sendable {
     /// This member is not the leader. `leader` is the current leader, if known.
     case notLeader(leader: ServerUID?)
     /// The leader is transferring leadership to the given member.

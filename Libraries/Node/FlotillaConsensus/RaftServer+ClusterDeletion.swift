@@ -8,14 +8,14 @@ extension RaftServer {
     ///
     /// - Returns: The index of the entry, or the reason for the rejection. The reason is `ending` if the log already
     ///   contains a deletion entry.
-    public mutating func proposeEnd() -> Result<LogIndex, ProposalRefusal> {
+    package mutating func proposeEnd() -> Result<LogIndex, ProposalRefusal> {
         let result = propose(count: 1)
         if case .success(let index) = result { endIndex = index }
         return result
     }
 
     /// The index of the entry that deletes the cluster, or `nil` if no such entry is known to be committed.
-    public var committedEnd: LogIndex? { endIndex.flatMap { $0 <= commitIndex ? $0 : nil } }
+    package var committedEnd: LogIndex? { endIndex.flatMap { $0 <= commitIndex ? $0 : nil } }
 
     /// Handles a trusted report that the cluster was deleted by the committed entry with this index and term.
     ///
@@ -23,7 +23,7 @@ extension RaftServer {
     /// A leader ignores the report, because it computes the commit index itself.
     ///
     /// - Returns: Whether the local log contains the entry, which is now marked as committed.
-    public mutating func confirmEnd(at index: LogIndex, term endTerm: Term) -> Bool {
+    package mutating func confirmEnd(at index: LogIndex, term endTerm: Term) -> Bool {
         guard role != .leader, endIndex == index, logTerms.term(at: index) == endTerm else { return false }
         advanceCommit(to: index)
         deadline = earliestDeadline

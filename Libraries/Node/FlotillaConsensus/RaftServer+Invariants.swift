@@ -3,12 +3,12 @@ import FlotillaWire
 extension RaftServer {
     /// Traps with a description of the whole state if an invariant is violated. Tests and the simulator call this
     /// method after every step. It is too slow for production use.
-    public func checkInvariants() {
+    package func checkInvariants() {
         if let violation = violatedInvariant { preconditionFailure("\(violation): \(self)") }
     }
 
     /// The first violated invariant; `nil` when all hold.
-    public var violatedInvariant: String? {
+    package var violatedInvariant: String? {
         let checks: [(String, Bool)] = logChecks + roleChecks + peers.flatMap(checks(of:))
         return checks.first { !$0.1 }?.0
     }

@@ -7,7 +7,7 @@ extension RaftServer {
     ///
     /// The caller must encode the entries with this member's term, starting at the returned index, and append them to
     /// the log in memory and on disk, labelled with `logEpoch`.
-    public mutating func propose(count: Int) -> Result<LogIndex, ProposalRefusal> {
+    package mutating func propose(count: Int) -> Result<LogIndex, ProposalRefusal> {
         precondition(count > 0, "a proposal of \(count) entries")
         guard role == .leader else { return .failure(.notLeader(leader: leader)) }
         if let transferTarget { return .failure(.transferring(to: transferTarget)) }

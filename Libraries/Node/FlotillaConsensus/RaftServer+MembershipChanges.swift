@@ -6,7 +6,7 @@ extension RaftServer {
     ///
     /// Changes are rejected until the no-op entry of the leader's term is committed. Otherwise two leaders of different
     /// terms could each make a change, with majorities that do not overlap (Ongaro on raft-dev, July 2015).
-    public var membershipRefusal: MembershipRefusal? {
+    package var membershipRefusal: MembershipRefusal? {
         guard role == .leader else { return .notLeader(leader: leader) }
         if endIndex != nil { return .ending }
         let isOpen = readyToServe && isVoter && transfer == nil && configurationIndex <= commitIndex
@@ -20,7 +20,7 @@ extension RaftServer {
     /// leadership. In the meantime, it does not count itself towards a majority and rejects proposals.
     ///
     /// - Returns: The log index of the configuration, or the reason why the change was rejected.
-    public mutating func changeMembership(
+    package mutating func changeMembership(
         _ change: MembershipChange, now: Instant, actions: inout Actions
     ) -> Result<LogIndex, MembershipRefusal> {
         changeMembership(change, now: now, actions: &actions) { _ in }
@@ -75,7 +75,7 @@ extension RaftServer {
 
     /// Whether this member is the leader although it is not a voter in the latest configuration. It steps down once
     /// that configuration is committed.
-    public var isRetiring: Bool { role == .leader && !isVoter }
+    package var isRetiring: Bool { role == .leader && !isVoter }
 
     /// Makes a leader that has been removed or demoted step down, once that change is committed and the followers have
     /// been sent the commit index. The voter with the highest match index is asked to take over (Ongaro 2014, section

@@ -6,35 +6,35 @@ extension RaftServer {
     package var vote: ServerUID? { hardState.vote }
 
     /// The current term.
-    public var term: Term { hardState.term }
+    package var term: Term { hardState.term }
     /// The latest term that is known to be on disk.
-    public var durableTerm: Term { durableHardState.term }
+    package var durableTerm: Term { durableHardState.term }
     /// The index of the last entry, durable or not.
-    public var lastIndex: LogIndex { logTerms.lastIndex }
+    package var lastIndex: LogIndex { logTerms.lastIndex }
     /// The term of the last entry.
-    public var lastTerm: Term { logTerms.lastTerm }
+    package var lastTerm: Term { logTerms.lastTerm }
     /// The index through which the local log is durable.
-    public var durableIndex: LogIndex { durableLog.index }
+    package var durableIndex: LogIndex { durableLog.index }
     /// A counter that increases with each truncation of the log. The caller labels each append with the current value,
     /// and passes that value back in `Event.entriesDurable`.
-    public var logEpoch: LogEpoch { durableLog.epoch }
+    package var logEpoch: LogEpoch { durableLog.epoch }
     /// The configuration in effect, which is the latest configuration in the log, whether or not it is committed.
-    public var configuration: ClusterConfiguration { configurations.latest.configuration }
+    package var configuration: ClusterConfiguration { configurations.latest.configuration }
     /// The log index of the configuration in effect.
-    public var configurationIndex: LogIndex { configurations.latest.index }
+    package var configurationIndex: LogIndex { configurations.latest.index }
     /// The index of the latest committed configuration.
-    public var committedConfigurationIndex: LogIndex { configurations.committed(at: commitIndex).index }
+    package var committedConfigurationIndex: LogIndex { configurations.committed(at: commitIndex).index }
     /// The latest committed configuration.
-    public var committedConfiguration: ClusterConfiguration {
+    package var committedConfiguration: ClusterConfiguration {
         configurations.committed(at: commitIndex).configuration
     }
     /// The committed configuration and all later configurations in the log, in log order. Another member may be using
     /// any of them.
-    public var possibleConfigurations: [ClusterConfiguration] { configurations.items.map(\.configuration) }
+    package var possibleConfigurations: [ClusterConfiguration] { configurations.items.map(\.configuration) }
 
     /// Returns the configuration that was in effect at a committed index, with the index of its log entry. Returns
     /// `nil` if `index` is not committed or the configuration is no longer retained.
-    public func configuration(
+    package func configuration(
         at index: LogIndex
     ) -> (index: LogIndex, configuration: ClusterConfiguration)? {
         guard index <= commitIndex else { return nil }
@@ -43,19 +43,19 @@ extension RaftServer {
 
     /// Whether this member knows that it has been removed, either from the committed configuration or from another
     /// member's notice. Always `false` on a leader, and on a joining member that has never been in a configuration.
-    public var isRemoved: Bool { role != .leader && (removedAt != nil || isInNoConfiguration) }
+    package var isRemoved: Bool { role != .leader && (removedAt != nil || isInNoConfiguration) }
 
     /// Whether this member is the leader and has committed the no-op entry of its term, so that its commit index is up
     /// to date.
-    public var readyToServe: Bool { role == .leader && commitIndex >= noopIndex }
+    package var readyToServe: Bool { role == .leader && commitIndex >= noopIndex }
 
     /// The target of the leadership transfer, or `nil` if this member is not currently rejecting proposals because of a
     /// transfer.
     @inline(__always)
-    public var transferTarget: ServerUID? { role == .leader && isPausedForTransfer ? transfer?.target : nil }
+    package var transferTarget: ServerUID? { role == .leader && isPausedForTransfer ? transfer?.target : nil }
 
     /// Whether this member is a leader that currently accepts proposals. If not, `propose` returns the reason.
-    public var takesProposals: Bool { role == .leader && transferTarget == nil && !isRetiring && endIndex == nil }
+    package var takesProposals: Bool { role == .leader && transferTarget == nil && !isRetiring && endIndex == nil }
 
     /// Whether every other voter has acknowledged entries from this leader in the current term.
     package var hasReachedAllVoters: Bool { peers.allSatisfy { !$0.isVoter || $0.progress.match > .zero } }
@@ -69,7 +69,7 @@ extension RaftServer {
     package var memory: MemoryRange { role == .leader ? MemoryRange(of: peers, upTo: 1_024) : MemoryRange() }
 
     /// This member's view of each other member. The replication fields are meaningful only on a leader.
-    public var peerOverview: [PeerOverview] {
+    package var peerOverview: [PeerOverview] {
         peers.map { peer in
             PeerOverview(
                 uid: peer.uid, isVoter: peer.isVoter, isUp: peer.isUp, isHeard: peer.isHeard,
@@ -81,7 +81,7 @@ extension RaftServer {
 
 extension RaftServer: CustomStringConvertible {
     /// The whole state on one line, for messages about violated invariants.
-    public var description: String {
+    package var description: String {
         """
         \(uid) \(role) term \(term) vote \(hardState.vote?.description ?? "none") \
         durable (\(durableHardState.term), \(durableHardState.vote?.description ?? "none")) \
@@ -95,7 +95,7 @@ extension RaftServer: CustomStringConvertible {
 
 extension RaftServer {
     /// Whether the connection to the node of the member `uid` is up.
-    public func isUp(_ uid: ServerUID) -> Bool { upServers.contains(uid) }
+    package func isUp(_ uid: ServerUID) -> Bool { upServers.contains(uid) }
 
     // The following methods run for every message or command. They change nothing, and are `mutating` only because the
     // compiler would otherwise copy the whole `RaftServer` for a call from another module.

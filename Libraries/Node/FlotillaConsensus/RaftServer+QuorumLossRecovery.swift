@@ -3,7 +3,7 @@ import FlotillaWire
 extension RaftServer {
     /// The amount by which `shrink` increases the term. The large jump identifies a recovery from quorum loss in the
     /// log.
-    public static let termsSkipped: UInt64 = 65_536
+    package static let termsSkipped: UInt64 = 65_536
 
     /// Makes this member the only member of its cluster without consulting the other members, and schedules its
     /// election. etcd calls this operation "force new cluster".
@@ -14,7 +14,7 @@ extension RaftServer {
     ///
     /// - Parameter member: This member, with the role of a voter.
     /// - Returns: The log index of the new configuration, or the reason why the change was rejected.
-    public mutating func shrink(
+    package mutating func shrink(
         to member: Member, now: Instant, actions: inout Actions
     ) -> Result<LogIndex, MembershipRefusal> {
         precondition(member.uid == uid && member.isVoter, "\(self) can't be left to \(member.id)")

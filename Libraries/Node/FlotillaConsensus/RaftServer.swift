@@ -50,26 +50,26 @@ import FlotillaWire
 
 /// The Raft state of one member of a cluster, which consumes `Event` values and produces `Action` values. The comment
 /// at the top of this file describes how to drive it.
-public struct RaftServer: Sendable {
+package struct RaftServer: Sendable {
     /// The unique ID of this member and its storage.
-    public let uid: ServerUID
+    package let uid: ServerUID
     /// The role in the current term.
-    public internal(set) var role: Role = .follower
+    package internal(set) var role: Role = .follower
     /// The leader of the current term, or `nil` if no leader is known or contact with the leader has been lost.
-    public internal(set) var leader: ServerUID?
+    package internal(set) var leader: ServerUID?
     /// The highest log index that is known to be committed. Never decreases.
-    public internal(set) var commitIndex: LogIndex
+    package internal(set) var commitIndex: LogIndex
     /// Whether the caller must call `flush` after the current batch of events.
-    public internal(set) var needsFlush = false
+    package internal(set) var needsFlush = false
     /// The time at which the caller must report `Event.tick`, or `nil` if no timer is running, as in an idle cluster.
-    public internal(set) var deadline: Instant?
+    package internal(set) var deadline: Instant?
     /// The current term and vote. The caller may still be writing them to disk.
-    public internal(set) var hardState: HardState
+    package internal(set) var hardState: HardState
     /// The terms of all entries in the log, durable or not.
-    public internal(set) var logTerms: LogTerms
+    package internal(set) var logTerms: LogTerms
     /// The index of the entry that deletes the cluster, whether or not it is committed, or `nil` if the log has no such
     /// entry.
-    public internal(set) var endIndex: LogIndex?
+    package internal(set) var endIndex: LogIndex?
 
     /// The latest term and vote that are known to be on disk.
     var durableHardState: HardState
@@ -96,10 +96,10 @@ public struct RaftServer: Sendable {
     /// notice applies.
     var removedAt: LogIndex?
     /// Whether the caller forbids campaigning (`Event.unfitToLead`).
-    public internal(set) var isUnfitToLead = false
+    package internal(set) var isUnfitToLead = false
     /// Whether this member delays its campaigns and rejects leadership transfers because it cannot serve clients
     /// (`Event.reluctantToLead`).
-    public internal(set) var isReluctantToLead = false
+    package internal(set) var isReluctantToLead = false
     /// Whether the caller prefers other members as leader, although this member is able to be leader.
     package internal(set) var isLastChoice = false
     /// Whether this member waits for the caller to call `passGate` after it wins a pre-vote and before it requests
@@ -133,13 +133,13 @@ public struct RaftServer: Sendable {
 
     var random: SplitMix64
     /// Timeouts and size limits.
-    public let settings: RaftSettings
+    package let settings: RaftSettings
     /// The IDs of the replicas whose nodes are connected. Includes replicas outside the configuration, because they may
     /// be added later.
     var upServers: [ServerUID] = []
     /// Whether this member has ever appeared in a configuration in its own log. `false` while the member is still
     /// joining.
-    public internal(set) var hasBeenMember = false
+    package internal(set) var hasBeenMember = false
     /// During a campaign: the time at which to resend the request to the voters that have not granted it. Requests and
     /// replies can be lost when only one of two nodes considers the other to be down.
     var voteRetryDeadline: Instant?
@@ -170,7 +170,7 @@ public struct RaftServer: Sendable {
     ///     between restarts. If a seed from before a crash were reused, a delayed reply to an old query could answer a
     ///     new query with stale state.
     ///   - now: The current time.
-    public init(uid: ServerUID, settings: RaftSettings, recovered: RecoveredState, seed: UInt64, now: Instant) {
+    package init(uid: ServerUID, settings: RaftSettings, recovered: RecoveredState, seed: UInt64, now: Instant) {
         precondition(recovered.inconsistency == nil, "can't start \(uid): \(recovered.inconsistency ?? "")")
         self.uid = uid
         self.settings = settings
@@ -199,7 +199,7 @@ public struct RaftServer: Sendable {
     /// Handles one event and appends the resulting actions to `actions`.
     ///
     /// - Parameter now: the current time; never earlier than in the previous call.
-    public mutating func step(_ event: Event, now: Instant, actions: inout Actions) {
+    package mutating func step(_ event: Event, now: Instant, actions: inout Actions) {
         switch event {
         case .tick: tick(now: now, actions: &actions)
         case .message(let message, from: let sender): receive(message, from: sender, now: now, actions: &actions)
@@ -290,7 +290,7 @@ public struct RaftServer: Sendable {
     /// are waiting. Finally, a leader whose removal or demotion is committed steps down.
     ///
     /// - Parameter log: Provides the sizes of this member's log entries.
-    public mutating func flush(log: some LogExtents, now: Instant, actions: inout Actions) {
+    package mutating func flush(log: some LogExtents, now: Instant, actions: inout Actions) {
         flush(log: log, links: UnlimitedLinks(), now: now, actions: &actions)
     }
 
@@ -313,7 +313,7 @@ public struct RaftServer: Sendable {
     ///
     /// Each election increments the term by one, so no member falls 2^32 terms behind. Adopting a much later term would
     /// be irreversible, and would leave few or no terms for later elections.
-    public func isCredible(_ other: Term) -> Bool {
+    package func isCredible(_ other: Term) -> Bool {
         other.rawValue <= Limits.position && other.rawValue <= term.rawValue + Self.termsAhead
     }
 

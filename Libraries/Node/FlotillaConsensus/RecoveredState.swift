@@ -1,25 +1,25 @@
 import FlotillaWire
 
 /// The durable state from which a member starts.
-public struct RecoveredState: Sendable {
+package struct RecoveredState: Sendable {
     /// The last term and vote.
-    public var hardState: HardState
+    package var hardState: HardState
     /// The terms of the entries in the log.
-    public var logTerms: LogTerms
+    package var logTerms: LogTerms
     /// The configurations in the log, in ascending order of index. The first may be the initial configuration, at index
     /// 0, or the configuration of a snapshot.
-    public var configurations: [(index: LogIndex, configuration: ClusterConfiguration)]
+    package var configurations: [(index: LogIndex, configuration: ClusterConfiguration)]
     /// An index through which the log is known to be committed, for example because the entry at that index was
     /// applied.
-    public var commitFloor: LogIndex
+    package var commitFloor: LogIndex
     /// The index of the entry that deletes the cluster, or `nil` if the log has no such entry.
-    public var endIndex: LogIndex?
+    package var endIndex: LogIndex?
     /// The initial value of `RaftServer.logEpoch`. If the member has run before in this process, the value must be
     /// higher than the epoch of any durability notice that may still arrive.
-    public var epoch: LogEpoch
+    package var epoch: LogEpoch
 
     /// Creates a recovered state from its components.
-    public init(
+    package init(
         hardState: HardState, logTerms: LogTerms,
         configurations: [(index: LogIndex, configuration: ClusterConfiguration)], commitFloor: LogIndex,
         endIndex: LogIndex? = nil, epoch: LogEpoch = .zero
@@ -33,7 +33,7 @@ public struct RecoveredState: Sendable {
     }
 
     /// Returns the state of a new member, which has an initial configuration, term 0 and an empty log.
-    public static func fresh(_ configuration: ClusterConfiguration) -> RecoveredState {
+    package static func fresh(_ configuration: ClusterConfiguration) -> RecoveredState {
         RecoveredState(
             hardState: .initial, logTerms: LogTerms(), configurations: [(index: .zero, configuration: configuration)],
             commitFloor: .zero)
@@ -41,7 +41,7 @@ public struct RecoveredState: Sendable {
 
     /// A description of why a member cannot start from this state, or `nil` if the state is consistent. Check this
     /// property for any state read from disk, because `RaftServer.init` traps on an inconsistent state.
-    public var inconsistency: String? {
+    package var inconsistency: String? {
         if hardState.term < logTerms.lastTerm {
             return "the log ends with term \(logTerms.lastTerm) but the last term on record is \(hardState.term)"
         }
@@ -63,10 +63,10 @@ public struct RecoveredState: Sendable {
 
 extension RaftServer {
     /// Whether the current term and vote are on disk.
-    public var isHardStateDurable: Bool { durableHardState == hardState }
+    package var isHardStateDurable: Bool { durableHardState == hardState }
 
     /// The state that this member would recover after a restart, once all its writes are durable.
-    public var stateToRecover: RecoveredState {
+    package var stateToRecover: RecoveredState {
         RecoveredState(
             hardState: hardState, logTerms: logTerms, configurations: configurations.items,
             commitFloor: min(commitIndex, lastIndex), endIndex: endIndex, epoch: logEpoch.next)

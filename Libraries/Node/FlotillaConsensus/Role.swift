@@ -1,5 +1,5 @@
 /// The Raft role of a member in its current term.
-public enum Role: Equatable, Hashable, Sendable {
+package enum Role: Equatable, Hashable, Sendable {
     /// The member accepts entries from a leader, or waits for a leader to be elected.
     case follower
     /// The member is requesting pre-votes, and has not yet incremented its term (Ongaro 2014, section 9.6).

@@ -1,7 +1,7 @@
 import FlotillaWire
 
 /// How a leadership transfer ended.
-public enum TransferOutcome: Equatable, Sendable {
+package enum TransferOutcome: Equatable, Sendable {
     /// Another member has become leader. The new leader is usually, but not always, the requested target.
     case completed(by: ServerUID)
     /// The target was asked to campaign, and no other leader was known within an election timeout.
@@ -13,7 +13,7 @@ public enum TransferOutcome: Equatable, Sendable {
 }
 
 /// Why a leadership transfer was not started.
-public enum TransferRefusal: Equatable, Sendable {
+package enum TransferRefusal: Equatable, Sendable {
     /// The target already leads.
     case alreadyLeader
     /// The target is not a member of the cluster.

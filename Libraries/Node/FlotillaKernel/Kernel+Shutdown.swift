@@ -5,7 +5,7 @@ import FlotillaWire
 extension Kernel {
     /// Begins the shutdown. The node stops dialling other nodes, rejects new commands, and records the applied index of
     /// each member in the write-ahead log.
-    public func stop() {
+    package func stop() {
         isStopping = true
         // Visit all members, because `unrecordedServers` does not yet include the members that applied entries in this
         // turn.
@@ -17,7 +17,7 @@ extension Kernel {
 
     /// Tells the other nodes that this node is stopping, so that they elect new leaders immediately. No further
     /// messages may be sent to those nodes after this call.
-    public func sayGoodbye() {
+    package func sayGoodbye() {
         for peer in peers { send(.goodbye, to: peer) }
     }
 

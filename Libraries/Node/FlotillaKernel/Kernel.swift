@@ -66,15 +66,15 @@ import NIOCore
 /// Most state is in three classes: `HostedServer` holds the state of one member, `Peer` the state of another node, and
 /// `Link` the state of a connection. The kernel holds the tables of these objects, and the state that all members
 /// share.
-public final class Kernel {
+package final class Kernel {
     /// The I/O and other actions that the kernel's owner must perform after `endTurn`.
-    public struct Output {
+    package struct Output {
         /// Records for the write-ahead log, in order.
-        public var records: [WALRecord] = []
+        package var records: [WALRecord] = []
         /// The connections that have data to send. `Link.drain` returns the data.
-        public var links: [Link] = []
+        package var links: [Link] = []
         /// The nodes to connect to. The owner reports the result of each attempt with `connected` or `connectFailed`.
-        public var dials: [Dial] = []
+        package var dials: [Dial] = []
         /// Background jobs on the members' files. The owner reports the result of each job with `jobEnded`.
         package var jobs: [StorageJob] = []
         /// The numbers of the jobs that must no longer wait for a state machine's slow code.
@@ -84,26 +84,26 @@ public final class Kernel {
         /// The jobs that have exceeded `machineCallLimit`, and whose threads should get the lowest priority.
         package var overdueMachineJobs: [MachineJob] = []
         /// The calls to application handlers that state machines have requested, in order.
-        public var calls: [HandlerCall] = []
+        package var calls: [HandlerCall] = []
         /// The deleted members whose deletion records the write-ahead log no longer needs to retain.
         package var settledDeletions: [ServerUID] = []
         /// The disk error that requires the node to exit, or `nil` if the disk is reliable.
-        public var failure: StorageError?
+        package var failure: StorageError?
         /// Events to write to the node's log output.
-        public var events: [KernelEvent] = []
+        package var events: [KernelEvent] = []
         package var healing: [HealingEvent] = []
         package var audits: [AuditRecord] = []
         package var warnings: [MachineWarning] = []
     }
 
     /// A request to the kernel's owner to connect to another node.
-    public struct Dial: Sendable {
+    package struct Dial: Sendable {
         /// The unique number of this connection attempt.
         let number: UInt64
         /// The node's name.
-        public let name: NodeName
+        package let name: NodeName
         /// The address to connect to.
-        public let address: NodeAddress
+        package let address: NodeAddress
     }
 
     // MARK: This node
@@ -134,7 +134,7 @@ public final class Kernel {
     // MARK: Turn
 
     /// The actions that the kernel's owner must remove and perform after each call to `endTurn`.
-    public var output = Output()
+    package var output = Output()
     /// The monotonic time that the owner last passed to `setTime`. The value never decreases.
     var now: Instant
     /// The members that `endTurn` must process because an event affected them in this turn. Each member appears once,
@@ -345,7 +345,7 @@ public final class Kernel {
     ///   - seed: The seed for all random values, such as delays and new IDs.
     ///   - wallClock: The current time in nanoseconds since 1970.
     ///   - applyMark: The marker in which the kernel records which entries it is applying.
-    public init(
+    package init(
         identity: Hello.Node, start numbers: (number: UInt64, previous: UInt64) = (0, 0),
         configuration: KernelConfiguration, registry: MachineRegistry,
         seeds: [(name: NodeName, address: NodeAddress)], recovered: RecoveredNode, seed: UInt64, now: Instant,

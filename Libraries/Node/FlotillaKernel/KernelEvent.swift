@@ -2,7 +2,7 @@ import FlotillaStorage
 import FlotillaWire
 
 /// An event in the kernel that the node writes to its log output.
-public enum KernelEvent: Sendable, Equatable {
+package enum KernelEvent: Sendable, Equatable {
     // MARK: Other nodes
 
     case peerUp(NodeName, NodeAddress)

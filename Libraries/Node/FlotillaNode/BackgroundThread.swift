@@ -1,8 +1,7 @@
 /// A dedicated thread for tasks that perform blocking file operations.
 ///
 /// To run a task on the thread, set `executor` as the task's executor preference.
-@_documentation(visibility: internal)
-public final class BackgroundThread: Sendable {
+package final class BackgroundThread: Sendable {
     /// Runs jobs on the thread, oldest first.
     private final class Executor: TaskExecutor {
         struct State: Sendable {
@@ -33,10 +32,10 @@ public final class BackgroundThread: Sendable {
     private let thread: DedicatedThread
 
     /// The executor for tasks that must run on the thread.
-    public var executor: any TaskExecutor { own }
+    package var executor: any TaskExecutor { own }
 
     /// Starts the thread. The operating system keeps at most 15 bytes of `name`.
-    public init(name: String) {
+    package init(name: String) {
         let own = Executor()
         self.own = own
         thread = DedicatedThread(name: name) { own.run() }
@@ -46,7 +45,7 @@ public final class BackgroundThread: Sendable {
     ///
     /// Call this method once, from another thread, and only when the remaining tasks wait for nothing except file
     /// operations.
-    public func stop() {
+    package func stop() {
         own.monitor.withLock { $0.stopping = true }
         thread.join()
     }

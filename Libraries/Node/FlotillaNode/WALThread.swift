@@ -6,28 +6,27 @@ import Synchronization
 ///
 /// The event loop submits records without waiting. While the thread makes one batch durable, the next batch accumulates
 /// in the inbox. A separate background thread creates the log files.
-@_documentation(visibility: internal)
-public final class WALThread: Sendable {
+package final class WALThread: Sendable {
     /// The configuration of the thread.
-    public struct Configuration: Sendable {
+    package struct Configuration: Sendable {
         /// The log's settings.
-        public var settings: WALSettings
+        package var settings: WALSettings
         /// How writes are made durable, from `WALSettings.resolveWriteMode`.
-        public var mode: WALWriteMode
+        package var mode: WALWriteMode
         /// The node that owns the log.
-        public var nodeID: NodeID
+        package var nodeID: NodeID
         /// The position at which recovery finished and writing resumes.
-        public var start: WALStart
+        package var start: WALStart
         /// How long the log must be idle before it marks its last batch as complete (seals it), in nanoseconds. The
         /// default is 50 ms.
-        public var idleNanoseconds: UInt64 = 50_000_000
+        package var idleNanoseconds: UInt64 = 50_000_000
         /// Creates and removes the log's files.
         var files = AsyncFiles()
         /// The pace at which `files` fills new files with zeros.
         var zeroFillPace = ZeroFillPace()
 
         /// Creates a configuration with the default idle time.
-        public init(settings: WALSettings, mode: WALWriteMode, nodeID: NodeID, start: WALStart) {
+        package init(settings: WALSettings, mode: WALWriteMode, nodeID: NodeID, start: WALStart) {
             self.settings = settings
             self.mode = mode
             self.nodeID = nodeID
@@ -69,7 +68,7 @@ public final class WALThread: Sendable {
     ///   - durable: Called on the log's thread after each durable batch and each change of status.
     ///   - failure: Called once, on the log's thread, if the log fails. No further records become durable, and the node
     ///     must stop.
-    public init(
+    package init(
         _ configuration: Configuration, background: BackgroundThread,
         durable: @escaping @Sendable ([DurableNotice], WALStatus) -> Void,
         failure: @escaping @Sendable (StorageError) -> Void
@@ -90,7 +89,7 @@ public final class WALThread: Sendable {
     /// Queues records to be written in order, and leaves `records` empty for reuse.
     ///
     /// Records that are submitted after the log has stopped or failed are dropped.
-    public func submit(_ records: inout [WALRecord]) {
+    package func submit(_ records: inout [WALRecord]) {
         guard !records.isEmpty else { return }
         inbox.withLock { inbox in
             guard !inbox.ended else { return }
@@ -108,7 +107,7 @@ public final class WALThread: Sendable {
     /// Blocks until all submitted records are durable, the log is closed and the thread has exited.
     ///
     /// Call this method once, and never from the log's thread, which also runs the `durable` and `failure` callbacks.
-    public func stop() {
+    package func stop() {
         inbox.withLock { $0.stopping = true }
         thread.join()
     }

@@ -45,11 +45,11 @@ public struct StorageError: Error, Equatable, CustomStringConvertible {
     /// A human-readable message that says what failed, where, and what to do about it.
     public let message: String
     /// The locations of the corruption, if the code is `corrupt`.
-    public let damages: [Damage]
+    package let damages: [Damage]
     /// The system call that failed, if the code is `fileSystem`.
-    public let cause: FileSystemError?
+    package let cause: FileSystemError?
 
-    public init(_ code: Code, _ message: String, damages: [Damage] = [], cause: FileSystemError? = nil) {
+    package init(_ code: Code, _ message: String, damages: [Damage] = [], cause: FileSystemError? = nil) {
         self.code = code
         self.message = message
         self.damages = damages
@@ -57,7 +57,7 @@ public struct StorageError: Error, Equatable, CustomStringConvertible {
     }
 
     /// An error for a failed system call.
-    public init(_ cause: FileSystemError) { self.init(.fileSystem, cause.description, cause: cause) }
+    package init(_ cause: FileSystemError) { self.init(.fileSystem, cause.description, cause: cause) }
 
     public var description: String { "\(code): \(message)" }
 }

@@ -11,7 +11,7 @@ import FlotillaWire
 /// `*` matches any sequence of characters, and `#` starts a comment. Special characters in a name, such as spaces or
 /// quotes, are percent-encoded, as in certificates. The permissions of all matching lines are combined, but `none`
 /// overrides all other lines. Nodes have all permissions, so the only valid rule for a node is `none`.
-public struct AccessFile: Equatable, Sendable {
+package struct AccessFile: Equatable, Sendable {
     struct Line: Equatable, Sendable {
         var role: CertifiedName.Role
         var names: NamePattern
@@ -23,7 +23,7 @@ public struct AccessFile: Equatable, Sendable {
     let lines: [Line]
 
     /// Parses the text of an access file. Throws if a line is invalid or the file has no rules.
-    public init(_ text: String) throws(AccessFileError) {
+    package init(_ text: String) throws(AccessFileError) {
         var lines: [Line] = []
         // Split only at LF, CRLF and CR, so that the line numbers in errors match those in a text editor.
         let all = text.split(omittingEmptySubsequences: false) { $0 == "\n" || $0 == "\r\n" || $0 == "\r" }
@@ -42,19 +42,19 @@ public struct AccessFile: Equatable, Sendable {
     }
 
     /// Returns the permissions that the file grants to the node or client with the given certificate name.
-    public func grants(to name: CertifiedName) -> Grants {
+    package func grants(to name: CertifiedName) -> Grants {
         Grants(name: name, lines: lines.filter { $0.role == name.role && $0.names.matches(name.name) })
     }
 }
 
 /// An error that describes why an access file is invalid.
-public struct AccessFileError: Error, Equatable, CustomStringConvertible {
+package struct AccessFileError: Error, Equatable, CustomStringConvertible {
     /// The number of the invalid line, starting at 1, or `nil` if the error concerns the whole file.
-    public let line: Int?
+    package let line: Int?
     /// A human-readable explanation of the error.
-    public let reason: String
+    package let reason: String
     /// The line number, if any, followed by the reason.
-    public var description: String { line.map { "line \($0): \(reason)" } ?? reason }
+    package var description: String { line.map { "line \($0): \(reason)" } ?? reason }
 }
 
 extension AccessFile.Line {

@@ -1,7 +1,7 @@
 import FlotillaWire
 
 /// The resource that a request accesses. A client needs the permission from `FrameType.admission` for this resource.
-public enum RequestPlace: Equatable, Sendable {
+package enum RequestPlace: Equatable, Sendable {
     /// The cluster with this name.
     case cluster(ClusterName)
     /// The cluster to which the member with this ID belongs.
@@ -13,7 +13,7 @@ public enum RequestPlace: Equatable, Sendable {
 extension ClientRequest {
     /// The resource for which the client needs a permission. The switch has no default, so that every new request type
     /// must be classified here.
-    public var place: RequestPlace {
+    package var place: RequestPlace {
         switch self {
         case .locate(let cluster, _, _), .controlServer(let cluster, _, _): .cluster(cluster)
         case .startCluster(let request): .cluster(request.name)

@@ -1,7 +1,7 @@
 import FlotillaWire
 
 /// The senders from which a node accepts a type of frame.
-public enum Admission: Hashable, Sendable {
+package enum Admission: Hashable, Sendable {
     /// Any node or client that has completed the TLS handshake.
     case everybody
     /// Only other nodes.
@@ -15,7 +15,7 @@ public enum Admission: Hashable, Sendable {
 extension FrameType {
     /// The senders from which a node accepts frames of this type. This is the only definition of these rules. The
     /// switch has no default, so that every new frame type must be classified here.
-    public var admission: Admission {
+    package var admission: Admission {
         switch self {
         case .hello, .welcome, .error, .listNodes: .everybody
 

@@ -1,26 +1,26 @@
 import FlotillaWire
 
 /// The permissions that an access file grants to one node or client.
-public struct Grants: Equatable, Sendable {
+package struct Grants: Equatable, Sendable {
     /// The node or client that has these permissions.
-    public let name: CertifiedName
+    package let name: CertifiedName
     /// The rules of the access file that match `name`.
     let lines: [AccessFile.Line]
 
     /// Whether the node or client has no permission for any cluster, in which case it may not connect.
-    public var isEmpty: Bool {
+    package var isEmpty: Bool {
         lines.contains { $0.right == nil && $0.clusters.matchesAll }
             || (name.role == .client && !lines.contains { $0.right != nil })
     }
 
     /// Returns the permissions for one cluster.
-    public func rights(to cluster: ClusterName) -> Rights {
+    package func rights(to cluster: ClusterName) -> Rights {
         rights(of: lines.filter { $0.clusters.matches(cluster.description) })
     }
 
     /// The permissions that apply to all clusters, including future clusters. Empty if a `none` rule denies access to
     /// any cluster.
-    public var rightsToAll: Rights {
+    package var rightsToAll: Rights {
         rights(of: lines.filter { $0.right == nil || $0.clusters.matchesAll })
     }
 
@@ -34,7 +34,7 @@ public struct Grants: Equatable, Sendable {
     ///
     /// - Parameter cluster: The cluster that the request accesses, or `nil` for all clusters.
     /// - Returns: `nil` if the request is allowed.
-    public func refusal(of right: Right, to cluster: ClusterName?) -> String? {
+    package func refusal(of right: Right, to cluster: ClusterName?) -> String? {
         let rights = cluster.map { self.rights(to: $0) } ?? rightsToAll
         if rights.include(right) { return nil }
         guard let cluster else {

@@ -1,5 +1,5 @@
 /// A permission that a client can have for a cluster.
-public enum Right: String, CaseIterable, Sendable {
+package enum Right: String, CaseIterable, Sendable {
     /// Allows viewing members, status and metrics, but not the data in a cluster.
     case observe
     /// Allows sending queries.
@@ -12,7 +12,7 @@ public enum Right: String, CaseIterable, Sendable {
     case admin
 
     /// The set of this permission and all permissions that it implies.
-    public var withIncluded: Rights {
+    package var withIncluded: Rights {
         switch self {
         case .observe: [.observe]
         case .read: [.observe, .read]
@@ -24,22 +24,22 @@ public enum Right: String, CaseIterable, Sendable {
 }
 
 /// A set of permissions.
-public struct Rights: OptionSet, Sendable, CustomStringConvertible {
-    public let rawValue: UInt8
-    public init(rawValue: UInt8) { self.rawValue = rawValue }
+package struct Rights: OptionSet, Sendable, CustomStringConvertible {
+    package let rawValue: UInt8
+    package init(rawValue: UInt8) { self.rawValue = rawValue }
 
-    public static let observe = Rights(rawValue: 1 << 0)
-    public static let read = Rights(rawValue: 1 << 1)
-    public static let write = Rights(rawValue: 1 << 2)
-    public static let archive = Rights(rawValue: 1 << 3)
-    public static let admin = Rights(rawValue: 1 << 4)
-    public static let all: Rights = [.observe, .read, .write, .archive, .admin]
+    package static let observe = Rights(rawValue: 1 << 0)
+    package static let read = Rights(rawValue: 1 << 1)
+    package static let write = Rights(rawValue: 1 << 2)
+    package static let archive = Rights(rawValue: 1 << 3)
+    package static let admin = Rights(rawValue: 1 << 4)
+    package static let all: Rights = [.observe, .read, .write, .archive, .admin]
 
     /// Returns whether the set contains `right` and all permissions that `right` implies.
-    public func include(_ right: Right) -> Bool { isSuperset(of: right.withIncluded) }
+    package func include(_ right: Right) -> Bool { isSuperset(of: right.withIncluded) }
 
     /// The names of the permissions, separated by commas, or "no permissions" for an empty set.
-    public var description: String {
+    package var description: String {
         let names = Right.allCases.filter(include).map(\.rawValue)
         return names.isEmpty ? "no permissions" : names.joined(separator: ", ")
     }

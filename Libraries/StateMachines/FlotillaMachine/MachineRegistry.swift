@@ -112,8 +112,7 @@ public struct MachineRegistry: Sendable {
     ///
     /// - Throws: `FlotillaError` with `unknownMachine` if the name is not registered, or with `invalidArgument` and the
     ///   state machine's own error if the state machine rejects the configuration.
-    @_documentation(visibility: internal)
-    public func makeMachine(
+    package func makeMachine(
         named name: String, configuration: MachineConfiguration
     ) throws(FlotillaError) -> sending HostedMachine {
         guard let factory = factories[name] else {
@@ -129,8 +128,7 @@ public struct MachineRegistry: Sendable {
     /// Creates the named state machine, and returns a restorer that loads a snapshot into it.
     ///
     /// - Throws: The same errors as `makeMachine`.
-    @_documentation(visibility: internal)
-    public func restoreMachine(
+    package func restoreMachine(
         named name: String, configuration: MachineConfiguration
     ) throws(FlotillaError) -> MachineRestorer {
         MachineRestorer(try makeMachine(named: name, configuration: configuration))

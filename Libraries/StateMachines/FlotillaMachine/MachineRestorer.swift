@@ -6,20 +6,19 @@ import NIOCore
 ///
 /// The type is `@unchecked Sendable` because its calls are sequential, and nothing else references the state machine
 /// until `finish()` returns it.
-@_documentation(visibility: internal)
-public final class MachineRestorer: @unchecked Sendable {
+package final class MachineRestorer: @unchecked Sendable {
     /// The state machine that is being restored, or `nil` after it has been returned, been discarded or rejected a
     /// chunk.
     private var machine: HostedMachine?
     private var isComplete = false
 
     /// Creates a restorer for a new state machine that nothing else references.
-    public init(_ machine: sending HostedMachine) { self.machine = machine }
+    package init(_ machine: sending HostedMachine) { self.machine = machine }
 
     /// Restores the next chunk of the state.
     ///
     /// - Throws: `WireError` if the state machine rejects the chunk. Every later call then throws too.
-    public func restore(_ piece: ByteBuffer) throws(WireError) {
+    package func restore(_ piece: ByteBuffer) throws(WireError) {
         let restored = try removeMachine()
         try restored.restore(piece)
         machine = restored
@@ -28,7 +27,7 @@ public final class MachineRestorer: @unchecked Sendable {
     /// Restores the next chunk of the session table. Session chunks precede the chunks of the state.
     ///
     /// - Throws: `WireError` if the chunk is malformed. Every later call then throws too.
-    public func restoreSessions(_ piece: ByteBuffer) throws(WireError) {
+    package func restoreSessions(_ piece: ByteBuffer) throws(WireError) {
         let restored = try removeMachine()
         try restored.restoreSessions(piece)
         machine = restored
@@ -54,7 +53,7 @@ public final class MachineRestorer: @unchecked Sendable {
     ///
     /// - Throws: `WireError` if chunks are missing, if a chunk was rejected, or if the state machine has already been
     ///   returned.
-    public func finish() throws(WireError) -> sending HostedMachine {
+    package func finish() throws(WireError) -> sending HostedMachine {
         try complete()
         return try removeMachine()
     }

@@ -1,13 +1,13 @@
 import FlotillaWire
 
 /// The identity of the remote end of a connection, as established by its TLS certificate.
-public enum Speaker: Equatable, Sendable, CustomStringConvertible {
+package enum Speaker: Equatable, Sendable, CustomStringConvertible {
     /// The identity is unknown, because the connection is not encrypted.
     case anybody
     /// The remote end has presented a certificate that this node trusts.
     case certified(CertifiedName)
 
-    public var description: String {
+    package var description: String {
         switch self {
         case .anybody: "somebody"
         case .certified(let name): name.description
@@ -16,11 +16,11 @@ public enum Speaker: Equatable, Sendable, CustomStringConvertible {
 }
 
 /// The identity and address of the sender of a request, as shown in the node's log output.
-public struct Caller: Equatable, Sendable, CustomStringConvertible {
+package struct Caller: Equatable, Sendable, CustomStringConvertible {
     /// The sender's identity, as established by its certificate.
-    public let speaker: Speaker
+    package let speaker: Speaker
     /// The remote address of the connection, or `nil` if the address is unknown.
-    public let address: NodeAddress?
+    package let address: NodeAddress?
 
-    public var description: String { address.map { "\(speaker) at \($0)" } ?? speaker.description }
+    package var description: String { address.map { "\(speaker) at \($0)" } ?? speaker.description }
 }

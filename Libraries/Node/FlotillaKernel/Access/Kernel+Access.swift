@@ -11,7 +11,7 @@ extension Kernel {
     /// Replaces the access rules, and applies the new rules to the connections that are already open.
     ///
     /// - Parameter rules: the new rules, or `nil` to grant all permissions to every certificate.
-    public func setAccess(_ rules: AccessRules?) {
+    package func setAccess(_ rules: AccessRules?) {
         access = rules
         for link in links.all where !link.isUnidentified {
             grant(link)

@@ -25,7 +25,7 @@ extension Kernel {
 
     /// Sets the checksum that identifies this process's executable. Call this method once the checksum is known.
     /// Members are checked for divergence only against members that run the same executable.
-    public func programIsKnown(_ program: UInt64) { self.program = program }
+    package func programIsKnown(_ program: UInt64) { self.program = program }
 
     // MARK: Replies
 

@@ -2,24 +2,24 @@ import FlotillaWire
 
 /// A report that members of a cluster have diverged: they applied the same entries with the same code, but produced
 /// different replies or states. Either the state machine is not deterministic, or memory was corrupted.
-public struct MemberDifference: Sendable, Equatable {
+package struct MemberDifference: Sendable, Equatable {
     /// The name of the cluster whose members have diverged.
-    public var cluster: ClusterName
+    package var cluster: ClusterName
     /// Whether the divergence was found in the members' states, rather than in their replies.
-    public var isOfState: Bool
+    package var isOfState: Bool
     /// The first entry of the range whose replies differ.
-    public var first: LogIndex
+    package var first: LogIndex
     /// The last entry of the range whose replies differ, or the entry after which the states differ.
-    public var last: LogIndex
+    package var last: LogIndex
     /// The members, grouped so that the members of each group have the same checksum.
-    public var groups: [[ServerID]]
+    package var groups: [[ServerID]]
     /// Whether the first element of `groups` contains a majority of the cluster's voters.
-    public var hasMajority: Bool
+    package var hasMajority: Bool
 }
 
 extension MemberDifference: CustomStringConvertible {
     /// A one-line summary that names the cluster, the affected entries and the groups of members.
-    public var description: String {
+    package var description: String {
         let what = isOfState ? "their states after entry \(last)" : "their replies to entries \(first) to \(last)"
         let sides = groups.map { $0.map(\.description).joined(separator: " and ") }.joined(separator: " against ")
         let verdict = hasMajority ? "the first are a majority of the voters" : "no majority of the voters agrees"

@@ -9,7 +9,7 @@ extension Kernel {
     /// - Parameters:
     ///   - speaker: the identity of the remote process, as established by its certificate.
     ///   - address: the remote address of the connection, for the node's log output.
-    public func accepted(as speaker: Speaker = .anybody, from address: NodeAddress? = nil) -> Link {
+    package func accepted(as speaker: Speaker = .anybody, from address: NodeAddress? = nil) -> Link {
         links.add(.unidentified(dialled: nil), Caller(speaker: speaker, address: address), now: now)
     }
 
@@ -17,7 +17,7 @@ extension Kernel {
     /// `output.dials` has opened.
     ///
     /// - Parameter speaker: the identity of the remote process, as established by its certificate.
-    public func connected(_ dial: Dial, as speaker: Speaker = .anybody) -> Link {
+    package func connected(_ dial: Dial, as speaker: Speaker = .anybody) -> Link {
         let caller = Caller(speaker: speaker, address: dial.address)
         guard let peer = peers.first(where: { $0.dial == dial.number }) else {
             let link = links.add(.refused, caller, now: now)
@@ -31,7 +31,7 @@ extension Kernel {
     }
 
     /// Reports that a connection requested in `output.dials` could not be opened.
-    public func connectFailed(_ dial: Dial) {
+    package func connectFailed(_ dial: Dial) {
         if let peer = peers.first(where: { $0.dial == dial.number }) { dialEnded(peer, failed: true) }
     }
 
@@ -42,7 +42,7 @@ extension Kernel {
     package var operatorConnections: Int { links.all.count(where: \.isFromOperator) }
 
     /// Reports that a connection was closed by either side.
-    public func closed(_ id: LinkID, reason: String) {
+    package func closed(_ id: LinkID, reason: String) {
         guard let link = links.remove(id) else { return }
         switch link.role {
         case .unidentified(let dialled?): dialEnded(dialled, failed: true)

@@ -11,7 +11,7 @@ extension Kernel {
     ///
     /// - Throws: `WireError` if the bytes violate the protocol. The caller must then send the link's pending output and
     ///   close the connection.
-    public func receive(_ buffer: inout ByteBuffer, on id: LinkID) throws(WireError) {
+    package func receive(_ buffer: inout ByteBuffer, on id: LinkID) throws(WireError) {
         guard let link = links[id] else { return buffer.clear() }
         expectServers(ofFrames: buffer)
         while true {
@@ -42,7 +42,7 @@ extension Kernel {
 
     /// Returns how many bytes to reserve for the frame at the start of `buffer`, or `nil` if its length field has not
     /// arrived. A client can claim any length, so the result is at most four times the bytes received so far.
-    public static func expectedLength(of buffer: ByteBuffer) -> Int? {
+    package static func expectedLength(of buffer: ByteBuffer) -> Int? {
         guard let length: UInt32 = buffer.getInteger(at: buffer.readerIndex, endianness: .little) else { return nil }
         return min(min(Int(length), Limits.frameBytes) + 4, 4 * buffer.readableBytes)
     }

@@ -4,7 +4,7 @@ import FlotillaWire
 import NIOCore
 
 /// Identifies a connection of the kernel; never used twice in the life of a process.
-public struct LinkID: Hashable, Sendable {
+package struct LinkID: Hashable, Sendable {
     /// The connection's slot in the `LinkTable` in the low 32 bits, and the slot's generation in the high 32 bits.
     @usableFromInline let rawValue: UInt64
 
@@ -19,7 +19,7 @@ public struct LinkID: Hashable, Sendable {
 
 /// The kernel's state for one connection: the identity of the remote process, and the frames that are waiting to be
 /// sent.
-public final class Link {
+package final class Link {
     /// The kind of process at the remote end of the connection.
     enum Role {
         /// The handshake is not complete. `dialled` is the peer that this node tried to reach, or `nil` for an incoming
@@ -47,7 +47,7 @@ public final class Link {
     }
 
     /// Identifies the connection.
-    public let id: LinkID
+    package let id: LinkID
     var role: Role { didSet { isUnidentified = role.isUnidentified } }
     private(set) var isUnidentified: Bool
     var greeting: Greeting?
@@ -56,7 +56,7 @@ public final class Link {
     /// When the connection was opened.
     let opened: Instant
     /// Whether the kernel's owner must close the connection after sending the pending output.
-    public internal(set) var closesAfterFlush = false
+    package internal(set) var closesAfterFlush = false
 
     /// The finished output buffers, to which nothing more is appended. They are sent before `tail`.
     private var complete: [ByteBuffer] = []
@@ -84,7 +84,7 @@ public final class Link {
 
     /// Whether so much output is unsent that the kernel pauses the connection's queries. An owner of the kernel that
     /// does not call `Kernel.socketHolds` may set this property to apply backpressure.
-    public var isChoked: Bool {
+    package var isChoked: Bool {
         get { unsentBytes >= AnswerBudget.connectionBytes }
         set { backlog = newValue ? AnswerBudget.connectionBytes : 0 }
     }
@@ -121,7 +121,7 @@ public final class Link {
     }
 
     /// Whether a client is at the other end.
-    public var isFromClient: Bool {
+    package var isFromClient: Bool {
         switch role {
         case .client, .limitedClient: true
         case .unidentified, .peer, .refused: false
@@ -223,7 +223,7 @@ public final class Link {
     func isStalled(for time: Duration, at now: Instant) -> Bool { stalledSince.map { $0 + time <= now } ?? false }
 
     /// Passes all pending output buffers to `send`, in order.
-    public func drain(_ send: (ByteBuffer) -> Void) {
+    package func drain(_ send: (ByteBuffer) -> Void) {
         closeResults()
         handedBytes += completeBytes + tail.readableBytes
         completeBytes = 0

@@ -11,7 +11,7 @@ extension Kernel {
     ///
     /// If the owner never calls this method, the kernel assumes that all data is sent immediately. The owner must run
     /// another turn after the number has decreased.
-    public func socketHolds(_ bytes: Int, of link: Link) { link.noteBacklog(bytes, at: now) }
+    package func socketHolds(_ bytes: Int, of link: Link) { link.noteBacklog(bytes, at: now) }
 
     /// Makes the leader `server` send its pending entries and messages to its followers.
     @inline(__always)

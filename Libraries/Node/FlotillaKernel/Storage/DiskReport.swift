@@ -1,20 +1,20 @@
 /// The measurements that show that the disk of the write-ahead log is too slow to host leaders.
-public struct DiskReport: Sendable, Equatable {
+package struct DiskReport: Sendable, Equatable {
     /// How long records have been pending without any record becoming durable.
-    public var waited: Duration
+    package var waited: Duration
     /// The limit for `waited`, and for the duration of a single write.
-    public var limit: Duration
+    package var limit: Duration
     /// The number of recent writes.
-    public var writes: Int
+    package var writes: Int
     /// The number of recent writes that took longer than `limit`.
-    public var slowWrites: Int
+    package var slowWrites: Int
     /// The number of members on this node that are leaders.
-    public var leaders: Int
+    package var leaders: Int
 }
 
 extension DiskReport: CustomStringConvertible {
     /// A one-line description that contains all measurements.
-    public var description: String {
+    package var description: String {
         "the disk of the write-ahead log is too slow for leaders: nothing has become durable for \(waited.inSeconds), "
             + "\(slowWrites) of the last \(writes) writes took longer than \(limit.inSeconds); "
             + "\(leaders) leaders of this node hand over where others can do without it"

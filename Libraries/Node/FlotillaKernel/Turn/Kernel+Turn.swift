@@ -9,7 +9,7 @@ extension Kernel {
     // MARK: Time
 
     /// When `advance` must be called next.
-    public var deadline: Instant {
+    package var deadline: Instant {
         let work = min(budget.restEnd ?? nextHousekeeping, rechecks.deadline ?? nextHousekeeping)
         return min(min(nextHousekeeping, work), deadlines.earliest ?? nextHousekeeping)
     }
@@ -21,13 +21,13 @@ extension Kernel {
     ///   - now: The monotonic time, which is used for elections and leases.
     ///   - wallClock: The time in nanoseconds since 1970, which is used for the timestamps of entries and for retention
     ///     periods of several days.
-    public func setTime(_ now: Instant, wallClock: UInt64) {
+    package func setTime(_ now: Instant, wallClock: UInt64) {
         self.now = max(self.now, now)
         updateWallClock(to: wallClock)
     }
 
     /// Runs the work whose deadline has passed: elections, retransmissions, state machine timers and periodic checks.
-    public func advance() {
+    package func advance() {
         while let due = deadlines.popDue(now) {
             guard let server = servers[slot: due.slot], server.armedDeadline == due.instant else { continue }
             server.armedDeadline = nil
@@ -68,7 +68,7 @@ extension Kernel {
     // MARK: Durable records
 
     /// Tells the kernel which records the write-ahead log has made durable, and reports the log's current status.
-    public func walCompleted(_ notices: [DurableNotice], status: WALStatus) {
+    package func walCompleted(_ notices: [DurableNotice], status: WALStatus) {
         let hasReachedLimit = status.limitReached && !walStatus.limitReached
         walStatus = status
         if hasReachedLimit { logs.enforceLogFileLimit() }
@@ -117,7 +117,7 @@ extension Kernel {
     /// The owner must empty `output` before it calls this method again.
     ///
     /// - Returns: Whether more work is ready, so that the owner should run another turn soon.
-    public func endTurn() -> Bool {
+    package func endTurn() -> Bool {
         budget.endRestIfDue(at: now)
         if !workers.heldRestores.isEmpty { resumeHeldRestores() }
         resumeWaitingWork()

@@ -3,17 +3,18 @@
 /// The class is `Sendable` without a lock because a buffer has one owner at a time. Code that submits a file operation
 /// with the buffer must not access the buffer until the operation has completed. The submission and the completion
 /// order all accesses.
-public final class AlignedMemory: @unchecked Sendable {
+@usableFromInline
+package final class AlignedMemory: @unchecked Sendable {
     /// The alignment for direct I/O of addresses, file offsets and lengths, in bytes.
-    public static let alignment = 4_096
+    @usableFromInline package static let alignment = 4_096
 
     /// The address of the first byte.
-    public let base: UnsafeMutableRawPointer
+    package let base: UnsafeMutableRawPointer
     /// The size in bytes, a multiple of the alignment.
-    public let capacity: Int
+    package let capacity: Int
 
     /// Allocates at least `capacity` bytes.
-    public init(capacity: Int) {
+    package init(capacity: Int) {
         precondition(capacity >= 0, "memory of a negative size")
         self.capacity = max(Self.alignment, Self.roundUp(capacity))
         base = .allocate(byteCount: self.capacity, alignment: Self.alignment)
@@ -23,9 +24,9 @@ public final class AlignedMemory: @unchecked Sendable {
     deinit { base.deallocate() }
 
     /// A read-only view of the whole buffer.
-    public var bytes: UnsafeRawBufferPointer { UnsafeRawBufferPointer(start: base, count: capacity) }
+    package var bytes: UnsafeRawBufferPointer { UnsafeRawBufferPointer(start: base, count: capacity) }
 
     /// Rounds `count` up to a multiple of `alignment`.
     @inlinable
-    public static func roundUp(_ count: Int) -> Int { (count + alignment - 1) & ~(alignment - 1) }
+    package static func roundUp(_ count: Int) -> Int { (count + alignment - 1) & ~(alignment - 1) }
 }

@@ -5,7 +5,7 @@ extension AsyncFiles {
     /// a temporary name, syncs and renames the file, and then syncs the directory.
     ///
     /// - Parameter memory: holds the contents in its first `count` bytes.
-    public func durablyReplace(
+    package func durablyReplace(
         _ name: String, in directory: String, count: Int, from memory: AlignedMemory
     ) async throws(FileSystemError) {
         try await writeTemporary(name, in: directory, count: count, from: memory)
@@ -31,7 +31,7 @@ extension AsyncFiles {
     }
 
     /// Renames a file within a directory and syncs the directory.
-    public func durablyRename(
+    package func durablyRename(
         _ old: String, to new: String, in directory: String
     ) async throws(FileSystemError) {
         try await perform(.rename(from: old, to: new))
@@ -39,7 +39,7 @@ extension AsyncFiles {
     }
 
     /// Creates a directory and any missing parent directories, and syncs the parent of each new directory.
-    public func durablyMakeDirectory(_ path: String) async throws(FileSystemError) {
+    package func durablyMakeDirectory(_ path: String) async throws(FileSystemError) {
         var missing: [String] = []
         var current = path
         while !current.isEmpty, try await !isDirectory(current) {
@@ -77,7 +77,7 @@ extension AsyncFiles {
     }
 
     /// Deletes a file if it exists.
-    public func removeIfThere(_ path: String) async throws(FileSystemError) {
+    package func removeIfThere(_ path: String) async throws(FileSystemError) {
         do {
             try await perform(.remove(path: path))
         } catch {

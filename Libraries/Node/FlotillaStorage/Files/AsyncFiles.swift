@@ -6,7 +6,7 @@ import Synchronization
 ///
 /// This class does not choose a thread: a job resumes on its own executor. In a node, that executor is a background
 /// thread that a `PosixFileSystem` may block. In a simulation, it is a deterministic queue.
-public final class AsyncFiles: Sendable {
+package final class AsyncFiles: Sendable {
     private typealias Continuation = CheckedContinuation<Result<FileValue, FileSystemError>, Never>
 
     private final class Waiting: Sendable {
@@ -46,7 +46,7 @@ public final class AsyncFiles: Sendable {
     ///
     /// - Parameter pause: suspends the calling task for the given time, to throttle low-priority jobs. The default
     ///   returns immediately.
-    public init(
+    package init(
         pause: @escaping @Sendable (_ nanoseconds: UInt64) async -> Void = { _ in },
         _ make: (@escaping FileCompletionHandler) -> any FileSystem
     ) {
@@ -56,7 +56,7 @@ public final class AsyncFiles: Sendable {
     }
 
     /// Creates an instance that uses the operating system's file system.
-    public convenience init() { self.init(zeroFillPace: ZeroFillPace()) }
+    package convenience init() { self.init(zeroFillPace: ZeroFillPace()) }
 
     /// Creates an instance that uses the files of the operating system, and fills files with zeros at a variable pace.
     package convenience init(zeroFillPace: ZeroFillPace) {
@@ -86,7 +86,7 @@ public final class AsyncFiles: Sendable {
 
     /// Runs one operation.
     @discardableResult
-    public func perform(_ operation: FileOperation) async throws(FileSystemError) -> FileValue {
+    package func perform(_ operation: FileOperation) async throws(FileSystemError) -> FileValue {
         let result = await withCheckedContinuation { (continuation: Continuation) in
             fileSystem.submit(operation, token: waiting.add(continuation))
         }
@@ -94,7 +94,7 @@ public final class AsyncFiles: Sendable {
     }
 
     /// Opens a file.
-    public func open(_ path: String, _ options: OpenOptions = []) async throws(FileSystemError) -> OpenFile {
+    package func open(_ path: String, _ options: OpenOptions = []) async throws(FileSystemError) -> OpenFile {
         guard case .file(let file) = try await perform(.open(path: path, options)) else {
             preconditionFailure("an open that gives no file")
         }
@@ -102,7 +102,7 @@ public final class AsyncFiles: Sendable {
     }
 
     /// Reads up to `count` bytes into the start of `memory`. Returns fewer only at the end of the file.
-    public func read(
+    package func read(
         _ file: OpenFile, at offset: UInt64, count: Int, into memory: AlignedMemory
     ) async throws(FileSystemError) -> Int {
         guard case .count(let got) = try await perform(.read(file, at: offset, count: count, into: memory)) else {
@@ -123,7 +123,7 @@ public final class AsyncFiles: Sendable {
     }
 
     /// Returns the names of the entries in a directory, in ascending order.
-    public func list(_ path: String) async throws(FileSystemError) -> [String] {
+    package func list(_ path: String) async throws(FileSystemError) -> [String] {
         guard case .names(let names) = try await perform(.list(path: path)) else {
             preconditionFailure("a listing that gives no names")
         }
@@ -131,7 +131,7 @@ public final class AsyncFiles: Sendable {
     }
 
     /// The length of a file; `nil` if it does not exist.
-    public func size(_ path: String) async throws(FileSystemError) -> UInt64? {
+    package func size(_ path: String) async throws(FileSystemError) -> UInt64? {
         do {
             guard case .size(let size) = try await perform(.size(path: path)) else {
                 preconditionFailure("a look-up that gives no size")
@@ -145,7 +145,7 @@ public final class AsyncFiles: Sendable {
 
     /// Opens a file, calls `body`, and closes the file even if `body` throws.
     @discardableResult
-    public func with<Value>(
+    package func with<Value>(
         _ path: String, _ options: OpenOptions = [],
         _ body: (OpenFile) async throws(FileSystemError) -> Value
     ) async throws(FileSystemError) -> Value {

@@ -7,20 +7,20 @@ import NIOCore
 /// The directory contains the lock file `LOCK`, the identity file `node`, and the write-ahead log in `wal/`, unless the
 /// log has a separate directory. The log's directory contains the identity file `owner`, which is used to detect a log
 /// that belongs to another node or is outdated.
-public struct DataDirectory: Sendable {
+package struct DataDirectory: Sendable {
     /// The directory's path.
-    public let path: String
+    package let path: String
     /// The path of the write-ahead log's directory.
-    public let walPath: String
+    package let walPath: String
     /// The node's ID, which was chosen when the directory was created.
-    public let nodeID: NodeID
+    package let nodeID: NodeID
     /// The node's name.
-    public let name: NodeName
+    package let name: NodeName
     /// The number of times that the node has started on this directory, including this startup. The number is already
     /// durable.
-    public let incarnation: Incarnation
+    package let incarnation: Incarnation
     /// The random numbers that identify this startup and the previous startup. `previous` is 0 at the first startup.
-    public let start: (number: UInt64, previous: UInt64)
+    package let start: (number: UInt64, previous: UInt64)
     private let lock: OpenFile
 
     /// Opens a data directory, or creates it if it does not exist.
@@ -32,7 +32,7 @@ public struct DataDirectory: Sendable {
     /// - Throws: `locked` if another process uses the directory; `wrongNode` if the directory belongs to a node with
     ///   another name, if the log's directory belongs to another node, or if one of the two directories is outdated;
     ///   `version` or `corrupt` for an identity file that can't be read.
-    public static func open(
+    package static func open(
         path: String, walPath: String? = nil, name: NodeName, newNodeID: NodeID, files: AsyncFiles
     ) async throws(StorageError) -> DataDirectory {
         precondition(newNodeID != .none, "a node without an identity")
@@ -59,7 +59,7 @@ public struct DataDirectory: Sendable {
     }
 
     /// Releases the lock. The directory must not be used after that.
-    public func close(_ files: AsyncFiles) async throws(StorageError) {
+    package func close(_ files: AsyncFiles) async throws(StorageError) {
         try await asStorageError { () async throws(FileSystemError) in _ = try await files.perform(.close(lock)) }
     }
 }

@@ -1,30 +1,30 @@
 /// Options for opening a file.
-public struct OpenOptions: OptionSet, Hashable, Sendable {
+package struct OpenOptions: OptionSet, Hashable, Sendable {
     /// The options as a bit mask.
-    public let rawValue: UInt8
+    package let rawValue: UInt8
     /// Creates the options from a bit mask.
-    public init(rawValue: UInt8) { self.rawValue = rawValue }
+    package init(rawValue: UInt8) { self.rawValue = rawValue }
     /// Opens the file for writing as well as reading.
-    public static let write = OpenOptions(rawValue: 1)
+    package static let write = OpenOptions(rawValue: 1)
     /// Creates the file if it does not exist.
-    public static let create = OpenOptions(rawValue: 2)
+    package static let create = OpenOptions(rawValue: 2)
     /// Creates the file. Fails with `EEXIST` if it exists.
-    public static let createNew = OpenOptions(rawValue: 4)
+    package static let createNew = OpenOptions(rawValue: 4)
     /// Direct I/O, which bypasses the page cache. Memory, offsets and lengths must be multiples of
     /// `AlignedMemory.alignment`.
-    public static let direct = OpenOptions(rawValue: 8)
+    package static let direct = OpenOptions(rawValue: 8)
     /// Each write returns only when its data is durable.
-    public static let dataSync = OpenOptions(rawValue: 16)
+    package static let dataSync = OpenOptions(rawValue: 16)
     /// Truncates the file to its first `AlignedMemory.alignment` bytes, which frees the rest of its disk space. The
     /// file must be at least that long. Requires `write`.
-    public static let headOnly = OpenOptions(rawValue: 32)
+    package static let headOnly = OpenOptions(rawValue: 32)
     /// A hint that the written data will seldom be read, so long writes may bypass the page cache. Unlike `direct`,
     /// this option does not require aligned offsets and lengths.
-    public static let uncached = OpenOptions(rawValue: 64)
+    package static let uncached = OpenOptions(rawValue: 64)
 }
 
 /// An operation of a `FileSystem`.
-public enum FileOperation: Sendable {
+package enum FileOperation: Sendable {
     /// Opens a file. Returns `.file`.
     case open(path: String, OpenOptions)
     /// Closes a file. Returns `.done`.
@@ -65,7 +65,7 @@ public enum FileOperation: Sendable {
     case lock(OpenFile)
 
     /// The name of the operation, for use in error messages.
-    public var name: String {
+    package var name: String {
         switch self {
         case .open: "open"
         case .close: "close"

@@ -5,7 +5,7 @@ import Synchronization
 /// The caller submits an operation with a token, and receives a completion with the same token. `PosixFileSystem`
 /// completes each operation before `submit` returns. A simulated file system may complete an operation at any later
 /// time, and can simulate a crash between any two operations.
-public protocol FileSystem: AnyObject, Sendable {
+package protocol FileSystem: AnyObject, Sendable {
     /// Starts an operation. The file system passes the operation's completion exactly once to the handler with which
     /// the file system was created, possibly before this call returns.
     func submit(_ operation: FileOperation, token: UInt64)
@@ -19,18 +19,18 @@ package protocol CachingFileSystem: FileSystem {
 }
 
 /// A callback that receives the results of file operations. It may be called on any thread.
-public typealias FileCompletionHandler = @Sendable (FileCompletion) -> Void
+package typealias FileCompletionHandler = @Sendable (FileCompletion) -> Void
 
 /// An open file.
-public struct OpenFile: Hashable, Sendable {
+package struct OpenFile: Hashable, Sendable {
     /// The file descriptor that the file system has assigned to the file.
-    public let rawValue: Int32
+    package let rawValue: Int32
     /// Wraps a file descriptor.
-    public init(_ rawValue: Int32) { self.rawValue = rawValue }
+    package init(_ rawValue: Int32) { self.rawValue = rawValue }
 }
 
 /// The return value of a successful operation.
-public enum FileValue: Equatable, Sendable {
+package enum FileValue: Equatable, Sendable {
     /// No value.
     case done
     /// The opened file.
@@ -47,15 +47,15 @@ public enum FileValue: Equatable, Sendable {
 }
 
 /// The result of an operation.
-public struct FileCompletion: Sendable {
+package struct FileCompletion: Sendable {
     /// The token of the operation.
-    public let token: UInt64
+    package let token: UInt64
     /// The return value, or why the operation failed.
-    public let result: Result<FileValue, FileSystemError>
+    package let result: Result<FileValue, FileSystemError>
     /// How long the operation took by the file system's clock, in nanoseconds.
-    public let nanoseconds: UInt64
+    package let nanoseconds: UInt64
 
-    public init(token: UInt64, result: Result<FileValue, FileSystemError>, nanoseconds: UInt64 = 0) {
+    package init(token: UInt64, result: Result<FileValue, FileSystemError>, nanoseconds: UInt64 = 0) {
         self.token = token
         self.result = result
         self.nanoseconds = nanoseconds
@@ -64,17 +64,17 @@ public struct FileCompletion: Sendable {
 
 /// Buffers completions until the queue's owner calls `take`. This prevents a file system that completes operations
 /// inside `submit` from calling back into the submitting code.
-public final class CompletionQueue: Sendable {
+package final class CompletionQueue: Sendable {
     private let waiting = Mutex<[FileCompletion]>([])
 
     /// An empty queue.
-    public init() {}
+    package init() {}
 
     /// Adds a completion. May be called on any thread.
-    public func add(_ completion: FileCompletion) { waiting.withLock { $0.append(completion) } }
+    package func add(_ completion: FileCompletion) { waiting.withLock { $0.append(completion) } }
 
     /// Removes and returns all completions, oldest first.
-    public func take() -> [FileCompletion] {
+    package func take() -> [FileCompletion] {
         waiting.withLock { waiting in
             guard !waiting.isEmpty else { return [] }
             defer { waiting.removeAll(keepingCapacity: true) }

@@ -7,15 +7,15 @@
 #endif
 
 /// A failed system call.
-public struct FileSystemError: Error, Equatable, CustomStringConvertible {
+package struct FileSystemError: Error, Equatable, CustomStringConvertible {
     /// The operation, as in `FileOperation.name`.
-    public let operation: String
+    package let operation: String
     /// The path of the file or directory.
-    public let path: String
+    package let path: String
     /// The system's error number.
-    public let errno: Int32
+    package let errno: Int32
 
-    public init(operation: String, path: String, errno: Int32) {
+    package init(operation: String, path: String, errno: Int32) {
         self.operation = operation
         self.path = path
         self.errno = errno
@@ -27,25 +27,25 @@ public struct FileSystemError: Error, Equatable, CustomStringConvertible {
     }
 
     /// Whether there is no space: the disk is full, or the user's quota is used up.
-    public var isOutOfSpace: Bool { errno == ENOSPC || errno == EDQUOT }
+    package var isOutOfSpace: Bool { errno == ENOSPC || errno == EDQUOT }
     /// Whether the failed operation was an open, a read, a directory listing or a size lookup.
-    public var isOfReading: Bool { ["open", "read", "list", "look up"].contains(operation) }
+    package var isOfReading: Bool { ["open", "read", "list", "look up"].contains(operation) }
     /// Whether a read failed because the disk or its file system can't return stored data. Most corruption appears as
     /// such an error.
-    public var isOfDamage: Bool { isOfReading && (errno == EIO || errno == EBADMSG || errno == Self.needsCleaning) }
+    package var isOfDamage: Bool { isOfReading && (errno == EIO || errno == EBADMSG || errno == Self.needsCleaning) }
     /// The error number (`EUCLEAN`) with which Linux file systems report corruption of their own structures. Other
     /// systems don't define it.
     private static let needsCleaning: Int32 = 117
     /// Whether the file or directory does not exist.
-    public var isNotFound: Bool { errno == ENOENT }
+    package var isNotFound: Bool { errno == ENOENT }
     /// Whether this user lacks the permission.
-    public var isNotAllowed: Bool { errno == EACCES || errno == EPERM }
+    package var isNotAllowed: Bool { errno == EACCES || errno == EPERM }
     /// Whether the operation failed because the file or directory already exists.
-    public var isAlreadyThere: Bool { errno == EEXIST }
+    package var isAlreadyThere: Bool { errno == EEXIST }
     /// Whether another process holds the lock.
-    public var isLocked: Bool { errno == EWOULDBLOCK }
+    package var isLocked: Bool { errno == EWOULDBLOCK }
     /// Whether the file system does not support the operation or its options.
-    public var isUnsupported: Bool { errno == EINVAL || errno == EOPNOTSUPP || errno == ENOSYS }
+    package var isUnsupported: Bool { errno == EINVAL || errno == EOPNOTSUPP || errno == ENOSYS }
 
-    public var description: String { "cannot \(operation) \(path): \(String(cString: strerror(errno)))" }
+    package var description: String { "cannot \(operation) \(path): \(String(cString: strerror(errno)))" }
 }

@@ -11,7 +11,7 @@ import Synchronization
 
 /// A `FileSystem` that makes POSIX system calls. Each operation runs on the thread that submits it, and is complete
 /// when `submit` returns. This file and `DurableSync` contain the system calls for all `FileOperation`s.
-public final class PosixFileSystem: FileSystem {
+package final class PosixFileSystem: FileSystem {
     /// Whether this process has used a file system that does not support directory syncs.
     package static let skipsDirectorySyncs = Atomic(false)
     /// The file descriptors that this process keeps in reserve, for use when it reaches its limit of open files.
@@ -25,7 +25,7 @@ public final class PosixFileSystem: FileSystem {
     private let uncached = Mutex<Set<OpenFile>>([])
 
     /// Creates a file system that passes its completions to `handler`.
-    public convenience init(handler: @escaping FileCompletionHandler) {
+    package convenience init(handler: @escaping FileCompletionHandler) {
         self.init(zeroFillPace: ZeroFillPace(), handler: handler)
     }
 
@@ -38,7 +38,7 @@ public final class PosixFileSystem: FileSystem {
     }
 
     /// Runs an operation, and passes its completion to the handler before this returns.
-    public func submit(_ operation: FileOperation, token: UInt64) {
+    package func submit(_ operation: FileOperation, token: UInt64) {
         let start = flotilla_monotonic_nanoseconds()
         let result: Result<FileValue, FileSystemError>
         do {

@@ -1,6 +1,6 @@
 extension ApplyMark {
     /// The name of the file in the data directory that stores the `ApplyMark`.
-    public static let fileName = "apply.mark"
+    package static let fileName = "apply.mark"
 
     /// Opens the `ApplyMark` of a data directory. The directory must stay locked until the returned file is closed.
     ///

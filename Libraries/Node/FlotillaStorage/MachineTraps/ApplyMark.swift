@@ -13,13 +13,13 @@ import FlotillaWire
 ///
 /// This class never waits for the disk. An `ApplyMarkWatch` and a signal handler write the page to its `ApplyMarkFile`.
 /// The class is not thread-safe and must be used by only one thread.
-public final class ApplyMark {
+package final class ApplyMark {
     /// A range of entries of one member.
-    public struct Range: Hashable, Sendable {
-        public var uid: ServerUID
-        public var indexes: ClosedRange<LogIndex>
+    package struct Range: Hashable, Sendable {
+        package var uid: ServerUID
+        package var indexes: ClosedRange<LogIndex>
 
-        public init(uid: ServerUID, indexes: ClosedRange<LogIndex>) {
+        package init(uid: ServerUID, indexes: ClosedRange<LogIndex>) {
             self.uid = uid
             self.indexes = indexes
         }
@@ -32,15 +32,15 @@ public final class ApplyMark {
     private var suspects: [Range]
     /// The most recent entries that were being applied when the node terminated and that have not been applied
     /// successfully since; `nil` if there are none.
-    public var suspect: Range? { suspects.last }
+    package var suspect: Range? { suspects.last }
     /// The entries that were being applied at two terminations of the node, and that must therefore not be applied
     /// again.
-    public private(set) var poisoned: [Range]
+    package private(set) var poisoned: [Range]
 
     /// Creates a mark from a page that may contain the state of the previous run of the node.
     ///
     /// - Throws: `StorageError` if the page has an unknown version or the wrong magic number.
-    public init(_ page: ApplyMarkPage) throws(StorageError) {
+    package init(_ page: ApplyMarkPage) throws(StorageError) {
         try page.check()
         self.page = page
         gate = MachineGate(page)
@@ -49,19 +49,19 @@ public final class ApplyMark {
     }
 
     /// Creates an empty mark that is not saved to a file.
-    public convenience init() {
+    package convenience init() {
         // This can't throw, because a new page is all zeros, which is always valid.
         try! self.init(ApplyMarkPage())
     }
 
     /// Records that the member is about to apply the entries from `first` through `last`.
-    public func begin(_ uid: ServerUID, from first: LogIndex, through last: LogIndex) {
+    package func begin(_ uid: ServerUID, from first: LogIndex, through last: LogIndex) {
         page.beginCall(Range(uid: uid, indexes: first...max(first, last)), isBlamed: true)
     }
 
     /// Records that the member has applied its entries through `last`. The entries are then no longer suspected of
     /// crashing the node.
-    public func end(_ uid: ServerUID, through last: LogIndex) {
+    package func end(_ uid: ServerUID, through last: LogIndex) {
         page.endCall()
         guard suspects.contains(where: { $0.uid == uid && $0.isOfEntries && last >= $0.indexes.upperBound }) else {
             return
@@ -72,7 +72,7 @@ public final class ApplyMark {
     }
 
     /// Returns the member's entries that have crashed the node twice and must not be applied; `nil` if there are none.
-    public func poison(of uid: ServerUID) -> ClosedRange<LogIndex>? { poisoned.first { $0.uid == uid }?.indexes }
+    package func poison(of uid: ServerUID) -> ClosedRange<LogIndex>? { poisoned.first { $0.uid == uid }?.indexes }
 
     /// Returns whether the node last terminated in a call of the given kind by this member.
     package func isSuspected(_ call: MachineCall, of uid: ServerUID) -> Bool {
@@ -81,7 +81,7 @@ public final class ApplyMark {
 
     /// Allows a member to apply the entries again that were blocked (poisoned) because they crashed the node twice.
     /// Called when a client asks the member to retry applying them, or when the member is deleted.
-    public func clear(_ uid: ServerUID) {
+    package func clear(_ uid: ServerUID) {
         guard poisoned.contains(where: { $0.uid == uid }) else { return }
         poisoned.removeAll { $0.uid == uid }
         page.poisoned = poisoned

@@ -29,7 +29,7 @@ import Synchronization
 ///
 /// The class is `Sendable` because each word is atomic, and the memory stays at the same address as long as the object
 /// lives.
-public final class ApplyMarkPage: @unchecked Sendable {
+package final class ApplyMarkPage: @unchecked Sendable {
     /// The contents of a page.
     struct Contents: Equatable {
         var applying: ApplyMark.Range?
@@ -38,7 +38,7 @@ public final class ApplyMarkPage: @unchecked Sendable {
     }
 
     /// The size of the page and of its file.
-    public static let byteCount = 4_096
+    package static let byteCount = 4_096
     private static let threadOffset = byteCount
     private static let blameOffset = byteCount + 8
     private static let callsOffset = byteCount + 48
@@ -57,7 +57,7 @@ public final class ApplyMarkPage: @unchecked Sendable {
     private let words: UnsafeMutablePointer<Atomic<UInt64>>
 
     /// Creates an empty page, which is all zeros.
-    public init() {
+    package init() {
         words = .allocate(capacity: Self.wordCount)
         for place in 0..<Self.wordCount { (words + place).initialize(to: Atomic(0)) }
     }

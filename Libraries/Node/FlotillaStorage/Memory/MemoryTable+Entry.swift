@@ -7,7 +7,7 @@ extension MemoryTable {
     private static let markStride = 8
 
     /// Returns the encoded entry at an index, or `nil` if the table does not contain the entry.
-    public func entry(at index: LogIndex) -> ByteBuffer? {
+    package func entry(at index: LogIndex) -> ByteBuffer? {
         guard contains(index) else { return nil }
         let batch = batch(with: index)
         let start = start(of: index, in: batch)

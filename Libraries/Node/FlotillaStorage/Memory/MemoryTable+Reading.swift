@@ -7,7 +7,7 @@ extension MemoryTable {
     /// last index and size. The prefix includes at least one entry, even if that entry exceeds the limit.
     ///
     /// Entries are scanned individually only where the range begins or ends inside a batch.
-    public func extent(
+    package func extent(
         from: LogIndex, through: LogIndex, bytes limit: Int
     ) -> (through: LogIndex, bytes: Int) {
         precondition(from <= through && contains(from) && contains(through), "a range that is not in the table")
@@ -57,12 +57,12 @@ extension MemoryTable {
     }
 
     /// The encoded entries of a range, as slices that share memory with the table.
-    public func slices(from: LogIndex, through: LogIndex) -> [ByteBuffer] {
+    package func slices(from: LogIndex, through: LogIndex) -> [ByteBuffer] {
         regions(from: from, through: through).map(\.bytes)
     }
 
     /// The entries of a range as contiguous regions with their indexes. Empty for an empty range.
-    public func regions(from: LogIndex, through: LogIndex) -> [Region] {
+    package func regions(from: LogIndex, through: LogIndex) -> [Region] {
         var regions: [Region] = []
         var next = from
         while next <= through {

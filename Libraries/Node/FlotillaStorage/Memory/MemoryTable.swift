@@ -11,18 +11,18 @@ import NIOCore
 /// Entries stay encoded, and are returned as slices that share memory with the table. A large batch stays in the buffer
 /// in which it arrived. Small batches are appended to a shared buffer, called a chunk, so that they need no allocation
 /// of their own. Each new chunk is up to twice as large as the previous chunk, and at most 64 KiB.
-public final class MemoryTable {
+package final class MemoryTable {
     /// Consecutive entries, stored back to back.
-    public struct Region: Sendable, Equatable {
+    package struct Region: Sendable, Equatable {
         /// The index of the first entry.
-        public var first: LogIndex
+        package var first: LogIndex
         /// The number of entries.
-        public var count: Int
+        package var count: Int
         /// The encoded entries.
-        public var bytes: ByteBuffer
+        package var bytes: ByteBuffer
 
         /// The index of the last entry.
-        public var last: LogIndex { first + (count - 1) }
+        package var last: LogIndex { first + (count - 1) }
     }
 
     /// An entry's log index and its byte offset in its batch.
@@ -39,9 +39,9 @@ public final class MemoryTable {
 
     private var base: LogIndex
     /// The index of the last entry. If the table is empty, the index before `firstIndex`.
-    public private(set) var lastIndex: LogIndex
+    package private(set) var lastIndex: LogIndex
     /// The size of all encoded entries in bytes.
-    public private(set) var byteCount = 0
+    package private(set) var byteCount = 0
     /// The last batch. It has no entries only if the table is empty.
     private(set) var tail = Region(first: .zero, count: 0, bytes: ByteBuffer())
     /// Two cached positions: `newest` is the start of the most recently appended entries, and `cursor` is where
@@ -55,23 +55,23 @@ public final class MemoryTable {
     var marks: [LogIndex: [UInt32]] = [:]
 
     /// Creates an empty table whose first entry must directly follow `base`.
-    public init(after base: LogIndex = .zero) {
+    package init(after base: LogIndex = .zero) {
         self.base = base
         lastIndex = base
     }
 
     /// The index of the first entry. If the table is empty, the index that the next appended entry must have.
-    public var firstIndex: LogIndex { base.next }
+    package var firstIndex: LogIndex { base.next }
 
     /// Whether the table contains no entry.
-    public var isEmpty: Bool { lastIndex == base }
+    package var isEmpty: Bool { lastIndex == base }
 
     /// Whether the table contains the entry at an index.
-    public func contains(_ index: LogIndex) -> Bool { index > base && index <= lastIndex }
+    package func contains(_ index: LogIndex) -> Bool { index > base && index <= lastIndex }
 
     /// Adds `count` verified entries, which are stored back to back in `bytes`. The first one must directly follow the
     /// last entry of the table.
-    public func append(_ bytes: ByteBuffer, first: LogIndex, count: Int) {
+    package func append(_ bytes: ByteBuffer, first: LogIndex, count: Int) {
         precondition(first == lastIndex.next, "entries that don't follow the log")
         precondition(count > 0 && bytes.readableBytes >= count * EntryHeader.byteCount, "entries without bytes")
         if bytes.readableBytes >= Self.smallBatchBytes {
@@ -112,7 +112,7 @@ public final class MemoryTable {
     }
 
     /// Removes all entries from an index on, which must not be before `firstIndex`.
-    public func truncate(from index: LogIndex) {
+    package func truncate(from index: LogIndex) {
         precondition(index > base, "a truncation of what is not in the table")
         guard index <= lastIndex else { return }
         guard index > firstIndex else { return reset(after: base) }
@@ -127,7 +127,7 @@ public final class MemoryTable {
 
     /// Releases the memory of the entries up to and including `index`. If a large batch contains both these entries and
     /// later entries, that whole batch stays in the table.
-    public func release(through index: LogIndex) {
+    package func release(through index: LogIndex) {
         guard index > base, !isEmpty else { return }
         guard index < lastIndex else { return reset(after: lastIndex) }
         while let first = closed.first, first.last <= index {
@@ -143,7 +143,7 @@ public final class MemoryTable {
     }
 
     /// Removes all entries. The next appended entry must directly follow `base`.
-    public func reset(after base: LogIndex) {
+    package func reset(after base: LogIndex) {
         // Replace the deque instead of emptying it, because a burst of entries may have given it a large capacity.
         closed = []
         tail = Region(first: .zero, count: 0, bytes: ByteBuffer())

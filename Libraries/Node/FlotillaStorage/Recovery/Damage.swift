@@ -1,9 +1,9 @@
 import FlotillaWire
 
 /// A report of corruption in a file: bytes that were once durable no longer match what was written.
-public struct Damage: Equatable, Sendable, CustomStringConvertible {
+package struct Damage: Equatable, Sendable, CustomStringConvertible {
     /// The part of a file that is corrupted or missing.
-    public enum Kind: String, Sendable, CaseIterable {
+    package enum Kind: String, Sendable, CaseIterable {
         /// The file's header is corrupted.
         case fileHeader = "file header"
         /// The file is shorter or longer than its header says.
@@ -51,23 +51,23 @@ public struct Damage: Equatable, Sendable, CustomStringConvertible {
     }
 
     /// The file's path.
-    public let file: String
+    package let file: String
     /// The offset in the file at which the corruption begins.
-    public let offset: UInt64
+    package let offset: UInt64
     /// The number of corrupted bytes; 0 if unknown.
-    public let length: UInt64
+    package let length: UInt64
     /// The part of the file that is corrupted or missing.
-    public let kind: Kind
+    package let kind: Kind
     /// The affected member; `nil` if no member is affected or the member is unknown.
-    public let server: ServerUID?
+    package let server: ServerUID?
     /// The affected entries, if known.
-    public let entries: ClosedRange<LogIndex>?
+    package let entries: ClosedRange<LogIndex>?
 
     /// Whether the disk returned a read error for the data. The data may be intact, and may be readable at the next
     /// startup.
-    public let isRefusal: Bool
+    package let isRefusal: Bool
 
-    public init(
+    package init(
         file: String, offset: UInt64, length: UInt64 = 0, kind: Kind, server: ServerUID? = nil,
         entries: ClosedRange<LogIndex>? = nil, isRefusal: Bool = false
     ) {
@@ -81,13 +81,13 @@ public struct Damage: Equatable, Sendable, CustomStringConvertible {
     }
 
     /// Whether no data is lost.
-    public var isHarmless: Bool { kind == .padding || kind == .mended }
+    package var isHarmless: Bool { kind == .padding || kind == .mended }
 
     /// Whether this report describes missing data, which may exist in another file that can't be read.
     var isAbsence: Bool { kind == .gap || kind == .endMissing || kind == .snapshotMissing }
 
     /// A one-line, human-readable description.
-    public var description: String {
+    package var description: String {
         var text = "\(file) at offset \(offset): \(kind.rawValue)"
         if isRefusal { text += " that the disk can't read" }
         if let server { text += ", member \(server)" }

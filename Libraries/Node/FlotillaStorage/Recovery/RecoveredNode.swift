@@ -1,38 +1,38 @@
 import FlotillaWire
 
 /// The state of a node as recovery has found it on disk.
-public struct RecoveredNode {
+package struct RecoveredNode {
     /// The intact members, in the order of their creation.
-    public var servers: [RecoveredServer]
+    package var servers: [RecoveredServer]
     /// The members whose data is unusable, in ascending order of their UIDs. For each member that has a `damage`, the
     /// caller must append a `serverLost` record to the write-ahead log, unless `mayComeBack` is true.
-    public var lost: [LostServer]
+    package var lost: [LostServer]
     /// The other nodes that this node has recorded as peers, in ascending order of their IDs.
-    public var peers: [KnownPeer]
+    package var peers: [KnownPeer]
     /// The deleted members, in ascending order of their UIDs.
-    public var tombstones: [Tombstone]
+    package var tombstones: [Tombstone]
     /// Deleted members whose files still exist.
-    public var deletedDirectories: [ServerUID] = []
+    package var deletedDirectories: [ServerUID] = []
     /// The approved state machine versions; `nil` if none were saved or the file can't be read.
-    public var approvals: [Approval]?
+    package var approvals: [Approval]?
     /// The node's copy of the roster, the table of the fleet's nodes; `nil` if no copy was saved or the file can't be
     /// read.
-    public var roster: Roster?
+    package var roster: Roster?
     /// The names that the fleet's trees have used; `nil` if none were saved or the file can't be read.
     package var treeNames: UsedTreeNames?
     /// The format level that is recorded in the data directory's identity file.
-    public var formatLevel = FormatLevel.original
+    package var formatLevel = FormatLevel.original
     /// For each full write-ahead log file, the members that have entries in the file. The oldest file is first.
-    public var closedFiles: [WALFileContents]
+    package var closedFiles: [WALFileContents]
     /// The state with which the `WriteAheadLog` resumes writing.
-    public var start: WALStart
+    package var start: WALStart
     /// Statistics about the data that recovery has read.
-    public var report: RecoveryReport
+    package var report: RecoveryReport
 }
 
 extension RecoveredNode {
     /// The state of a new node with an empty disk.
-    public init(nodeID: NodeID) {
+    package init(nodeID: NodeID) {
         self.init(
             servers: [], lost: [], peers: [], tombstones: [], closedFiles: [], start: WALStart(nodeID: nodeID),
             report: RecoveryReport())
@@ -43,41 +43,41 @@ extension RecoveredNode {
 }
 
 /// Statistics about a recovery, for display to operators.
-public struct RecoveryReport: Equatable, Sendable {
+package struct RecoveryReport: Equatable, Sendable {
     /// The number of write-ahead log files that contained batches.
-    public var files = 0
+    package var files = 0
     /// The size of all batches in bytes, including padding.
-    public var bytes: UInt64 = 0
+    package var bytes: UInt64 = 0
     /// The number of write-ahead log batches that were read.
-    public var batches: UInt64 = 0
+    package var batches: UInt64 = 0
     /// The number of records in all batches that were read.
-    public var records: UInt64 = 0
+    package var records: UInt64 = 0
     /// The number of bytes in torn (partially written) batches. No record in these batches was reported as durable.
-    public var tornBytes: UInt64 = 0
+    package var tornBytes: UInt64 = 0
     /// The corruption that caused no data loss.
-    public var harmless: [Damage] = []
+    package var harmless: [Damage] = []
     /// How long the recovery took, in nanoseconds. The caller sets it, because recovery reads no clock.
-    public var nanoseconds: UInt64 = 0
+    package var nanoseconds: UInt64 = 0
 
-    public init() {}
+    package init() {}
 }
 
 /// A member whose data is corrupted. Under this UID, the member never again votes, acknowledges entries or counts
 /// towards a majority.
-public struct LostServer: Sendable {
+package struct LostServer: Sendable {
     /// The member's UID.
-    public var uid: ServerUID
+    package var uid: ServerUID
     /// The parameters with which the member was created; `nil` if they can't be read.
-    public var creation: ServerCreation?
+    package var creation: ServerCreation?
     /// The corruption that made the member unusable; `nil` if the write-ahead log records that the member was already
     /// `lost` at an earlier startup.
-    public var damage: Damage?
+    package var damage: Damage?
 
     /// Whether the member is unusable because of a disk read error, so that the next startup may find its data intact.
     /// Until then, the member's entries in the write-ahead log must be kept.
-    public var mayComeBack: Bool { damage?.isRefusal ?? false }
+    package var mayComeBack: Bool { damage?.isRefusal ?? false }
 
-    public init(uid: ServerUID, creation: ServerCreation?, damage: Damage?) {
+    package init(uid: ServerUID, creation: ServerCreation?, damage: Damage?) {
         self.uid = uid
         self.creation = creation
         self.damage = damage

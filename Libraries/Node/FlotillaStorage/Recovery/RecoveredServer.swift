@@ -2,31 +2,31 @@ import FlotillaWire
 
 /// The recovered state of a member: the records of the write-ahead log, applied on top of the member's snapshots and
 /// segments.
-public struct RecoveredServer {
+package struct RecoveredServer {
     /// The parameters with which the member was created.
-    public let creation: ServerCreation
+    package let creation: ServerCreation
     /// The member's term and vote.
-    public var hardState = HardState.initial
+    package var hardState = HardState.initial
     /// The last entry that the member's newest snapshot covers; index zero without a snapshot. The member's Raft log
     /// begins after this entry.
-    public private(set) var snapshot: SnapshotName
+    package private(set) var snapshot: SnapshotName
     /// The entries that are not in segments. The table may begin before the snapshot's last index, because the state
     /// machine may still need some of the earlier entries.
-    public var table: MemoryTable { entries.table }
+    package var table: MemoryTable { entries.table }
     private(set) var entries: RecoveredEntries
     /// The terms of all entries in segments and in `table`. Each run of one term begins at `first` and ends where the
     /// next run begins. The last run ends at the table's last entry.
-    public var termRuns: [(first: LogIndex, term: Term)]
+    package var termRuns: [(first: LogIndex, term: Term)]
     /// The cluster configurations in the Raft log, in order. The first element is the snapshot's configuration, or the
     /// initial configuration at index 0.
-    public var configurations: [(index: LogIndex, configuration: ClusterConfiguration)]
+    package var configurations: [(index: LogIndex, configuration: ClusterConfiguration)]
     /// The last index that the member had applied; 0 if the write-ahead log does not record it.
-    public var lastApplied: LogIndex = .zero
+    package var lastApplied: LogIndex = .zero
     /// The last entry that a durable snapshot covers, according to the write-ahead log; `nil` if the log records no
     /// snapshot.
-    public var snapshotFloor: (index: LogIndex, term: Term)?
+    package var snapshotFloor: (index: LogIndex, term: Term)?
     /// The leader's timestamp in the last entry before `table`, or in the snapshot's last entry.
-    public var baseTime: UInt64
+    package var baseTime: UInt64
     /// The member's segments and snapshots; `nil` if recovery has only read the write-ahead log.
     package internal(set) var files: ServerFiles?
     /// The index that the member's Raft log must reach according to the write-ahead log, excluding truncated entries.

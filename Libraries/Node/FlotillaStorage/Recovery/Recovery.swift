@@ -14,7 +14,7 @@ import FlotillaWire
 /// Recovery deletes unfinished files and updates the file `highest`. It does not change the log's contents, so it can
 /// be interrupted at any point and repeated. Recovery also syncs the data that it has read, because a batch whose sync
 /// was interrupted may be complete in the page cache and still be lost in a power failure.
-public struct Recovery {
+package struct Recovery {
     private let settings: WALSettings
     let files: AsyncFiles
     private(set) var reader: WALReader
@@ -35,7 +35,7 @@ public struct Recovery {
     /// Reads only the write-ahead log of a node, on the executor of the calling task.
     ///
     /// - Parameter bases: the state in each member's snapshots and segments.
-    public static func run(
+    package static func run(
         settings: WALSettings, nodeID: NodeID, bases: [ServerUID: RecoveredBase] = [:], files: AsyncFiles
     ) async throws(StorageError) -> sending RecoveredNode {
         try settings.validate()
@@ -49,7 +49,7 @@ public struct Recovery {
     /// - Parameters:
     ///   - dataDirectory: the node's data directory, which holds the members' files.
     ///   - progress: called often, to report how much has been read. The closure must return quickly.
-    public static func run(
+    package static func run(
         settings: WALSettings, nodeID: NodeID, dataDirectory: String, files: AsyncFiles,
         progress: @escaping @Sendable (RecoveryProgress) -> Void = { _ in }
     ) async throws(StorageError) -> sending RecoveredNode {

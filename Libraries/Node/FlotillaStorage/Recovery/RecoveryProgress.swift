@@ -1,5 +1,5 @@
 /// How much of the disk a recovery has read.
-public enum RecoveryProgress: Sendable, Equatable {
+package enum RecoveryProgress: Sendable, Equatable {
     /// The number of members whose files have been loaded.
     case servers(Int, of: Int)
     /// The number of files of the write-ahead log that have been read.
@@ -7,7 +7,7 @@ public enum RecoveryProgress: Sendable, Equatable {
 }
 
 extension RecoveryProgress: CustomStringConvertible {
-    public var description: String {
+    package var description: String {
         switch self {
         case .servers(let done, let all): "the files of \(done) of \(all) servers looked at"
         case .logFiles(let done, let all): "\(done) of \(all) files of the write-ahead log read"

@@ -1,7 +1,7 @@
 import FlotillaWire
 
 /// Reports what became durable in the write-ahead log.
-public enum DurableNotice: Sendable, Equatable {
+package enum DurableNotice: Sendable, Equatable {
     /// A member's entries are durable up to and including the given index and term. `epoch` is the member's truncation
     /// count when the entries were appended. A member that has truncated its Raft log since then must ignore the
     /// notice.

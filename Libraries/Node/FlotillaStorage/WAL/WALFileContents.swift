@@ -3,17 +3,17 @@ import NIOCore
 
 /// The members that have entries in a full write-ahead log file. The file can be released for reuse or deletion when
 /// all of these entries are in segments, covered by snapshots, or rewritten to a later file.
-public struct WALFileContents: Equatable, Sendable {
+package struct WALFileContents: Equatable, Sendable {
     /// A summary of one member's entries in the file.
-    public struct Share: Equatable, Sendable {
-        public var server: ServerUID
+    package struct Share: Equatable, Sendable {
+        package var server: ServerUID
         /// The highest index of the member's entries in the file, excluding entries that a later record in the same
         /// file truncates.
-        public var last: LogIndex
+        package var last: LogIndex
         /// The total size of the member's entries in the file, in bytes.
-        public var bytes: Int
+        package var bytes: Int
 
-        public init(server: ServerUID, last: LogIndex, bytes: Int) {
+        package init(server: ServerUID, last: LogIndex, bytes: Int) {
             self.server = server
             self.last = last
             self.bytes = bytes
@@ -21,12 +21,12 @@ public struct WALFileContents: Equatable, Sendable {
     }
 
     /// The file's sequence number.
-    public var sequence: UInt64
+    package var sequence: UInt64
     /// One summary for each member that has entries in the file, in ascending order of UID.
-    public var shares: [Share]
+    package var shares: [Share]
 
     /// Creates the summary of the file with this sequence number.
-    public init(sequence: UInt64, shares: [Share]) {
+    package init(sequence: UInt64, shares: [Share]) {
         self.sequence = sequence
         self.shares = shares
     }

@@ -9,13 +9,13 @@ import FlotillaWire
 ///
 /// A released file, which the log no longer needs, can be reused instead. Its blocks are already written, so it only
 /// gets a new header, which invalidates all old data in the file.
-public struct WALFilePreparer: Sendable {
+package struct WALFilePreparer: Sendable {
     private let settings: WALSettings
     private let mode: WALWriteMode
     private let nodeID: NodeID
 
     /// Creates a preparer for a node's write-ahead log.
-    public init(settings: WALSettings, mode: WALWriteMode, nodeID: NodeID) {
+    package init(settings: WALSettings, mode: WALWriteMode, nodeID: NodeID) {
         self.settings = settings
         self.mode = mode
         self.nodeID = nodeID
@@ -29,7 +29,7 @@ public struct WALFilePreparer: Sendable {
     /// - Parameters:
     ///   - wanted: the write-ahead log's request.
     ///   - salt: a random number, so that no record of another file is valid in this file.
-    public func prepare(
+    package func prepare(
         _ wanted: WantedFile, salt: UInt64, files: AsyncFiles
     ) async throws(FileSystemError) -> PreparedFile {
         let path = path(wanted.sequence)

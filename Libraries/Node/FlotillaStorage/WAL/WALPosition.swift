@@ -1,16 +1,16 @@
 import FlotillaWire
 
 /// The write-ahead log's request to preallocate a file.
-public struct WantedFile: Equatable, Sendable {
+package struct WantedFile: Equatable, Sendable {
     /// The sequence number for the file.
-    public var sequence: UInt64
+    package var sequence: UInt64
     /// The sequence number of an obsolete log file to reuse; `nil` to create a new file.
-    public var released: UInt64?
+    package var released: UInt64?
     /// The minimum length in bytes; `nil` for `wal-max-size-bytes`.
-    public var length: UInt64?
+    package var length: UInt64?
 
     /// Creates a request for a file with this sequence number.
-    public init(sequence: UInt64, released: UInt64? = nil, length: UInt64? = nil) {
+    package init(sequence: UInt64, released: UInt64? = nil, length: UInt64? = nil) {
         self.sequence = sequence
         self.released = released
         self.length = length
@@ -18,17 +18,17 @@ public struct WantedFile: Equatable, Sendable {
 }
 
 /// A file that is ready for its first batch: preallocated, with a header, and durable under its final name.
-public struct PreparedFile: Equatable, Sendable {
+package struct PreparedFile: Equatable, Sendable {
     let header: WALFileHeader
 
     /// The file's sequence number.
-    public var sequence: UInt64 { header.sequence }
+    package var sequence: UInt64 { header.sequence }
     /// The file's length in bytes.
-    public var length: UInt64 { header.length }
+    package var length: UInt64 { header.length }
 }
 
 /// Where the log continues after recovery, and which files it has.
-public struct WALPosition: Sendable {
+package struct WALPosition: Sendable {
     /// The position in an existing file at which the log can resume writing: the last batch is complete, and no torn
     /// batch follows it.
     struct Resumption: Equatable, Sendable {
@@ -62,7 +62,7 @@ public struct WALPosition: Sendable {
 }
 
 /// Everything that a `WriteAheadLog` needs to continue after recovery.
-public struct WALStart: Sendable {
+package struct WALStart: Sendable {
     var position: WALPosition
     var nodeState: WALNodeState
 
@@ -72,7 +72,7 @@ public struct WALStart: Sendable {
     }
 
     /// The number of the newest batch; 0 if there is none.
-    public var lastBatch: UInt64 { position.nextBatch - 1 }
+    package var lastBatch: UInt64 { position.nextBatch - 1 }
 
     /// The status of the log before the first write.
     package var status: WALStatus {
@@ -83,5 +83,5 @@ public struct WALStart: Sendable {
     }
 
     /// Creates the initial state for the empty write-ahead log of a new node.
-    public init(nodeID: NodeID) { self.init(position: WALPosition(nodeID: nodeID), nodeState: WALNodeState()) }
+    package init(nodeID: NodeID) { self.init(position: WALPosition(nodeID: nodeID), nodeState: WALNodeState()) }
 }

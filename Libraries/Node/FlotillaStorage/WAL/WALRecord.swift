@@ -2,22 +2,22 @@ import FlotillaWire
 import NIOCore
 
 /// A run of consecutive encoded entries of one member's log.
-public struct EntriesRecord: Sendable {
+package struct EntriesRecord: Sendable {
     /// The member whose Raft log the entries belong to.
-    public var uid: ServerUID
+    package var uid: ServerUID
     /// The number of times that the member had truncated its Raft log when the entries were appended.
-    public var epoch: LogEpoch
+    package var epoch: LogEpoch
     /// The index of the first entry.
-    public var first: LogIndex
+    package var first: LogIndex
     /// The number of entries, at least one.
-    public var count: Int
+    package var count: Int
     /// The term of the last entry.
-    public var lastTerm: Term
+    package var lastTerm: Term
     /// The encoded entries, back to back. The write-ahead log writes these bytes unchanged, so their checksums must
     /// already be correct.
-    public var bytes: ByteBuffer
+    package var bytes: ByteBuffer
 
-    public init(uid: ServerUID, epoch: LogEpoch, first: LogIndex, count: Int, lastTerm: Term, bytes: ByteBuffer) {
+    package init(uid: ServerUID, epoch: LogEpoch, first: LogIndex, count: Int, lastTerm: Term, bytes: ByteBuffer) {
         self.uid = uid
         self.epoch = epoch
         self.first = first
@@ -27,29 +27,29 @@ public struct EntriesRecord: Sendable {
     }
 
     /// The index of the last entry.
-    public var last: LogIndex { first + (count - 1) }
+    package var last: LogIndex { first + (count - 1) }
 }
 
 /// The parameters with which a member was created.
-public struct ServerCreation: Equatable, Sendable {
+package struct ServerCreation: Equatable, Sendable {
     /// The member's UID, which identifies its storage.
-    public var uid: ServerUID
+    package var uid: ServerUID
     /// The ID of the member's cluster.
-    public var clusterID: ClusterID
+    package var clusterID: ClusterID
     /// The name of the member's cluster.
-    public var clusterName: ClusterName
+    package var clusterName: ClusterName
     /// The member's name.
-    public var id: ServerID
+    package var id: ServerID
     /// The name of the state machine's type.
-    public var machine: String
+    package var machine: String
     /// The state machine's configuration, in the state machine's own encoding.
-    public var machineConfiguration: ByteBuffer
+    package var machineConfiguration: ByteBuffer
     /// The members of the cluster at index 0.
-    public var initial: ClusterConfiguration
+    package var initial: ClusterConfiguration
     /// When the member was created, in nanoseconds since 1970 by the clock of the creating node. Intended for display.
-    public var createdAt: UInt64
+    package var createdAt: UInt64
 
-    public init(
+    package init(
         uid: ServerUID, clusterID: ClusterID, clusterName: ClusterName, id: ServerID, machine: String,
         machineConfiguration: ByteBuffer, initial: ClusterConfiguration, createdAt: UInt64
     ) {
@@ -70,23 +70,23 @@ public struct ServerCreation: Equatable, Sendable {
 /// The record of a deleted member. The node uses the tombstone to tell a member that was offline that its cluster was
 /// deleted. A member also leaves a tombstone if its cluster never started, or if a new member replaced it on the same
 /// node.
-public struct Tombstone: Equatable, Sendable {
+package struct Tombstone: Equatable, Sendable {
     /// The member's UID.
-    public var uid: ServerUID
+    package var uid: ServerUID
     /// The ID of the deleted member's cluster.
-    public var clusterID: ClusterID
+    package var clusterID: ClusterID
     /// The index of the log entry that deleted the cluster; zero if the cluster still exists or never started.
-    public var index: LogIndex
+    package var index: LogIndex
     /// The term of the log entry that deleted the cluster. If there is no such entry, the value is `serverOnly` if the
     /// cluster still exists, and zero if the cluster's start was abandoned.
-    public var term: Term
+    package var term: Term
 
     /// The value of `term` if only the member was deleted, and not its cluster.
-    public static let serverOnly = Term(1)
+    package static let serverOnly = Term(1)
 
     /// Whether the whole cluster was deleted or abandoned, and not only this member. Tombstones from earlier releases
     /// don't make this distinction, and are treated as an abandoned cluster start.
-    public var isOfCluster: Bool { index > .zero || term == .zero }
+    package var isOfCluster: Bool { index > .zero || term == .zero }
 
     /// Creates a special tombstone that represents no member. It records that the node has dropped the tombstones of
     /// deletions up to `time`, in nanoseconds since 1970, although not all nodes had learned of those deletions.
@@ -97,7 +97,7 @@ public struct Tombstone: Equatable, Sendable {
     /// The time that was passed to `init(droppedAt:)`; `nil` for an ordinary tombstone of a member.
     package var droppedAt: UInt64? { clusterID == .none && uid.high == 1 ? uid.low : nil }
 
-    public init(uid: ServerUID, clusterID: ClusterID, index: LogIndex, term: Term) {
+    package init(uid: ServerUID, clusterID: ClusterID, index: LogIndex, term: Term) {
         self.uid = uid
         self.clusterID = clusterID
         self.index = index
@@ -106,18 +106,18 @@ public struct Tombstone: Equatable, Sendable {
 }
 
 /// The information that the write-ahead log stores about another node.
-public struct KnownPeer: Equatable, Sendable {
+package struct KnownPeer: Equatable, Sendable {
     /// The node's ID.
-    public var nodeID: NodeID
+    package var nodeID: NodeID
     /// The node's name.
-    public var name: NodeName
+    package var name: NodeName
     /// The last known address that the node listens on.
-    public var address: NodeAddress
+    package var address: NodeAddress
     /// The highest incarnation (startup count) that has been seen for the node.
-    public var incarnation: Incarnation
+    package var incarnation: Incarnation
     /// The random number that the node chose at the startup with this incarnation; 0 if unknown. Used to detect a node
     /// that runs on an old copy of its data directory.
-    public var start: UInt64
+    package var start: UInt64
 
     /// Creates the record of a node that an operator has removed from the fleet. An impossible incarnation and address
     /// mark the record. Older releases ignore such an incarnation.
@@ -130,7 +130,7 @@ public struct KnownPeer: Equatable, Sendable {
     /// Whether the node was removed from the fleet and must not join again.
     package var isForgotten: Bool { incarnation.rawValue == UInt64.max && address == Self.nowhere }
 
-    public init(nodeID: NodeID, name: NodeName, address: NodeAddress, incarnation: Incarnation, start: UInt64 = 0) {
+    package init(nodeID: NodeID, name: NodeName, address: NodeAddress, incarnation: Incarnation, start: UInt64 = 0) {
         self.start = start
         self.nodeID = nodeID
         self.name = name
@@ -143,7 +143,7 @@ public struct KnownPeer: Equatable, Sendable {
 ///
 /// `serverCreated` must come before every other record of its member. The log drops a member's records that follow the
 /// member's `serverLost` or `serverDeleted` record.
-public enum WALRecord: Sendable {
+package enum WALRecord: Sendable {
     /// Entries of a member's Raft log. If the first index is not above the log's last index, the entries replace all
     /// entries from that first index on.
     case entries(EntriesRecord)
@@ -174,7 +174,7 @@ public enum WALRecord: Sendable {
     case filesReleased(oldest: UInt64)
 
     /// The member that the record belongs to; `nil` if the record does not belong to a member.
-    public var uid: ServerUID? {
+    package var uid: ServerUID? {
         switch self {
         case .entries(let record): record.uid
         case .hardState(let uid, _), .truncated(let uid, _), .serverDeleted(let uid, _, _, _),

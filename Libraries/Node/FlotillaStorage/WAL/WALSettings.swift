@@ -16,15 +16,15 @@ public enum WALSyncMethod: String, Sendable, CaseIterable {
 }
 
 /// The settings of a write-ahead log.
-public struct WALSettings: Sendable {
+package struct WALSettings: Sendable {
     /// The directory of the log's files.
-    public var directory: String
+    package var directory: String
     /// The length of a file in bytes, a multiple of 4096 (`wal-max-size-bytes`).
-    public var fileBytes: UInt64 = 64 << 20
+    package var fileBytes: UInt64 = 64 << 20
     /// The maximum size of all files together, in bytes (`wal-max-total-bytes`).
-    public var maxTotalBytes: UInt64 = 8 << 30
+    package var maxTotalBytes: UInt64 = 8 << 30
     /// The number of preallocated files that the log keeps ready (`wal-prepared-files`).
-    public var preparedFiles = 2
+    package var preparedFiles = 2
     /// The number of full files that can accumulate before the node also flushes members that have written few entries
     /// (`wal-max-files-behind`).
     package var filesBehind = 0
@@ -34,17 +34,17 @@ public struct WALSettings: Sendable {
     /// needed.
     package var recoveryBytes = Int.max
     /// The maximum size of a batch in bytes, unless a single entry is longer.
-    public var batchBytes = 4 << 20
+    package var batchBytes = 4 << 20
     /// How writes are made durable (`wal-sync-method`).
-    public var syncMethod = WALSyncMethod.auto
+    package var syncMethod = WALSyncMethod.auto
     /// The maximum size of a command in bytes (`command-max-bytes`).
-    public var commandBytes = Limits.commandBytesDefault
+    package var commandBytes = Limits.commandBytesDefault
 
     /// Creates the default settings for a write-ahead log in `directory`.
-    public init(directory: String) { self.directory = directory }
+    package init(directory: String) { self.directory = directory }
 
     /// Throws if a setting is invalid. The error message uses the name of the user-facing setting.
-    public func validate() throws(StorageError) {
+    package func validate() throws(StorageError) {
         guard !directory.isEmpty else { throw Self.refusal("wal-data-dir", "is empty") }
         guard commandBytes > 0, commandBytes <= Limits.commandBytesMax else {
             throw Self.refusal("command-max-bytes", "is \(commandBytes), not in 1 ... \(Limits.commandBytesMax)")

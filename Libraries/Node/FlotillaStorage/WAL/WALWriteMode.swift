@@ -1,5 +1,5 @@
 /// How the log makes its writes durable on the file system that it runs on.
-public enum WALWriteMode: String, Sendable {
+package enum WALWriteMode: String, Sendable {
     /// Opened with `O_DIRECT | O_DSYNC`; a write that returns is durable.
     case direct
     /// Opened with `O_DSYNC`; a write that returns is durable.
@@ -39,7 +39,7 @@ public enum WALWriteMode: String, Sendable {
 extension WALSettings {
     /// Chooses the write mode for the file system of the log's directory. For `auto`, it writes one aligned block to a
     /// temporary file, since only an actual write shows whether direct writes work.
-    public func resolveWriteMode(_ files: AsyncFiles) async throws(StorageError) -> WALWriteMode {
+    package func resolveWriteMode(_ files: AsyncFiles) async throws(StorageError) -> WALWriteMode {
         switch syncMethod {
         case .datasync: return .dataSync
         case .sync: return .fullSync

@@ -33,7 +33,7 @@ extension WriteAheadLog {
 
     /// Retries writing the batch for which the disk had no space. Call this method after the delay that was passed to
     /// `Handlers.retry`.
-    public func retry() {
+    package func retry() {
         guard failure == nil, step == nil, let batchWithoutSpace, let current else { return }
         write(batchWithoutSpace, to: current)
     }

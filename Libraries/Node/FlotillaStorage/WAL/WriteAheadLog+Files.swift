@@ -10,7 +10,7 @@ extension WriteAheadLog {
 
     /// Adds a prepared file to the log. Call this method when a file that was requested through `Handlers.prepare` is
     /// ready.
-    public func fileReady(_ file: PreparedFile) {
+    package func fileReady(_ file: PreparedFile) {
         precondition(file.sequence == position.nextSequence, "a file that was not asked for")
         preparing = false
         position.nextSequence += 1
@@ -27,7 +27,7 @@ extension WriteAheadLog {
 
     /// Call this method when a requested file could not be prepared. If the disk is full, the log requests the file
     /// again every second. After any other error, the log fails permanently.
-    public func preparationFailed(_ error: FileSystemError) {
+    package func preparationFailed(_ error: FileSystemError) {
         preparing = false
         guard failure == nil else { return }
         guard error.isOutOfSpace else {
@@ -54,7 +54,7 @@ extension WriteAheadLog {
 
     /// Call this method after deleting the files that were passed to `Handlers.remove`. `count` must be the total
     /// number of those files.
-    public func filesRemoved(_ count: Int) {
+    package func filesRemoved(_ count: Int) {
         precondition(count == removing.count, "files are gone that were not to be removed")
         for sequence in removing { position.lengths[sequence] = nil }
         removing = []
@@ -75,7 +75,7 @@ extension WriteAheadLog {
     /// Call this method when the files that were passed to `Handlers.remove` could not be deleted. Some file systems
     /// need free space to delete a file. If the disk is full, the log retries every second and reports a full disk each
     /// time. After any other error, the log fails permanently.
-    public func removalFailed(_ error: FileSystemError) {
+    package func removalFailed(_ error: FileSystemError) {
         guard failure == nil else { return }
         guard error.isOutOfSpace else {
             fail(StorageError(error))

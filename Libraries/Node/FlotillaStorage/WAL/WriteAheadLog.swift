@@ -28,7 +28,7 @@ import NIOCore
 /// see `WriteAheadLog+DiskFull.swift`.
 ///
 /// One thread drives the log, and no call blocks. The owner passes the completion of each file operation to `complete`.
-public final class WriteAheadLog {
+package final class WriteAheadLog {
     /// The file that the log writes to.
     struct Current {
         var file: OpenFile
@@ -122,11 +122,11 @@ public final class WriteAheadLog {
     var started = false
 
     /// Sizes, counts and problems of the log.
-    public internal(set) var status: WALStatus
+    package internal(set) var status: WALStatus
     /// Why the log has failed; `nil` while it works.
-    public internal(set) var failure: StorageError?
+    package internal(set) var failure: StorageError?
     /// Whether the log has closed all its files, after `stop` or a failure.
-    public internal(set) var isStopped = false
+    package internal(set) var isStopped = false
 
     /// Creates a log that continues at the position that recovery has found. The log does nothing until `start` is
     /// called.
@@ -135,7 +135,7 @@ public final class WriteAheadLog {
     ///   - mode: the result of `settings.resolveWriteMode`.
     ///   - fileSystem: the file system to write to. Its completions must be passed to `complete`, but never from inside
     ///     a call to the log. A `CompletionQueue` can buffer the completions until that call has returned.
-    public init(
+    package init(
         settings: WALSettings, mode: WALWriteMode, start: WALStart, fileSystem: any FileSystem, handlers: Handlers
     ) {
         self.settings = settings
@@ -151,7 +151,7 @@ public final class WriteAheadLog {
     }
 
     /// Starts the log: reopens the last file if writing can resume there, and requests preallocated files.
-    public func start() {
+    package func start() {
         precondition(!started, "a log that is started twice")
         started = true
         recycle(position.released)
@@ -164,7 +164,7 @@ public final class WriteAheadLog {
     ///
     /// Each record must belong to a member that an earlier record created, or to no member.
     @_specialize(exported:false,where Records == [WALRecord])
-    public func append<Records: Sequence<WALRecord>>(_ records: Records) {
+    package func append<Records: Sequence<WALRecord>>(_ records: Records) {
         guard failure == nil, !stopping else { return }
         for record in records {
             if case .entries(let entries) = record { enqueue(entries) } else { queue.append(.other(record)) }
@@ -178,26 +178,26 @@ public final class WriteAheadLog {
 
     /// Writes a seal, an empty batch which proves that the previous batch was durable. Call this method when there has
     /// been nothing to write for a while. Without a seal, corruption of the last batch would look like a torn write.
-    public func idle() {
+    package func idle() {
         guard failure == nil, step == nil, batchWithoutSpace == nil, !stopping else { return }
         writeSealIfNeeded()
     }
 
     /// Whether calling `idle` would write a seal, the empty batch which proves that the previous batch was durable.
-    public var wantsSeal: Bool {
+    package var wantsSeal: Bool {
         failure == nil && step == nil && batchWithoutSpace == nil && !sealed && current != nil
     }
 
     /// Writes the queued records and a final empty batch (a seal), closes the file and sets `isStopped`. If the disk is
     /// full, the log drops the records that it can't write. Those records have not been reported as durable.
-    public func stop() {
+    package func stop() {
         guard !stopping else { return }
         stopping = true
         pump()
     }
 
     /// Handles the completion of an operation that the log submitted to its file system.
-    public func complete(_ completion: FileCompletion) {
+    package func complete(_ completion: FileCompletion) {
         if closing.remove(completion.token) != nil {
             // Ignore an out-of-space error from closing a file, because all data that the log has reported as durable
             // was already synced.

@@ -4,8 +4,7 @@ import NIOCore
 ///
 /// A backup uses `watch`, `readSnapshot` and `readLog`. A restore creates the first member of a new cluster with
 /// `restoreServer`, and uploads the data with `restorePart` and `restoreEntries`.
-@_documentation(visibility: internal)
-public enum ArchiveRequest: Equatable, Sendable {
+package enum ArchiveRequest: Equatable, Sendable {
     /// Polls for new snapshots of the node's members. The node numbers its announcements of new snapshots, and `after`
     /// is the number from the previous response. The node responds with `announced` as soon as a later snapshot exists,
     /// or with an empty list at the timeout.
@@ -31,25 +30,25 @@ public enum ArchiveRequest: Equatable, Sendable {
     case restoreEntries(ServerUID, ByteBuffer, timeoutMilliseconds: UInt32)
 
     /// A request to create the first member of a cluster that is restored from an archive.
-    public struct RestoreServer: Equatable, Sendable {
+    package struct RestoreServer: Equatable, Sendable {
         /// The ID of the new cluster.
-        public var cluster: ClusterID
+        package var cluster: ClusterID
         /// The name of the new cluster.
-        public var name: ClusterName
+        package var name: ClusterName
         /// The member's ID, which must not have been used before.
-        public var uid: ServerUID
+        package var uid: ServerUID
         /// The name under which the state machine is registered on the nodes.
-        public var machine: String
+        package var machine: String
         /// The encoded configuration of the state machine.
-        public var machineConfiguration: ByteBuffer
+        package var machineConfiguration: ByteBuffer
         /// The time allowed for the member's creation to become durable.
-        public var timeoutMilliseconds: UInt32
+        package var timeoutMilliseconds: UInt32
         /// If set, the node deletes the member as soon as it exceeds this size and would keep other clusters from
         /// growing. Otherwise the member may use the node's reserve, as a repair does.
         package var exemptSize: MemberSize?
 
         /// Creates a request to restore a cluster's first member.
-        public init(
+        package init(
             cluster: ClusterID, name: ClusterName, uid: ServerUID, machine: String, machineConfiguration: ByteBuffer,
             timeoutMilliseconds: UInt32
         ) {
@@ -62,7 +61,7 @@ public enum ArchiveRequest: Equatable, Sendable {
         }
     }
 
-    public var frameType: FrameType {
+    package var frameType: FrameType {
         switch self {
         case .watch: .watchSnapshots
         case .readSnapshot: .readSnapshot
@@ -73,7 +72,7 @@ public enum ArchiveRequest: Equatable, Sendable {
         }
     }
 
-    public func encodeBody(into buffer: inout ByteBuffer) {
+    package func encodeBody(into buffer: inout ByteBuffer) {
         switch self {
         case .watch(let number, let timeout):
             buffer.writeLittle(number)
@@ -100,7 +99,7 @@ public enum ArchiveRequest: Equatable, Sendable {
     }
 
     /// Decodes the body of a frame, or returns `nil` if the frame type does not belong to this enumeration.
-    public static func decode(_ type: FrameType, body: ByteBuffer) throws(WireError) -> ArchiveRequest? {
+    package static func decode(_ type: FrameType, body: ByteBuffer) throws(WireError) -> ArchiveRequest? {
         var reader = WireReader(body)
         switch type {
         case .watchSnapshots:
@@ -127,7 +126,7 @@ public enum ArchiveRequest: Equatable, Sendable {
 }
 
 extension ArchiveRequest.RestoreServer: WireCodable {
-    public func encode(into buffer: inout ByteBuffer) {
+    package func encode(into buffer: inout ByteBuffer) {
         buffer.writeIdentifier(cluster)
         buffer.writeText(name.description)
         buffer.writeIdentifier(uid)
@@ -139,7 +138,7 @@ extension ArchiveRequest.RestoreServer: WireCodable {
         exemptSize.encode(into: &buffer)
     }
 
-    public init(from reader: inout WireReader) throws(WireError) {
+    package init(from reader: inout WireReader) throws(WireError) {
         self.init(
             cluster: try reader.identifier(), name: try reader.clusterName(), uid: try reader.identifier(),
             machine: try reader.string(),

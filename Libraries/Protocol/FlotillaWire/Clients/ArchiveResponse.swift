@@ -1,8 +1,7 @@
 import NIOCore
 
 /// A node's response to an `ArchiveRequest`.
-@_documentation(visibility: internal)
-public enum ArchiveResponse: Equatable, Sendable {
+package enum ArchiveResponse: Equatable, Sendable {
     case announced(SnapshotAnnouncements)
     case snapshot(SnapshotRead)
     case log(LogRead)
@@ -10,7 +9,7 @@ public enum ArchiveResponse: Equatable, Sendable {
     /// its state machine from it.
     case restored(next: SnapshotPosition?)
 
-    public var frameType: FrameType {
+    package var frameType: FrameType {
         switch self {
         case .announced: .snapshotsAnnounced
         case .snapshot: .snapshotRead
@@ -19,7 +18,7 @@ public enum ArchiveResponse: Equatable, Sendable {
         }
     }
 
-    public func encodeBody(into buffer: inout ByteBuffer) {
+    package func encodeBody(into buffer: inout ByteBuffer) {
         switch self {
         case .announced(let value): value.encode(into: &buffer)
         case .snapshot(let value): value.encode(into: &buffer)
@@ -31,7 +30,7 @@ public enum ArchiveResponse: Equatable, Sendable {
     }
 
     /// Decodes the body of a frame, or returns `nil` if the frame type does not belong to this enumeration.
-    public static func decode(_ type: FrameType, body: ByteBuffer) throws(WireError) -> ArchiveResponse? {
+    package static func decode(_ type: FrameType, body: ByteBuffer) throws(WireError) -> ArchiveResponse? {
         var reader = WireReader(body)
         switch type {
         case .snapshotsAnnounced: return .announced(try SnapshotAnnouncements(from: &reader))
@@ -44,19 +43,18 @@ public enum ArchiveResponse: Equatable, Sendable {
 }
 
 /// The snapshots that the members on a node have taken.
-@_documentation(visibility: internal)
-public struct SnapshotAnnouncements: Equatable, Sendable, WireCodable {
+package struct SnapshotAnnouncements: Equatable, Sendable, WireCodable {
     /// The announcement of one snapshot.
-    public struct Snapshot: Equatable, Sendable {
+    package struct Snapshot: Equatable, Sendable {
         /// The name of the member's cluster.
-        public var cluster: ClusterName
+        package var cluster: ClusterName
         /// The member that took the snapshot.
-        public var server: ServerUID
+        package var server: ServerUID
         /// The index and term of the last entry that the snapshot covers.
-        public var name: SnapshotName
+        package var name: SnapshotName
 
         /// Creates the announcement of a snapshot.
-        public init(cluster: ClusterName, server: ServerUID, name: SnapshotName) {
+        package init(cluster: ClusterName, server: ServerUID, name: SnapshotName) {
             self.cluster = cluster
             self.server = server
             self.name = name
@@ -64,21 +62,21 @@ public struct SnapshotAnnouncements: Equatable, Sendable, WireCodable {
     }
 
     /// The announcement number to pass to the next `watch` request.
-    public var number: UInt64
+    package var number: UInt64
     /// Whether the list may omit snapshots that were taken since the archiver's previous `watch` request, because the
     /// node remembers only recent snapshots. The archiver must then check every cluster for a new snapshot.
-    public var isIncomplete: Bool
+    package var isIncomplete: Bool
     /// The snapshots, oldest first.
-    public var snapshots: [Snapshot]
+    package var snapshots: [Snapshot]
 
     /// Creates a list of announcements.
-    public init(number: UInt64, isIncomplete: Bool, snapshots: [Snapshot]) {
+    package init(number: UInt64, isIncomplete: Bool, snapshots: [Snapshot]) {
         self.number = number
         self.isIncomplete = isIncomplete
         self.snapshots = snapshots
     }
 
-    public func encode(into buffer: inout ByteBuffer) {
+    package func encode(into buffer: inout ByteBuffer) {
         buffer.writeLittle(number)
         buffer.writeBool(isIncomplete)
         buffer.writeList(snapshots) { buffer, snapshot in
@@ -88,7 +86,7 @@ public struct SnapshotAnnouncements: Equatable, Sendable, WireCodable {
         }
     }
 
-    public init(from reader: inout WireReader) throws(WireError) {
+    package init(from reader: inout WireReader) throws(WireError) {
         self.init(
             number: try reader.integer(), isIncomplete: try reader.bool(),
             snapshots: try reader.list(limit: Limits.announcedSnapshots) { (reader) throws(WireError) -> Snapshot in
@@ -100,20 +98,19 @@ public struct SnapshotAnnouncements: Equatable, Sendable, WireCodable {
 }
 
 /// A chunk of a snapshot.
-@_documentation(visibility: internal)
-public struct SnapshotRead: Equatable, Sendable, WireCodable {
+package struct SnapshotRead: Equatable, Sendable, WireCodable {
     /// The snapshot that was read. The index and term are 0 if the member has no snapshot.
-    public var name: SnapshotName
+    package var name: SnapshotName
     /// Where the chunk begins, as in the request.
-    public var position: SnapshotPosition
+    package var position: SnapshotPosition
     /// The chunk's data, or `gone` if the member does not have the snapshot.
-    public var content: SnapshotPart.Content
+    package var content: SnapshotPart.Content
     /// The state machine's encoded configuration, which is not part of a snapshot. The buffer is empty except in the
     /// first chunk of the file.
-    public var machineConfiguration: ByteBuffer
+    package var machineConfiguration: ByteBuffer
 
     /// Creates the result of reading a snapshot chunk.
-    public init(
+    package init(
         name: SnapshotName, position: SnapshotPosition, content: SnapshotPart.Content, machineConfiguration: ByteBuffer
     ) {
         self.name = name
@@ -122,14 +119,14 @@ public struct SnapshotRead: Equatable, Sendable, WireCodable {
         self.machineConfiguration = machineConfiguration
     }
 
-    public func encode(into buffer: inout ByteBuffer) {
+    package func encode(into buffer: inout ByteBuffer) {
         name.encode(into: &buffer)
         position.encode(into: &buffer)
         content.encode(into: &buffer)
         buffer.writeBlock(machineConfiguration)
     }
 
-    public init(from reader: inout WireReader) throws(WireError) {
+    package init(from reader: inout WireReader) throws(WireError) {
         self.init(
             name: try SnapshotName(from: &reader), position: try SnapshotPosition(from: &reader),
             content: try SnapshotPart.Content(from: &reader),
@@ -138,30 +135,29 @@ public struct SnapshotRead: Equatable, Sendable, WireCodable {
 }
 
 /// Committed entries of a member's log.
-@_documentation(visibility: internal)
-public struct LogRead: Equatable, Sendable, WireCodable {
+package struct LogRead: Equatable, Sendable, WireCodable {
     /// The index of the member's first entry. If this index is above the requested index, the requested entry has been
     /// compacted.
-    public var first: LogIndex
+    package var first: LogIndex
     /// The last entry that the member knows to be committed.
-    public var committed: LogIndex
+    package var committed: LogIndex
     /// The concatenated encoded entries, starting at the requested index.
-    public var entries: ByteBuffer
+    package var entries: ByteBuffer
 
     /// Creates the result of reading the log.
-    public init(first: LogIndex, committed: LogIndex, entries: ByteBuffer) {
+    package init(first: LogIndex, committed: LogIndex, entries: ByteBuffer) {
         self.first = first
         self.committed = committed
         self.entries = entries
     }
 
-    public func encode(into buffer: inout ByteBuffer) {
+    package func encode(into buffer: inout ByteBuffer) {
         buffer.writeLittle(first.rawValue)
         buffer.writeLittle(committed.rawValue)
         buffer.writeBlock(entries)
     }
 
-    public init(from reader: inout WireReader) throws(WireError) {
+    package init(from reader: inout WireReader) throws(WireError) {
         self.init(
             first: try reader.index(), committed: try reader.index(),
             entries: try reader.block(limit: Limits.frameBytes))

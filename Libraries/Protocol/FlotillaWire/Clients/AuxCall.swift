@@ -1,7 +1,6 @@
 /// How a client calls the `Aux` value of a state machine, which is auxiliary state that is local to one member and not
 /// replicated.
-@_documentation(visibility: internal)
-public enum AuxCall: UInt8, Sendable, CaseIterable {
+package enum AuxCall: UInt8, Sendable, CaseIterable {
     /// Sends a command without waiting for a reply.
     case tell = 0
     /// Sends a command and waits for the reply.

@@ -4,8 +4,7 @@ import NIOCore
 ///
 /// The node responds with one frame that has the same correlation ID: either the response documented for the case, or
 /// `error`. A request for the leader contains the leader's member ID. Any other member responds with `notLeader`.
-@_documentation(visibility: internal)
-public enum ClientRequest: Equatable, Sendable {
+package enum ClientRequest: Equatable, Sendable {
     /// Looks up a cluster's members and leader. The response is `located`. If `waits` is true, the node responds once
     /// it knows a leader, or with `noLeader` at the timeout.
     case locate(cluster: ClusterName, waits: Bool, timeoutMilliseconds: UInt32)
@@ -88,7 +87,7 @@ public enum ClientRequest: Equatable, Sendable {
     /// A request about names and nodes of the whole fleet.
     case fleet(FleetRequest)
 
-    public var frameType: FrameType {
+    package var frameType: FrameType {
         switch self {
         case .locate: .locate
         case .startCluster: .startCluster
@@ -119,7 +118,7 @@ public enum ClientRequest: Equatable, Sendable {
         }
     }
 
-    public func encodeBody(into buffer: inout ByteBuffer) {
+    package func encodeBody(into buffer: inout ByteBuffer) {
         switch self {
         case .locate(let cluster, let waits, let timeout):
             buffer.writeText(cluster.description)
@@ -190,7 +189,7 @@ public enum ClientRequest: Equatable, Sendable {
     }
 
     /// Decodes the body of a frame, or returns `nil` if the frame type does not belong to this enumeration.
-    public static func decode(_ type: FrameType, body: ByteBuffer) throws(WireError) -> ClientRequest? {
+    package static func decode(_ type: FrameType, body: ByteBuffer) throws(WireError) -> ClientRequest? {
         var reader = WireReader(body)
         switch type {
         case .locate:

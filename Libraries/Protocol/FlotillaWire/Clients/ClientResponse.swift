@@ -1,8 +1,7 @@
 import NIOCore
 
 /// A node's response to a `ClientRequest`.
-@_documentation(visibility: internal)
-public enum ClientResponse: Equatable, Sendable {
+package enum ClientResponse: Equatable, Sendable {
     case located(Located)
     case clusterStarted(ClusterStarted)
     case clusters(ClusterPage)
@@ -24,7 +23,7 @@ public enum ClientResponse: Equatable, Sendable {
     case done
     case error(FlotillaError)
 
-    public var frameType: FrameType {
+    package var frameType: FrameType {
         switch self {
         case .located: .located
         case .clusterStarted: .clusterStarted
@@ -45,7 +44,7 @@ public enum ClientResponse: Equatable, Sendable {
         }
     }
 
-    public func encodeBody(into buffer: inout ByteBuffer) {
+    package func encodeBody(into buffer: inout ByteBuffer) {
         switch self {
         case .located(let value): value.encode(into: &buffer)
         case .clusterStarted(let value): value.encode(into: &buffer)
@@ -69,7 +68,7 @@ public enum ClientResponse: Equatable, Sendable {
     }
 
     /// Decodes the body of a frame, or returns `nil` if the frame type does not belong to this enumeration.
-    public static func decode(_ type: FrameType, body: ByteBuffer) throws(WireError) -> ClientResponse? {
+    package static func decode(_ type: FrameType, body: ByteBuffer) throws(WireError) -> ClientResponse? {
         var reader = WireReader(body)
         switch type {
         case .located: return .located(try Located(from: &reader))

@@ -7,15 +7,15 @@ import NIOCore
 ///
 /// For a command, the index is the command's log index. For a query, the index identifies the last command included in
 /// the state that was read.
-@_documentation(visibility: internal)
-public enum ResultBatch {
+@usableFromInline
+package enum ResultBatch {
     /// The length of the header: UID, term, count, reserved bytes.
-    public static let headByteCount = 32
+    @usableFromInline package static let headByteCount = 32
     /// The length of the fields before each reply.
-    public static let itemByteCount = 20
+    @usableFromInline package static let itemByteCount = 20
 
     /// Appends the header. `setCount` fills in the number of results afterwards.
-    public static func begin(server: ServerUID, term: Term, into buffer: inout ByteBuffer) {
+    package static func begin(server: ServerUID, term: Term, into buffer: inout ByteBuffer) {
         buffer.writeFields(limit: headByteCount) { fields in
             fields.write(server)
             fields.write(term.rawValue)
@@ -24,12 +24,12 @@ public enum ResultBatch {
     }
 
     /// Fills in the number of results of the batch whose header is at `start`.
-    public static func setCount(_ count: Int, from start: Int, in buffer: inout ByteBuffer) {
+    package static func setCount(_ count: Int, from start: Int, in buffer: inout ByteBuffer) {
         buffer.setInteger(UInt32(count), at: start + 24, endianness: .little)
     }
 
     /// Reads the header and calls `item` for each result in order.
-    public static func decode(
+    package static func decode(
         _ body: ByteBuffer, _ item: (_ correlation: UInt64, _ index: LogIndex, _ reply: ByteBuffer) -> Void
     ) throws(WireError) -> (server: ServerUID, term: Term) {
         let (server, term, count) = try head(of: body)
@@ -40,7 +40,7 @@ public enum ResultBatch {
     }
 
     /// Reads the header: the member that answers, its term, and how many results follow.
-    public static func head(of body: ByteBuffer) throws(WireError) -> (server: ServerUID, term: Term, count: Int) {
+    package static func head(of body: ByteBuffer) throws(WireError) -> (server: ServerUID, term: Term, count: Int) {
         var reader = WireReader(body)
         let server: ServerUID = try reader.identifier()
         let term = try reader.term()
@@ -55,7 +55,7 @@ public enum ResultBatch {
     ///   - count: the number of results, as read by `head(of:)`.
     ///   - item: called for each result in order, with the range of the reply in `body`.
     @inlinable
-    public static func visit(
+    package static func visit(
         _ body: ByteBuffer, _ count: Int,
         _ item: (_ correlation: UInt64, _ index: LogIndex, _ reply: Range<Int>) -> Void
     ) throws(WireError) {
@@ -94,28 +94,27 @@ public enum ResultBatch {
 
 /// The body of a `rejections` frame: one error for several commands or queries. `FlotillaError.Code` tells whether a
 /// command with this error may have been applied.
-@_documentation(visibility: internal)
-public struct Rejections: Equatable, Sendable, WireCodable {
+package struct Rejections: Equatable, Sendable, WireCodable {
     /// The member to which the commands or queries were addressed.
-    public var server: ServerUID
-    public var error: FlotillaError
+    package var server: ServerUID
+    package var error: FlotillaError
     /// The correlation IDs of the rejected commands and queries.
-    public var correlations: [UInt64]
+    package var correlations: [UInt64]
 
     /// Creates a rejection of the given commands or queries.
-    public init(server: ServerUID, error: FlotillaError, correlations: [UInt64]) {
+    package init(server: ServerUID, error: FlotillaError, correlations: [UInt64]) {
         self.server = server
         self.error = error
         self.correlations = correlations
     }
 
-    public func encode(into buffer: inout ByteBuffer) {
+    package func encode(into buffer: inout ByteBuffer) {
         buffer.writeIdentifier(server)
         error.encode(into: &buffer)
         buffer.writeList(correlations) { $0.writeLittle($1) }
     }
 
-    public init(from reader: inout WireReader) throws(WireError) {
+    package init(from reader: inout WireReader) throws(WireError) {
         let server: ServerUID = try reader.identifier()
         let error = try FlotillaError(from: &reader)
         self.init(

@@ -14,9 +14,8 @@ public struct MessageMark: OptionSet, Sendable, Hashable {
 
 /// The body of a `sessionEvents` frame, in which a member pushes events to a client session. Each member sends an event
 /// at most once.
-@_documentation(visibility: internal)
-public struct SessionEvents: Equatable, Sendable, WireCodable {
-    public enum Event: Equatable, Sendable {
+package struct SessionEvents: Equatable, Sendable, WireCodable {
+    package enum Event: Equatable, Sendable {
         /// A message of the state machine.
         case message(ByteBuffer, MessageMark)
         /// A command that the state machine had appended for this session was applied at `index`, with this reply.
@@ -26,20 +25,20 @@ public struct SessionEvents: Equatable, Sendable, WireCodable {
     }
 
     /// The member that sends the events.
-    public var server: ServerUID
+    package var server: ServerUID
     /// The session that receives the events.
-    public var session: SessionID
+    package var session: SessionID
     /// The events, in order.
-    public var events: [Event]
+    package var events: [Event]
 
     /// Creates a batch of events for a session.
-    public init(server: ServerUID, session: SessionID, events: [Event]) {
+    package init(server: ServerUID, session: SessionID, events: [Event]) {
         self.server = server
         self.session = session
         self.events = events
     }
 
-    public func encode(into buffer: inout ByteBuffer) {
+    package func encode(into buffer: inout ByteBuffer) {
         buffer.writeIdentifier(server)
         session.encode(into: &buffer)
         buffer.writeList(events) { buffer, event in
@@ -58,7 +57,7 @@ public struct SessionEvents: Equatable, Sendable, WireCodable {
         }
     }
 
-    public init(from reader: inout WireReader) throws(WireError) {
+    package init(from reader: inout WireReader) throws(WireError) {
         self.init(
             server: try reader.identifier(), session: try SessionID(from: &reader),
             events: try reader.list(limit: Limits.eventsPerFrame) { (reader) throws(WireError) -> Event in

@@ -2,9 +2,9 @@ import NIOCore
 
 extension ClientRequest {
     /// A request to start a cluster.
-    public struct StartCluster: Equatable, Sendable {
+    package struct StartCluster: Equatable, Sendable {
         /// How strictly the name is checked for uniqueness before the cluster elects its first leader.
-        public enum Mode: UInt8, Sendable, CaseIterable {
+        package enum Mode: UInt8, Sendable, CaseIterable {
             /// The fleet chose the nodes. No reachable node may host another cluster with the name, and the name must
             /// be registered in the catalogue successfully.
             case chosen = 0
@@ -16,25 +16,25 @@ extension ClientRequest {
         }
 
         /// The ID that the client generated for the new cluster. The ID makes the request idempotent.
-        public var cluster: ClusterID
+        package var cluster: ClusterID
         /// The name of the new cluster.
-        public var name: ClusterName
+        package var name: ClusterName
         /// The name under which the state machine is registered on the nodes.
-        public var machine: String
+        package var machine: String
         /// The encoded configuration of the state machine.
-        public var machineConfiguration: ByteBuffer
+        package var machineConfiguration: ByteBuffer
         /// The nodes that will each host a member.
-        public var nodes: [NodeName]
+        package var nodes: [NodeName]
         /// The time allowed for a majority of the members to start and elect a leader.
-        public var timeoutMilliseconds: UInt32
+        package var timeoutMilliseconds: UInt32
         /// How strictly the name is checked. Older clients send no mode, which means `private` for a single member and
         /// `named` otherwise.
-        public var mode: Mode?
+        package var mode: Mode?
         /// The number of voters to which the cluster should grow later if the fleet does not have enough nodes yet.
         /// Used only if the fleet chose the nodes (`Mode.chosen`).
         package var intent: Intent?
 
-        public init(
+        package init(
             cluster: ClusterID, name: ClusterName, machine: String, machineConfiguration: ByteBuffer,
             nodes: [NodeName], timeoutMilliseconds: UInt32
         ) {
@@ -49,7 +49,7 @@ extension ClientRequest {
 }
 
 extension ClientRequest.StartCluster: WireCodable {
-    public func encode(into buffer: inout ByteBuffer) {
+    package func encode(into buffer: inout ByteBuffer) {
         buffer.writeIdentifier(cluster)
         buffer.writeText(name.description)
         buffer.writeText(machine)
@@ -64,7 +64,7 @@ extension ClientRequest.StartCluster: WireCodable {
         intent.encode(into: &buffer)
     }
 
-    public init(from reader: inout WireReader) throws(WireError) {
+    package init(from reader: inout WireReader) throws(WireError) {
         self.init(
             cluster: try reader.identifier(), name: try reader.clusterName(), machine: try reader.string(),
             machineConfiguration: try reader.block(limit: Limits.machineConfigurationBytes),

@@ -2,35 +2,35 @@ import NIOCore
 
 extension ClientRequest {
     /// A request to start one member of a cluster. The same list of members must be sent to the node of each member.
-    public struct StartServer: Equatable, Sendable, WireCodable {
+    package struct StartServer: Equatable, Sendable, WireCodable {
         /// A member that the cluster starts with.
-        public struct Member: Equatable, Sendable {
+        package struct Member: Equatable, Sendable {
             /// The node that will host the member.
-            public var node: NodeName
+            package var node: NodeName
             /// The member's ID, which must not have been used before.
-            public var uid: ServerUID
+            package var uid: ServerUID
 
             /// Creates a description of an initial member.
-            public init(node: NodeName, uid: ServerUID) {
+            package init(node: NodeName, uid: ServerUID) {
                 self.node = node
                 self.uid = uid
             }
         }
 
         /// The cluster's unique ID.
-        public var cluster: ClusterID
+        package var cluster: ClusterID
         /// The cluster's name.
-        public var name: ClusterName
+        package var name: ClusterName
         /// The name under which the state machine is registered on the nodes.
-        public var machine: String
+        package var machine: String
         /// The encoded configuration of the state machine.
-        public var machineConfiguration: ByteBuffer
+        package var machineConfiguration: ByteBuffer
         /// All initial members of the cluster, including the member on the receiving node.
-        public var members: [Member]
+        package var members: [Member]
         /// The time allowed for the member's creation to become durable.
-        public var timeoutMilliseconds: UInt32
+        package var timeoutMilliseconds: UInt32
 
-        public init(
+        package init(
             cluster: ClusterID, name: ClusterName, machine: String, machineConfiguration: ByteBuffer,
             members: [Member], timeoutMilliseconds: UInt32
         ) {
@@ -42,7 +42,7 @@ extension ClientRequest {
             self.timeoutMilliseconds = timeoutMilliseconds
         }
 
-        public func encode(into buffer: inout ByteBuffer) {
+        package func encode(into buffer: inout ByteBuffer) {
             buffer.writeIdentifier(cluster)
             buffer.writeText(name.description)
             buffer.writeText(machine)
@@ -54,7 +54,7 @@ extension ClientRequest {
             buffer.writeLittle(timeoutMilliseconds)
         }
 
-        public init(from reader: inout WireReader) throws(WireError) {
+        package init(from reader: inout WireReader) throws(WireError) {
             self.init(
                 cluster: try reader.identifier(), name: try reader.clusterName(), machine: try reader.string(),
                 machineConfiguration: try reader.block(limit: Limits.machineConfigurationBytes),

@@ -1,8 +1,7 @@
 import NIOCore
 
 /// A request about the cluster names and nodes of the whole fleet.
-@_documentation(visibility: internal)
-public enum FleetRequest: Equatable, Sendable {
+package enum FleetRequest: Equatable, Sendable {
     /// Asks the node to search all nodes for a cluster name. The response is `search`, which is sent as soon as a
     /// member of a fully created cluster is found. If no member is found, the response proposes `size` nodes for a new
     /// cluster.
@@ -31,7 +30,7 @@ public enum FleetRequest: Equatable, Sendable {
     /// Approves a format level for all nodes. The response is `roster` once the receiver has adopted the level.
     case approveFormatLevel(FormatLevel)
 
-    public var frameType: FrameType {
+    package var frameType: FrameType {
         switch self {
         case .findCluster: .findCluster
         case .listServers: .listServers
@@ -44,7 +43,7 @@ public enum FleetRequest: Equatable, Sendable {
         }
     }
 
-    public func encodeBody(into buffer: inout ByteBuffer) {
+    package func encodeBody(into buffer: inout ByteBuffer) {
         switch self {
         case .findCluster(let name, let size):
             buffer.writeText(name.description)
@@ -71,7 +70,7 @@ public enum FleetRequest: Equatable, Sendable {
     }
 
     /// Decodes the body of a frame, or returns `nil` if the frame type does not belong to this enumeration.
-    public static func decode(_ type: FrameType, body: ByteBuffer) throws(WireError) -> FleetRequest? {
+    package static func decode(_ type: FrameType, body: ByteBuffer) throws(WireError) -> FleetRequest? {
         var reader = WireReader(body)
         switch type {
         case .findCluster: return .findCluster(try reader.clusterName(), size: try reader.integer())

@@ -1,13 +1,12 @@
 import NIOCore
 
 /// A node's response to a `FleetRequest`.
-@_documentation(visibility: internal)
-public enum FleetResponse: Equatable, Sendable {
+package enum FleetResponse: Equatable, Sendable {
     case search(ClusterSearch)
     case servers(ServerPage)
     case roster(Roster)
 
-    public var frameType: FrameType {
+    package var frameType: FrameType {
         switch self {
         case .search: .clusterSearch
         case .servers: .serverPage
@@ -15,7 +14,7 @@ public enum FleetResponse: Equatable, Sendable {
         }
     }
 
-    public func encodeBody(into buffer: inout ByteBuffer) {
+    package func encodeBody(into buffer: inout ByteBuffer) {
         switch self {
         case .search(let value): value.encode(into: &buffer)
         case .servers(let value): value.encode(into: &buffer)
@@ -24,7 +23,7 @@ public enum FleetResponse: Equatable, Sendable {
     }
 
     /// Decodes the body of a frame, or returns `nil` if the frame type does not belong to this enumeration.
-    public static func decode(_ type: FrameType, body: ByteBuffer) throws(WireError) -> FleetResponse? {
+    package static func decode(_ type: FrameType, body: ByteBuffer) throws(WireError) -> FleetResponse? {
         var reader = WireReader(body)
         switch type {
         case .clusterSearch: return .search(try ClusterSearch(from: &reader))
@@ -36,16 +35,15 @@ public enum FleetResponse: Equatable, Sendable {
 }
 
 /// The result of searching the fleet for a cluster name.
-@_documentation(visibility: internal)
-public struct ClusterSearch: Equatable, Sendable, WireCodable {
+package struct ClusterSearch: Equatable, Sendable, WireCodable {
     /// A member of a cluster with the name, or `nil` if none of the responding nodes hosts such a member.
-    public var holder: ServerSummary?
+    package var holder: ServerSummary?
     /// The nodes proposed for a new cluster. The list is shorter than requested if the fleet has too few active nodes.
-    public var proposal: [NodeName]
+    package var proposal: [NodeName]
     /// The number of proposed nodes that are up and have free capacity. These nodes come first in `proposal`.
-    public var upCount: Int
+    package var upCount: Int
     /// The reason why a cluster cannot currently be created on the proposed nodes, or an empty string.
-    public var obstacle: String
+    package var obstacle: String
     /// Whether the name is registered in the catalogue although none of the responding nodes hosts a cluster with the
     /// name.
     package var isRegistered = false
@@ -57,7 +55,7 @@ public struct ClusterSearch: Equatable, Sendable, WireCodable {
     /// Whether the fleet has had a tree with the name, other than the cluster of `holder`.
     package var hadEarlierTree = false
 
-    public init(
+    package init(
         holder: ServerSummary? = nil, proposal: [NodeName] = [], upCount: Int = 0,
         obstacle: String = ""
     ) {
@@ -67,7 +65,7 @@ public struct ClusterSearch: Equatable, Sendable, WireCodable {
         self.obstacle = obstacle
     }
 
-    public func encode(into buffer: inout ByteBuffer) {
+    package func encode(into buffer: inout ByteBuffer) {
         buffer.writeBool(holder != nil)
         holder?.encode(into: &buffer)
         buffer.writeList(proposal) { $0.writeText($1.description) }
@@ -83,7 +81,7 @@ public struct ClusterSearch: Equatable, Sendable, WireCodable {
         if hadEarlierTree { buffer.write(.earlierTree) }
     }
 
-    public init(from reader: inout WireReader) throws(WireError) {
+    package init(from reader: inout WireReader) throws(WireError) {
         self.init(
             holder: try reader.bool() ? try ServerSummary(from: &reader) : nil,
             proposal: try reader.list(limit: Limits.members) { (reader) throws(WireError) in try reader.nodeName() },
@@ -99,25 +97,24 @@ public struct ClusterSearch: Equatable, Sendable, WireCodable {
 }
 
 /// A page of the members that a node hosts.
-@_documentation(visibility: internal)
-public struct ServerPage: Equatable, Sendable, WireCodable {
+package struct ServerPage: Equatable, Sendable, WireCodable {
     /// The members, sorted by cluster name. Members with the same cluster name are never split across pages.
-    public var servers: [ServerSummary]
+    package var servers: [ServerSummary]
     /// Whether more members follow on another page.
-    public var more: Bool
+    package var more: Bool
     /// Whether the node remembers the log entry that deleted the cluster whose ID is in the request.
-    public var isDeleted: Bool
+    package var isDeleted: Bool
     /// Whether the node runs on a candidate data directory, and so lacks the members of the current directory with the
     /// same node name. Only `inspectCluster` reports this flag.
     package var isFromCandidate = false
 
-    public init(servers: [ServerSummary], more: Bool = false, isDeleted: Bool = false) {
+    package init(servers: [ServerSummary], more: Bool = false, isDeleted: Bool = false) {
         self.servers = servers
         self.more = more
         self.isDeleted = isDeleted
     }
 
-    public func encode(into buffer: inout ByteBuffer) {
+    package func encode(into buffer: inout ByteBuffer) {
         buffer.writeList(servers) { $1.encode(into: &$0) }
         buffer.writeBool(more)
         buffer.writeBool(isDeleted)
@@ -135,7 +132,7 @@ public struct ServerPage: Equatable, Sendable, WireCodable {
         for server in servers { buffer.writeText(server.obstacle, limit: Limits.errorMessageBytes) }
     }
 
-    public init(from reader: inout WireReader) throws(WireError) {
+    package init(from reader: inout WireReader) throws(WireError) {
         self.init(servers: try reader.serverSummaries(), more: try reader.bool(), isDeleted: try reader.bool())
         try readAdditions(from: &reader)
         isFromCandidate = reader.consumeTag(.candidate)

@@ -4,8 +4,7 @@ import NIOCore
 /// clients would take an empty replacement of a deleted store for their own data.
 ///
 /// Nodes exchange and merge these sets, which only grow. A set contains hashes, so it does not reveal the names.
-@_documentation(visibility: internal)
-public struct UsedTreeNames: Equatable, Sendable {
+package struct UsedTreeNames: Equatable, Sendable {
     /// The maximum number of names. A full set treats every name as used, so that no name is ever forgotten.
     package static let limit = 65_536
     package static let byteCountMax = 4 + 16 * limit

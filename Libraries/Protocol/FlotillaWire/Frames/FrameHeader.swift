@@ -9,21 +9,21 @@ import NIOCore
 /// | 5 | 1 | flags, currently 0 |
 /// | 6 | 2 | shard of the receiver, currently 0 |
 /// | 8 | 8 | correlation ID, chosen by the sender of a request and repeated in the response |
-@_documentation(visibility: internal)
-public struct FrameHeader: Equatable, Sendable {
-    public static let byteCount = 16
+@usableFromInline
+package struct FrameHeader: Equatable, Sendable {
+    @usableFromInline package static let byteCount = 16
     /// The number of header bytes that are included in the value of the length field.
-    public static let countedByteCount = 12
+    @usableFromInline package static let countedByteCount = 12
 
     /// The number of the frame type, which may have no corresponding case in `FrameType`.
-    public var type: UInt8
+    @usableFromInline package var type: UInt8
     /// The length of the body.
-    public var bodyLength: Int
+    @usableFromInline package var bodyLength: Int
     /// The correlation ID, which matches a response to its request.
-    public var correlation: UInt64
+    @usableFromInline package var correlation: UInt64
 
     @inlinable
-    public init(type: UInt8, bodyLength: Int, correlation: UInt64) {
+    package init(type: UInt8, bodyLength: Int, correlation: UInt64) {
         self.type = type
         self.bodyLength = bodyLength
         self.correlation = correlation
@@ -31,7 +31,7 @@ public struct FrameHeader: Equatable, Sendable {
 
     /// The length of header and body together.
     @inlinable
-    public var frameLength: Int { Self.byteCount + bodyLength }
+    package var frameLength: Int { Self.byteCount + bodyLength }
 
     /// Reads the header at the start of `bytes`.
     ///
@@ -39,7 +39,7 @@ public struct FrameHeader: Equatable, Sendable {
     /// - Returns: `nil` if fewer than 16 bytes have arrived.
     /// - Throws: `WireError` if the length is out of range. The length is checked as soon as its 4 bytes have arrived.
     @inlinable @inline(__always)
-    public static func load(from bytes: UnsafeRawBufferPointer, limit: Int) throws(WireError) -> FrameHeader? {
+    package static func load(from bytes: UnsafeRawBufferPointer, limit: Int) throws(WireError) -> FrameHeader? {
         guard bytes.count >= 4, let base = bytes.baseAddress else { return nil }
         let length = Int(UInt32(littleEndian: base.loadUnaligned(as: UInt32.self)))
         guard length >= countedByteCount else { throw WireError(.malformed, "a frame of \(length) bytes") }
@@ -53,7 +53,7 @@ public struct FrameHeader: Equatable, Sendable {
 
     /// Writes the encoded header to `base`, which must point to at least 16 writable bytes.
     @inlinable
-    public func store(to base: UnsafeMutableRawPointer) {
+    package func store(to base: UnsafeMutableRawPointer) {
         base.storeBytes(
             of: UInt32(truncatingIfNeeded: Self.countedByteCount + bodyLength).littleEndian, as: UInt32.self)
         base.storeBytes(of: UInt32(type).littleEndian, toByteOffset: 4, as: UInt32.self)
@@ -63,7 +63,7 @@ public struct FrameHeader: Equatable, Sendable {
 
 extension ByteBuffer {
     /// Appends a complete protocol frame, calling `write` to append the body.
-    public mutating func writeFrame(
+    package mutating func writeFrame(
         _ type: FrameType, correlation: UInt64 = 0, _ write: (inout ByteBuffer) -> Void = { _ in }
     ) {
         writeFrame(number: type.rawValue, correlation: correlation, write)
@@ -79,7 +79,7 @@ extension ByteBuffer {
     /// Appends a frame's header. The caller appends the body and then calls `endFrame`, which fills in the length.
     ///
     /// - Returns: where the frame starts, for `endFrame`.
-    public mutating func beginFrame(_ type: FrameType, correlation: UInt64 = 0) -> Int {
+    package mutating func beginFrame(_ type: FrameType, correlation: UInt64 = 0) -> Int {
         beginFrame(number: type.rawValue, correlation: correlation)
     }
 

@@ -2,14 +2,13 @@ import NIOCore
 
 /// The sender and the receiver of a consensus message. The address consists of IDs rather than names, so a member never
 /// accepts a message for an earlier member with the same name.
-@_documentation(visibility: internal)
-public struct ConsensusAddress: Equatable, Sendable {
-    public var cluster: ClusterID
-    public var sender: ServerUID
+package struct ConsensusAddress: Equatable, Sendable {
+    package var cluster: ClusterID
+    package var sender: ServerUID
     /// The member that the message is for.
-    public var target: ServerUID
+    package var target: ServerUID
 
-    public init(cluster: ClusterID, sender: ServerUID, target: ServerUID) {
+    package init(cluster: ClusterID, sender: ServerUID, target: ServerUID) {
         self.cluster = cluster
         self.sender = sender
         self.target = target
@@ -17,7 +16,7 @@ public struct ConsensusAddress: Equatable, Sendable {
 }
 
 extension ConsensusMessage {
-    public var frameType: FrameType {
+    package var frameType: FrameType {
         switch self {
         case .appendEntries: .appendEntries
         case .appendReply: .appendReply
@@ -36,7 +35,7 @@ extension ConsensusMessage {
 
     /// Appends the frame. After an `appendEntries` the caller must send `entryBytes` bytes of encoded entries, which
     /// the frame's length includes.
-    public func encodeFrame(to address: ConsensusAddress, entryBytes: Int = 0, into buffer: inout ByteBuffer) {
+    package func encodeFrame(to address: ConsensusAddress, entryBytes: Int = 0, into buffer: inout ByteBuffer) {
         buffer.writeFields(limit: Self.frameByteCountMax) { fields in
             fields.writeFrame(frameType, following: entryBytes) { fields in
                 fields.write(address.cluster)
@@ -99,7 +98,7 @@ extension ConsensusMessage {
     /// - Returns: `nil` if the frame is not a consensus message. `rest` is the unread end of the body. For
     ///   `appendEntries`, `rest` contains the encoded entries, which have not been verified. For other messages, `rest`
     ///   contains any fields that a newer version has added.
-    public static func decode(
+    package static func decode(
         _ type: FrameType, body: ByteBuffer
     ) throws(WireError) -> (message: ConsensusMessage, address: ConsensusAddress, rest: ByteBuffer)? {
         guard type.isConsensus else { return nil }

@@ -4,8 +4,7 @@ import NIOCore
 ///
 /// An `appendEntries` value does not contain its entries, because the consensus core knows only their indexes and
 /// terms. The caller of `encodeFrame` appends the encoded entries.
-@_documentation(visibility: internal)
-public enum ConsensusMessage: Equatable, Sendable {
+package enum ConsensusMessage: Equatable, Sendable {
     case appendEntries(AppendEntries)
     case appendReply(AppendReply)
     case commitNotice(CommitNotice)
@@ -22,20 +21,19 @@ public enum ConsensusMessage: Equatable, Sendable {
 
 /// Asks a follower to append entries after a position at which both logs must agree (Raft, section 5.3). A message
 /// without entries only checks whether the logs agree at that position.
-@_documentation(visibility: internal)
-public struct AppendEntries: Equatable, Sendable {
+package struct AppendEntries: Equatable, Sendable {
     /// The leader's term.
-    public var term: Term
+    package var term: Term
     /// The index before the first entry.
-    public var previousIndex: LogIndex
+    package var previousIndex: LogIndex
     /// The term of the entry at `previousIndex`.
-    public var previousTerm: Term
+    package var previousTerm: Term
     /// The leader's commit index.
-    public var commitIndex: LogIndex
+    package var commitIndex: LogIndex
     /// How many entries follow. Their indexes are consecutive, from `previousIndex + 1` on.
-    public var count: Int
+    package var count: Int
 
-    public init(term: Term, previousIndex: LogIndex, previousTerm: Term, commitIndex: LogIndex, count: Int) {
+    package init(term: Term, previousIndex: LogIndex, previousTerm: Term, commitIndex: LogIndex, count: Int) {
         self.term = term
         self.previousIndex = previousIndex
         self.previousTerm = previousTerm
@@ -44,13 +42,12 @@ public struct AppendEntries: Equatable, Sendable {
     }
 
     /// The index of the last entry that follows, or `previousIndex` if there is none.
-    public var lastIndex: LogIndex { previousIndex + count }
+    package var lastIndex: LogIndex { previousIndex + count }
 }
 
 /// A follower's response to `AppendEntries`.
-@_documentation(visibility: internal)
-public struct AppendReply: Equatable, Sendable {
-    public enum Outcome: Equatable, Sendable {
+package struct AppendReply: Equatable, Sendable {
+    package enum Outcome: Equatable, Sendable {
         /// The follower's log matches the leader's log up to this index, and those entries are durable.
         case matched(LogIndex)
         /// The logs do not agree at the previous index. `probe` is the index at which the leader should try next: the
@@ -62,10 +59,10 @@ public struct AppendReply: Equatable, Sendable {
     }
 
     /// The follower's term.
-    public var term: Term
-    public var outcome: Outcome
+    package var term: Term
+    package var outcome: Outcome
 
-    public init(term: Term, outcome: Outcome) {
+    package init(term: Term, outcome: Outcome) {
         self.term = term
         self.outcome = outcome
     }
@@ -73,23 +70,21 @@ public struct AppendReply: Equatable, Sendable {
 
 /// Sends the commit index to a follower when the leader has no entries to send, so that the follower applies the last
 /// entries before the cluster becomes idle. The follower does not respond.
-@_documentation(visibility: internal)
-public struct CommitNotice: Equatable, Sendable {
+package struct CommitNotice: Equatable, Sendable {
     /// The leader's term.
-    public var term: Term
+    package var term: Term
     /// The leader's commit index. A follower commits only as far as its log is known to match the leader's.
-    public var commitIndex: LogIndex
+    package var commitIndex: LogIndex
 
-    public init(term: Term, commitIndex: LogIndex) {
+    package init(term: Term, commitIndex: LogIndex) {
         self.term = term
         self.commitIndex = commitIndex
     }
 }
 
 /// Requests a vote or, in a pre-vote, asks whether the receiver would grant a vote (Ongaro 2014, section 9.6).
-@_documentation(visibility: internal)
-public struct VoteRequest: Equatable, Sendable {
-    public enum Kind: UInt8, Sendable, CaseIterable {
+package struct VoteRequest: Equatable, Sendable {
+    package enum Kind: UInt8, Sendable, CaseIterable {
         /// Asks for a vote in `term`.
         case vote = 0
         /// Asks whether the receiver would vote for the sender in `term`. The receiver changes nothing.
@@ -99,15 +94,15 @@ public struct VoteRequest: Equatable, Sendable {
         case transfer = 2
     }
 
-    public var kind: Kind
+    package var kind: Kind
     /// The term for which the sender campaigns.
-    public var term: Term
+    package var term: Term
     /// The index of the last entry in the sender's log.
-    public var lastIndex: LogIndex
+    package var lastIndex: LogIndex
     /// The term of the last entry in the sender's log.
-    public var lastTerm: Term
+    package var lastTerm: Term
 
-    public init(kind: Kind, term: Term, lastIndex: LogIndex, lastTerm: Term) {
+    package init(kind: Kind, term: Term, lastIndex: LogIndex, lastTerm: Term) {
         self.kind = kind
         self.term = term
         self.lastIndex = lastIndex
@@ -116,15 +111,14 @@ public struct VoteRequest: Equatable, Sendable {
 }
 
 /// The response to `VoteRequest`.
-@_documentation(visibility: internal)
-public struct VoteReply: Equatable, Sendable {
+package struct VoteReply: Equatable, Sendable {
     /// The kind of the request.
-    public var kind: VoteRequest.Kind
+    package var kind: VoteRequest.Kind
     /// If granted, the term of the request; otherwise the voter's own term.
-    public var term: Term
-    public var granted: Bool
+    package var term: Term
+    package var granted: Bool
 
-    public init(kind: VoteRequest.Kind, term: Term, granted: Bool) {
+    package init(kind: VoteRequest.Kind, term: Term, granted: Bool) {
         self.kind = kind
         self.term = term
         self.granted = granted
@@ -133,44 +127,41 @@ public struct VoteReply: Equatable, Sendable {
 
 /// Asks followers to confirm that the sender is still the leader, for consistent queries (read index: Ongaro 2014,
 /// section 6.4). A follower returns the same message, with its own term if that term is newer.
-@_documentation(visibility: internal)
-public struct ReadRound: Equatable, Sendable {
+package struct ReadRound: Equatable, Sendable {
     /// The leader's term; in a reply, the follower's.
-    public var term: Term
+    package var term: Term
     /// The sequence number of this leadership confirmation within the leader's term.
-    public var round: UInt64
+    package var round: UInt64
 
-    public init(term: Term, round: UInt64) {
+    package init(term: Term, round: UInt64) {
         self.term = term
         self.round = round
     }
 }
 
 /// Asks the leader for the index that the follower must have applied before it may answer a consistent query.
-@_documentation(visibility: internal)
-public struct ReadIndexRequest: Equatable, Sendable {
+package struct ReadIndexRequest: Equatable, Sendable {
     /// The follower's term.
-    public var term: Term
+    package var term: Term
     /// The ID that the follower assigned to the request, which the reply repeats.
-    public var id: UInt64
+    package var id: UInt64
 
-    public init(term: Term, id: UInt64) {
+    package init(term: Term, id: UInt64) {
         self.term = term
         self.id = id
     }
 }
 
 /// The response to `ReadIndexRequest`.
-@_documentation(visibility: internal)
-public struct ReadIndexReply: Equatable, Sendable {
+package struct ReadIndexReply: Equatable, Sendable {
     /// The leader's term.
-    public var term: Term
+    package var term: Term
     /// The ID of the `ReadIndexRequest` to which this message responds.
-    public var id: UInt64
+    package var id: UInt64
     /// The index that the follower must have applied; `nil` if the receiver of the request is not the leader.
-    public var index: LogIndex?
+    package var index: LogIndex?
 
-    public init(term: Term, id: UInt64, index: LogIndex?) {
+    package init(term: Term, id: UInt64, index: LogIndex?) {
         self.term = term
         self.id = id
         self.index = index
@@ -179,23 +170,21 @@ public struct ReadIndexReply: Equatable, Sendable {
 
 /// Asks a follower to start an election immediately, since the leader transfers leadership to it (Ongaro 2014, section
 /// 3.10).
-@_documentation(visibility: internal)
-public struct TimeoutNow: Equatable, Sendable {
+package struct TimeoutNow: Equatable, Sendable {
     /// The leader's term.
-    public var term: Term
+    package var term: Term
 
-    public init(term: Term) { self.term = term }
+    package init(term: Term) { self.term = term }
 }
 
 /// Tells a member that it was removed from the cluster, so that it stops campaigning.
-@_documentation(visibility: internal)
-public struct Removed: Equatable, Sendable {
+package struct Removed: Equatable, Sendable {
     /// The sender's term.
-    public var term: Term
+    package var term: Term
     /// A committed log index at which the cluster's configuration no longer contains the receiver.
-    public var committedIndex: LogIndex
+    package var committedIndex: LogIndex
 
-    public init(term: Term, committedIndex: LogIndex) {
+    package init(term: Term, committedIndex: LogIndex) {
         self.term = term
         self.committedIndex = committedIndex
     }
@@ -205,16 +194,15 @@ public struct Removed: Equatable, Sendable {
 ///
 /// The follower then reads the snapshot in chunks with `SnapshotRequest`. A follower that has already committed the
 /// snapshot's index responds with its log position instead.
-@_documentation(visibility: internal)
-public struct InstallSnapshot: Equatable, Sendable {
+package struct InstallSnapshot: Equatable, Sendable {
     /// The leader's term.
-    public var term: Term
+    package var term: Term
     /// The index of the last entry that the snapshot covers.
-    public var index: LogIndex
+    package var index: LogIndex
     /// The term of the last entry that the snapshot covers.
-    public var indexTerm: Term
+    package var indexTerm: Term
 
-    public init(term: Term, index: LogIndex, indexTerm: Term) {
+    package init(term: Term, index: LogIndex, indexTerm: Term) {
         self.term = term
         self.index = index
         self.indexTerm = indexTerm

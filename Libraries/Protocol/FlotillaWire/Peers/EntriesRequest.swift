@@ -3,32 +3,30 @@ import NIOCore
 /// Asks another member of the cluster for committed entries that the sender can't read from its disk any more. Any
 /// member may answer, not only the leader: a committed entry is the same everywhere (Raft's state machine safety,
 /// section 5.4.3).
-@_documentation(visibility: internal)
-public struct EntriesRequest: Equatable, Sendable {
+package struct EntriesRequest: Equatable, Sendable {
     /// The maximum number of indexes in a request.
-    public static let maxCount = 1_024
+    package static let maxCount = 1_024
 
-    public var address: ConsensusAddress
+    package var address: ConsensusAddress
     /// The indexes of the entries, ascending.
-    public var indexes: [LogIndex]
+    package var indexes: [LogIndex]
 
-    public init(address: ConsensusAddress, indexes: [LogIndex]) {
+    package init(address: ConsensusAddress, indexes: [LogIndex]) {
         self.address = address
         self.indexes = indexes
     }
 }
 
 /// The response to an `EntriesRequest`.
-@_documentation(visibility: internal)
-public struct EntriesReply: Equatable, Sendable {
-    public var address: ConsensusAddress
+package struct EntriesReply: Equatable, Sendable {
+    package var address: ConsensusAddress
     /// The first index of the request.
-    public var first: LogIndex
+    package var first: LogIndex
     /// A prefix of the requested entries, encoded with their checksums and concatenated. The buffer is empty if the
     /// sender does not have the first requested entry.
-    public var entries: ByteBuffer
+    package var entries: ByteBuffer
 
-    public init(address: ConsensusAddress, first: LogIndex, entries: ByteBuffer) {
+    package init(address: ConsensusAddress, first: LogIndex, entries: ByteBuffer) {
         self.address = address
         self.first = first
         self.entries = entries
@@ -36,12 +34,12 @@ public struct EntriesReply: Equatable, Sendable {
 }
 
 extension EntriesRequest: WireCodable {
-    public func encode(into buffer: inout ByteBuffer) {
+    package func encode(into buffer: inout ByteBuffer) {
         address.encode(into: &buffer)
         buffer.writeList(indexes) { $0.writeLittle($1.rawValue) }
     }
 
-    public init(from reader: inout WireReader) throws(WireError) {
+    package init(from reader: inout WireReader) throws(WireError) {
         address = try ConsensusAddress(from: &reader)
         indexes = try reader.list(limit: Self.maxCount) { (reader) throws(WireError) in
             try reader.index()
@@ -53,13 +51,13 @@ extension EntriesRequest: WireCodable {
 }
 
 extension EntriesReply: WireCodable {
-    public func encode(into buffer: inout ByteBuffer) {
+    package func encode(into buffer: inout ByteBuffer) {
         address.encode(into: &buffer)
         buffer.writeLittle(first.rawValue)
         buffer.writeBlock(entries)
     }
 
-    public init(from reader: inout WireReader) throws(WireError) {
+    package init(from reader: inout WireReader) throws(WireError) {
         self.init(
             address: try ConsensusAddress(from: &reader), first: try reader.index(),
             entries: try reader.block(limit: Limits.frameBytes))

@@ -5,32 +5,31 @@ import NIOCore
 ///
 /// Members that run the same executable and state machine version must have equal replies and states, because they
 /// apply the same entries.
-@_documentation(visibility: internal)
-public struct MemberDigest: Equatable, Sendable {
-    public enum Subject: UInt8, Sendable {
+package struct MemberDigest: Equatable, Sendable {
+    package enum Subject: UInt8, Sendable {
         /// The checksum covers the state machine's replies to the commands from index `first` through `last`.
         case replies = 0
         /// The checksum covers the state machine's state after the log entry at index `last`.
         case state = 1
     }
 
-    public var address: ConsensusAddress
+    package var address: ConsensusAddress
     /// What the checksum covers.
-    public var subject: Subject
+    package var subject: Subject
     /// The first entry of the range. For a state checksum, which depends on all earlier entries, `first` equals `last`.
-    public var first: LogIndex
+    package var first: LogIndex
     /// The last entry of the range.
-    public var last: LogIndex
+    package var last: LogIndex
     /// The term of the last entry. If two members have the same term at that index, their logs match up to the index.
     /// The term is zero in a message that has no checksum and only announces `nextState`.
-    public var term: Term
+    package var term: Term
     /// The version of the state machine that was in use for the whole range.
-    public var version: MachineVersion
-    public var checksum: UInt32
+    package var version: MachineVersion
+    package var checksum: UInt32
     /// The index after which the members should next compare their states, if any. Only the leader sets this field.
-    public var nextState: LogIndex?
+    package var nextState: LogIndex?
 
-    public init(
+    package init(
         address: ConsensusAddress, subject: Subject, first: LogIndex, last: LogIndex, term: Term,
         version: MachineVersion,
         checksum: UInt32, nextState: LogIndex? = nil
@@ -47,7 +46,7 @@ public struct MemberDigest: Equatable, Sendable {
 }
 
 extension MemberDigest: WireCodable {
-    public func encode(into buffer: inout ByteBuffer) {
+    package func encode(into buffer: inout ByteBuffer) {
         address.encode(into: &buffer)
         buffer.writeLittle(subject.rawValue)
         buffer.writeLittle(first.rawValue)
@@ -58,7 +57,7 @@ extension MemberDigest: WireCodable {
         buffer.writeLittle((nextState ?? .zero).rawValue)
     }
 
-    public init(from reader: inout WireReader) throws(WireError) {
+    package init(from reader: inout WireReader) throws(WireError) {
         let address = try ConsensusAddress(from: &reader)
         let number: UInt8 = try reader.integer()
         guard let subject = Subject(rawValue: number) else {

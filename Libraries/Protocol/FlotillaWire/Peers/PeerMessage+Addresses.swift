@@ -2,12 +2,12 @@ import NIOCore
 
 extension PeerMessage {
     /// The address of a node, as known to another node that is connected to it.
-    public struct Place: Equatable, Sendable {
-        public var node: NodeID
+    package struct Place: Equatable, Sendable {
+        package var node: NodeID
         /// The address that the node advertises.
-        public var address: NodeAddress
+        package var address: NodeAddress
 
-        public init(node: NodeID, address: NodeAddress) {
+        package init(node: NodeID, address: NodeAddress) {
             self.node = node
             self.address = address
         }
@@ -19,12 +19,12 @@ extension PeerMessage {
 }
 
 extension PeerMessage.Place: WireCodable {
-    public func encode(into buffer: inout ByteBuffer) {
+    package func encode(into buffer: inout ByteBuffer) {
         buffer.writeIdentifier(node)
         buffer.writeAddress(address)
     }
 
-    public init(from reader: inout WireReader) throws(WireError) {
+    package init(from reader: inout WireReader) throws(WireError) {
         self.init(node: try reader.identifier(), address: try reader.address())
     }
 }

@@ -2,18 +2,18 @@ import NIOCore
 
 extension PeerMessage {
     /// A deleted cluster, and the log entry that deleted the cluster.
-    public struct DeletedCluster: Equatable, Sendable {
-        public var cluster: ClusterID
+    package struct DeletedCluster: Equatable, Sendable {
+        package var cluster: ClusterID
         /// The index of the log entry that deleted the cluster.
-        public var index: LogIndex
+        package var index: LogIndex
         /// The term of the log entry that deleted the cluster.
-        public var term: Term
+        package var term: Term
         /// The random ID that the cluster received at its latest recovery from quorum loss, if any. The ID tells which
         /// of several separately recovered logs contains the deletion entry. Only `clustersDeleted` transmits this
         /// field.
         package var history: HistoryID?
 
-        public init(cluster: ClusterID, index: LogIndex, term: Term) {
+        package init(cluster: ClusterID, index: LogIndex, term: Term) {
             self.cluster = cluster
             self.index = index
             self.term = term
@@ -28,13 +28,13 @@ extension PeerMessage {
 }
 
 extension PeerMessage.DeletedCluster: WireCodable {
-    public func encode(into buffer: inout ByteBuffer) {
+    package func encode(into buffer: inout ByteBuffer) {
         buffer.writeIdentifier(cluster)
         buffer.writeLittle(index.rawValue)
         buffer.writeLittle(term.rawValue)
     }
 
-    public init(from reader: inout WireReader) throws(WireError) {
+    package init(from reader: inout WireReader) throws(WireError) {
         let cluster: ClusterID = try reader.identifier()
         let index = try reader.index()
         guard index > .zero else { throw WireError(.malformed, "a cluster that ended at index 0") }
@@ -45,25 +45,25 @@ extension PeerMessage.DeletedCluster: WireCodable {
 extension PeerMessage {
     /// A member that was excluded when `ServerControl.shrink` made another member, the survivor, the cluster's only
     /// member.
-    public struct LeftBehind: Equatable, Sendable, WireCodable {
-        public var cluster: ClusterID
-        public var server: ServerUID
+    package struct LeftBehind: Equatable, Sendable, WireCodable {
+        package var cluster: ClusterID
+        package var server: ServerUID
         /// The lowest 61 bits of the survivor's member ID.
-        public var survivor: UInt64
+        package var survivor: UInt64
 
-        public init(cluster: ClusterID, server: ServerUID, survivor: UInt64) {
+        package init(cluster: ClusterID, server: ServerUID, survivor: UInt64) {
             self.cluster = cluster
             self.server = server
             self.survivor = survivor
         }
 
-        public func encode(into buffer: inout ByteBuffer) {
+        package func encode(into buffer: inout ByteBuffer) {
             buffer.writeIdentifier(cluster)
             buffer.writeIdentifier(server)
             buffer.writeLittle(survivor)
         }
 
-        public init(from reader: inout WireReader) throws(WireError) {
+        package init(from reader: inout WireReader) throws(WireError) {
             self.init(
                 cluster: try reader.identifier(), server: try reader.identifier(), survivor: try reader.integer())
         }

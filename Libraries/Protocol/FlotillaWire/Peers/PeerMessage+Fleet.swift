@@ -1,29 +1,28 @@
 import NIOCore
 
 /// A node's preference for hosting leaders. Clusters prefer a leader on the node with the lowest value.
-@_documentation(visibility: internal)
-public enum Willingness: UInt8, Sendable, CaseIterable, Comparable {
+package enum Willingness: UInt8, Sendable, CaseIterable, Comparable {
     case willing = 0
     /// The node is configured to host a leader only if no other node can.
     case lastResort = 1
     /// An operator has moved the node's leaders to other nodes, and is about to stop the node.
     case drained = 2
 
-    public static func < (left: Willingness, right: Willingness) -> Bool { left.rawValue < right.rawValue }
+    package static func < (left: Willingness, right: Willingness) -> Bool { left.rawValue < right.rawValue }
 }
 
 extension PeerMessage {
     /// Rows of the sender's `Roster`, the fleet's table of nodes. The first frame after the handshake contains all
     /// rows, and later frames report changes.
-    public struct RosterUpdate: Equatable, Sendable {
-        public var roster: Roster
+    package struct RosterUpdate: Equatable, Sendable {
+        package var roster: Roster
         /// The sending node's preference for hosting leaders.
-        public var willingness: Willingness
+        package var willingness: Willingness
         /// The information that the receiver needs to decide whether to accept the connection. Present only while the
         /// nodes are establishing the connection.
-        public var introduction: Introduction?
+        package var introduction: Introduction?
 
-        public init(roster: Roster, willingness: Willingness, introduction: Introduction? = nil) {
+        package init(roster: Roster, willingness: Willingness, introduction: Introduction? = nil) {
             self.roster = roster
             self.willingness = willingness
             self.introduction = introduction
@@ -32,9 +31,9 @@ extension PeerMessage {
 
     /// The information that two nodes exchange on a new connection, in addition to their tables of known nodes
     /// (`Roster`), to decide whether to accept each other as peers.
-    public struct Introduction: Equatable, Sendable {
+    package struct Introduction: Equatable, Sendable {
         /// How the connection was opened, from the sender's point of view.
-        public enum Reason: UInt8, Sendable, CaseIterable {
+        package enum Reason: UInt8, Sendable, CaseIterable {
             /// The sender accepted a connection that the receiver opened.
             case accepted = 0
             /// The sender opened the connection, but expected a node with a name other than the receiver's.
@@ -45,13 +44,13 @@ extension PeerMessage {
             case meeting = 3
         }
 
-        public var reason: Reason
+        package var reason: Reason
         /// Whether the sender's `peers` setting lists other nodes.
-        public var hasPeers: Bool
+        package var hasPeers: Bool
         /// The nodes that the sender sees as up, including itself.
-        public var up: [NodeID]
+        package var up: [NodeID]
 
-        public init(reason: Reason, hasPeers: Bool, up: [NodeID]) {
+        package init(reason: Reason, hasPeers: Bool, up: [NodeID]) {
             self.reason = reason
             self.hasPeers = hasPeers
             self.up = up
@@ -59,14 +58,14 @@ extension PeerMessage {
     }
 
     /// Asks whether the receiver hosts a different cluster with the given name.
-    public struct NameQuestion: Equatable, Sendable {
-        public var name: ClusterName
+    package struct NameQuestion: Equatable, Sendable {
+        package var name: ClusterName
         /// The ID of the sender's own cluster with this name, or `nil` for a simple lookup.
-        public var cluster: ClusterID?
+        package var cluster: ClusterID?
         /// Whether the sender's member has won a pre-vote, so that its cluster is about to elect its first leader.
-        public var isElecting: Bool
+        package var isElecting: Bool
 
-        public init(name: ClusterName, cluster: ClusterID? = nil, isElecting: Bool = false) {
+        package init(name: ClusterName, cluster: ClusterID? = nil, isElecting: Bool = false) {
             self.name = name
             self.cluster = cluster
             self.isElecting = isElecting
@@ -74,15 +73,15 @@ extension PeerMessage {
     }
 
     /// A member's report to its leader on how much of the log the member has applied.
-    public struct ProgressReport: Equatable, Sendable {
-        public var address: ConsensusAddress
+    package struct ProgressReport: Equatable, Sendable {
+        package var address: ConsensusAddress
         /// The index of the last applied entry, or `nil` if the member is not currently applying entries.
-        public var applied: LogIndex?
+        package var applied: LogIndex?
         /// Whether the member is fit to become leader: the member reaches a majority, and its node has capacity for
         /// commands and a disk that is not slow.
-        public var canLead: Bool
+        package var canLead: Bool
 
-        public init(address: ConsensusAddress, applied: LogIndex?, canLead: Bool) {
+        package init(address: ConsensusAddress, applied: LogIndex?, canLead: Bool) {
             self.address = address
             self.applied = applied
             self.canLead = canLead
@@ -106,7 +105,7 @@ extension PeerMessage {
 }
 
 extension PeerMessage.RosterUpdate: WireCodable {
-    public func encode(into buffer: inout ByteBuffer) {
+    package func encode(into buffer: inout ByteBuffer) {
         roster.encode(into: &buffer)
         buffer.writeLittle(willingness.rawValue)
         buffer.writeBool(introduction != nil)
@@ -116,7 +115,7 @@ extension PeerMessage.RosterUpdate: WireCodable {
         buffer.writeList(introduction.up) { $0.writeIdentifier($1) }
     }
 
-    public init(from reader: inout WireReader) throws(WireError) {
+    package init(from reader: inout WireReader) throws(WireError) {
         self.init(roster: try Roster(from: &reader), willingness: try reader.choice("willingness to lead"))
         guard try reader.bool() else { return }
         introduction = PeerMessage.Introduction(
@@ -128,14 +127,14 @@ extension PeerMessage.RosterUpdate: WireCodable {
 }
 
 extension PeerMessage.ProgressReport: WireCodable {
-    public func encode(into buffer: inout ByteBuffer) {
+    package func encode(into buffer: inout ByteBuffer) {
         address.encode(into: &buffer)
         buffer.writeBool(applied != nil)
         if let applied { buffer.writeLittle(applied.rawValue) }
         buffer.writeBool(canLead)
     }
 
-    public init(from reader: inout WireReader) throws(WireError) {
+    package init(from reader: inout WireReader) throws(WireError) {
         self.init(
             address: try ConsensusAddress(from: &reader), applied: try reader.bool() ? try reader.index() : nil,
             canLead: try reader.bool())

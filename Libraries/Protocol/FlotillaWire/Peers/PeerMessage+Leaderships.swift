@@ -3,18 +3,18 @@ import NIOCore
 extension PeerMessage {
     /// A page of the clusters that have a member on both the sending and the receiving node, with each cluster's leader
     /// as known to the sender.
-    public struct Leaderships: Equatable, Sendable {
-        public struct Cluster: Equatable, Sendable {
-            public var cluster: ClusterID
+    package struct Leaderships: Equatable, Sendable {
+        package struct Cluster: Equatable, Sendable {
+            package var cluster: ClusterID
             /// The sender's member of the cluster.
-            public var server: ServerUID
+            package var server: ServerUID
             /// The current term of the sender's member.
-            public var term: Term
+            package var term: Term
             /// The leader that the sender's member follows, or that member itself if it is the leader.
-            public var leader: ServerUID?
+            package var leader: ServerUID?
             package var history: HistoryID?
 
-            public init(cluster: ClusterID, server: ServerUID, term: Term, leader: ServerUID?) {
+            package init(cluster: ClusterID, server: ServerUID, term: Term, leader: ServerUID?) {
                 self.cluster = cluster
                 self.server = server
                 self.term = term
@@ -23,13 +23,13 @@ extension PeerMessage {
         }
 
         /// Whether the receiver should respond with its own list of leaders.
-        public var wantsAnswer: Bool
+        package var wantsAnswer: Bool
         /// Whether this is the last page. The receiver must not consider a cluster missing before the last page
         /// arrives.
-        public var isLast: Bool
-        public var clusters: [Cluster]
+        package var isLast: Bool
+        package var clusters: [Cluster]
 
-        public init(wantsAnswer: Bool, isLast: Bool, clusters: [Cluster]) {
+        package init(wantsAnswer: Bool, isLast: Bool, clusters: [Cluster]) {
             self.wantsAnswer = wantsAnswer
             self.isLast = isLast
             self.clusters = clusters
@@ -38,7 +38,7 @@ extension PeerMessage {
 }
 
 extension PeerMessage.Leaderships: WireCodable {
-    public func encode(into buffer: inout ByteBuffer) {
+    package func encode(into buffer: inout ByteBuffer) {
         buffer.writeBool(wantsAnswer)
         buffer.writeBool(isLast)
         buffer.writeList(clusters) { buffer, cluster in
@@ -50,7 +50,7 @@ extension PeerMessage.Leaderships: WireCodable {
         buffer.writeHistories(clusters.map(\.history))
     }
 
-    public init(from reader: inout WireReader) throws(WireError) {
+    package init(from reader: inout WireReader) throws(WireError) {
         self.init(
             wantsAnswer: try reader.bool(), isLast: try reader.bool(),
             clusters: try reader.list(limit: Limits.clustersPerPage) { (reader) throws(WireError) -> Cluster in

@@ -2,15 +2,15 @@ import NIOCore
 
 extension PeerMessage {
     /// A state machine that is registered at a node.
-    public struct Machine: Equatable, Sendable {
+    package struct Machine: Equatable, Sendable {
         /// The name under which the state machine is registered on the nodes.
-        public var name: String
+        package var name: String
         /// The lowest version that the node can run.
-        public var lowest: MachineVersion
+        package var lowest: MachineVersion
         /// The highest version that the node can run.
-        public var highest: MachineVersion
+        package var highest: MachineVersion
 
-        public init(name: String, lowest: MachineVersion, highest: MachineVersion) {
+        package init(name: String, lowest: MachineVersion, highest: MachineVersion) {
             self.name = name
             self.lowest = lowest
             self.highest = highest
@@ -27,13 +27,13 @@ extension PeerMessage {
 }
 
 extension PeerMessage.Machine: WireCodable {
-    public func encode(into buffer: inout ByteBuffer) {
+    package func encode(into buffer: inout ByteBuffer) {
         buffer.writeText(name)
         buffer.writeLittle(lowest.rawValue)
         buffer.writeLittle(highest.rawValue)
     }
 
-    public init(from reader: inout WireReader) throws(WireError) {
+    package init(from reader: inout WireReader) throws(WireError) {
         let name = try reader.string()
         let (lowest, highest) = (MachineVersion(try reader.integer()), MachineVersion(try reader.integer()))
         guard lowest <= highest else {

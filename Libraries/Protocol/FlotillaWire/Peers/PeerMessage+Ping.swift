@@ -5,32 +5,32 @@ extension PeerMessage {
     ///
     /// The digest lets two nodes detect that they disagree about the leaders of their shared clusters. The digest is a
     /// sum, so the order of the clusters does not matter, and an update costs one subtraction and one addition.
-    public struct Ping: Equatable, Sendable {
+    package struct Ping: Equatable, Sendable {
         /// The ping's sequence number, which the pong repeats.
-        public var sequence: UInt64
+        package var sequence: UInt64
         /// The sum, with wrap-around, of a hash of each shared cluster's ID, term and leader.
-        public var digest: UInt64
+        package var digest: UInt64
         /// The number of clusters that `digest` covers.
-        public var count: UInt32
+        package var count: UInt32
         /// The number of the newest durable batch in the sender's write-ahead log. The number never decreases. A node
         /// that reports a lower number after a restart has lost part of its log, including votes and acknowledgements.
-        public var lastBatch: UInt64
+        package var lastBatch: UInt64
         /// Whether the sender lacks the capacity for commands, so that other nodes should host the leaders. The value
         /// is `nil` from an older node, which also does not support the frame types that were added with this field.
-        public var isFull: Bool?
+        package var isFull: Bool?
         /// The sender's wall clock in nanoseconds since 1970, or `nil` from an older node. After a clock jump, the
         /// sender extrapolates the old time until the new time has persisted for ten seconds. The field is sent only
         /// together with `isFull`.
-        public var wallClock: UInt64?
+        package var wallClock: UInt64?
         /// A checksum that identifies the sender's executable. The value is `nil` until the sender has computed the
         /// checksum. The value is also `nil` from an older node, which does not support the frame types that were added
         /// with this field. The field is sent only together with `wallClock`.
-        public var program: UInt64?
+        package var program: UInt64?
         /// The sender's free memory and disk space. This field follows `program` on the wire, so a `nil` program is
         /// encoded as 0 when this field is present.
         package var freeCapacity = FreeCapacity()
 
-        public init(
+        package init(
             sequence: UInt64, digest: UInt64, count: UInt32, lastBatch: UInt64, isFull: Bool? = nil,
             wallClock: UInt64? = nil, program: UInt64? = nil
         ) {

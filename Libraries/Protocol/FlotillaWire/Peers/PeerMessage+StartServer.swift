@@ -2,16 +2,16 @@ import NIOCore
 
 extension PeerMessage {
     /// Asks a node to host one member of a cluster.
-    public struct StartServer: Equatable, Sendable {
+    package struct StartServer: Equatable, Sendable {
         /// A member that joins an existing cluster.
-        public struct Joining: Equatable, Sendable {
-            public var member: Member
+        package struct Joining: Equatable, Sendable {
+            package var member: Member
             /// The term of the leader that sends the request. The term is zero if another member sends the request
             /// because no leader can be elected without the joining member.
             ///
             /// If the receiver already hosts a member of the cluster, the new member replaces the existing member only
             /// if the existing member has no later term, or knows that it was removed.
-            public var term: Term
+            package var term: Term
             /// The random ID that the cluster received at its latest recovery from quorum loss, if any. The ID
             /// distinguishes logs that were recovered separately. This field and the following fields are sent only
             /// together with `createdAt`.
@@ -23,28 +23,28 @@ extension PeerMessage {
             /// Whether the member is the destination of a move that is only an improvement.
             package var isOptional = false
 
-            public init(member: Member, term: Term) {
+            package init(member: Member, term: Term) {
                 self.member = member
                 self.term = term
             }
         }
 
-        public var cluster: ClusterID
-        public var name: ClusterName
+        package var cluster: ClusterID
+        package var name: ClusterName
         /// The name under which the cluster's state machine is registered on the nodes.
-        public var machine: String
+        package var machine: String
         /// The encoded configuration of the state machine.
-        public var machineConfiguration: ByteBuffer
+        package var machineConfiguration: ByteBuffer
         /// The cluster's initial members. Unless `joining` is set, the receiver finds its own member in this
         /// configuration by node ID.
-        public var initial: ClusterConfiguration
+        package var initial: ClusterConfiguration
         /// The receiver's member, if that member is not one of the initial members.
-        public var joining: Joining?
+        package var joining: Joining?
         /// The creation time of the sender's own member in nanoseconds since 1970, or `UInt64.max` while the cluster is
         /// being created. The value is `nil` from a node of release 0.1.
-        public var createdAt: UInt64?
+        package var createdAt: UInt64?
 
-        public init(
+        package init(
             cluster: ClusterID, name: ClusterName, machine: String, machineConfiguration: ByteBuffer,
             initial: ClusterConfiguration, joining: Joining? = nil, createdAt: UInt64? = nil
         ) {
@@ -59,12 +59,12 @@ extension PeerMessage {
     }
 
     /// The response to a `StartServer` request.
-    public struct StartServerReply: Equatable, Sendable {
-        public var cluster: ClusterID
+    package struct StartServerReply: Equatable, Sendable {
+        package var cluster: ClusterID
         /// Why the member was not started; `nil` if it is running and its start is durable.
-        public var refusal: FlotillaError?
+        package var refusal: FlotillaError?
 
-        public init(cluster: ClusterID, refusal: FlotillaError?) {
+        package init(cluster: ClusterID, refusal: FlotillaError?) {
             self.cluster = cluster
             self.refusal = refusal
         }
@@ -72,7 +72,7 @@ extension PeerMessage {
 }
 
 extension PeerMessage.StartServer: WireCodable {
-    public func encode(into buffer: inout ByteBuffer) {
+    package func encode(into buffer: inout ByteBuffer) {
         buffer.writeIdentifier(cluster)
         buffer.writeText(name.description)
         buffer.writeText(machine)
@@ -95,7 +95,7 @@ extension PeerMessage.StartServer: WireCodable {
         if joining.isOptional { buffer.write(.optionalMove) }
     }
 
-    public init(from reader: inout WireReader) throws(WireError) {
+    package init(from reader: inout WireReader) throws(WireError) {
         self.init(
             cluster: try reader.identifier(), name: try reader.clusterName(), machine: try reader.string(),
             machineConfiguration: try reader.block(limit: Limits.machineConfigurationBytes),

@@ -1,8 +1,7 @@
 import NIOCore
 
 /// A message between two nodes, about the nodes themselves or the members that they host.
-@_documentation(visibility: internal)
-public enum PeerMessage: Equatable, Sendable {
+package enum PeerMessage: Equatable, Sendable {
     /// Checks that the receiver is up, and carries a digest of the leaders that the sender knows.
     case ping(Ping)
     /// The response to a ping, with the responding node's digest.
@@ -68,7 +67,7 @@ public enum PeerMessage: Equatable, Sendable {
     /// sender hosts a different cluster.
     case nameHolders([ServerSummary])
 
-    public var frameType: FrameType {
+    package var frameType: FrameType {
         switch self {
         case .ping: .ping
         case .pong: .pong
@@ -101,7 +100,7 @@ public enum PeerMessage: Equatable, Sendable {
         }
     }
 
-    public func encodeBody(into buffer: inout ByteBuffer) {
+    package func encodeBody(into buffer: inout ByteBuffer) {
         switch self {
         case .ping(let ping), .pong(let ping):
             buffer.writeLittle(ping.sequence)
@@ -160,7 +159,7 @@ public enum PeerMessage: Equatable, Sendable {
     }
 
     /// Decodes the body of a frame, or returns `nil` if the frame type does not belong to this enumeration.
-    public static func decode(_ type: FrameType, body: ByteBuffer) throws(WireError) -> PeerMessage? {
+    package static func decode(_ type: FrameType, body: ByteBuffer) throws(WireError) -> PeerMessage? {
         var reader = WireReader(body)
         switch type {
         case .ping: return .ping(try Ping(from: &reader))

@@ -2,31 +2,29 @@ import NIOCore
 
 /// Identifies a snapshot within its cluster by the last entry that it covers. Snapshots with the same name hold the
 /// same state.
-@_documentation(visibility: internal)
-public struct SnapshotName: Hashable, Comparable, Sendable, CustomStringConvertible {
+package struct SnapshotName: Hashable, Comparable, Sendable, CustomStringConvertible {
     /// The index of the last entry that the snapshot covers.
-    public var index: LogIndex
+    package var index: LogIndex
     /// The term of the last entry that the snapshot covers.
-    public var term: Term
+    package var term: Term
 
     /// Creates a snapshot name from the index and term of the last entry that the snapshot covers.
-    public init(index: LogIndex, term: Term) {
+    package init(index: LogIndex, term: Term) {
         self.index = index
         self.term = term
     }
 
     /// Orders by index, then by term.
-    public static func < (left: SnapshotName, right: SnapshotName) -> Bool {
+    package static func < (left: SnapshotName, right: SnapshotName) -> Bool {
         (left.index, left.term) < (right.index, right.term)
     }
 
-    public var description: String { "\(index) of term \(term)" }
+    package var description: String { "\(index) of term \(term)" }
 }
 
 /// A position in a snapshot transfer. A transfer consists of the snapshot file, followed by the live entries in index
 /// order, which are older log entries that the state still references.
-@_documentation(visibility: internal)
-public enum SnapshotPosition: Equatable, Sendable {
+package enum SnapshotPosition: Equatable, Sendable {
     /// An offset in the file.
     case file(offset: UInt64)
     /// The position after the live entry with this index. Index zero selects the first live entry.
@@ -37,14 +35,13 @@ public enum SnapshotPosition: Equatable, Sendable {
 ///
 /// The receiver of a snapshot requests one chunk at a time. The requests limit how much data can arrive before the
 /// receiver has written it, and allow an interrupted transfer to resume.
-@_documentation(visibility: internal)
-public struct SnapshotRequest: Equatable, Sendable {
-    public var address: ConsensusAddress
-    public var snapshot: SnapshotName
+package struct SnapshotRequest: Equatable, Sendable {
+    package var address: ConsensusAddress
+    package var snapshot: SnapshotName
     /// Where the chunk begins.
-    public var position: SnapshotPosition
+    package var position: SnapshotPosition
 
-    public init(address: ConsensusAddress, snapshot: SnapshotName, position: SnapshotPosition) {
+    package init(address: ConsensusAddress, snapshot: SnapshotName, position: SnapshotPosition) {
         self.address = address
         self.snapshot = snapshot
         self.position = position
@@ -52,10 +49,9 @@ public struct SnapshotRequest: Equatable, Sendable {
 }
 
 /// The response to a `SnapshotRequest`.
-@_documentation(visibility: internal)
-public struct SnapshotPart: Equatable, Sendable {
+package struct SnapshotPart: Equatable, Sendable {
     /// The content of a snapshot chunk.
-    public enum Content: Equatable, Sendable {
+    package enum Content: Equatable, Sendable {
         /// A part of the snapshot file, and the length of the whole file. `bytes` is empty only at the end of the file.
         case file(bytes: ByteBuffer, length: UInt64)
         /// Encoded live entries with their checksums, in ascending order, and whether more follow.
@@ -64,14 +60,14 @@ public struct SnapshotPart: Equatable, Sendable {
         case gone
     }
 
-    public var address: ConsensusAddress
-    public var snapshot: SnapshotName
+    package var address: ConsensusAddress
+    package var snapshot: SnapshotName
     /// Where the chunk begins, as in the request.
-    public var position: SnapshotPosition
+    package var position: SnapshotPosition
     /// The chunk's data, or `gone` if the member does not have the snapshot.
-    public var content: Content
+    package var content: Content
 
-    public init(
+    package init(
         address: ConsensusAddress, snapshot: SnapshotName, position: SnapshotPosition, content: Content
     ) {
         self.address = address
@@ -82,13 +78,13 @@ public struct SnapshotPart: Equatable, Sendable {
 }
 
 extension SnapshotRequest: WireCodable {
-    public func encode(into buffer: inout ByteBuffer) {
+    package func encode(into buffer: inout ByteBuffer) {
         address.encode(into: &buffer)
         snapshot.encode(into: &buffer)
         position.encode(into: &buffer)
     }
 
-    public init(from reader: inout WireReader) throws(WireError) {
+    package init(from reader: inout WireReader) throws(WireError) {
         self.init(
             address: try ConsensusAddress(from: &reader), snapshot: try SnapshotName(from: &reader),
             position: try SnapshotPosition(from: &reader))
@@ -96,14 +92,14 @@ extension SnapshotRequest: WireCodable {
 }
 
 extension SnapshotPart: WireCodable {
-    public func encode(into buffer: inout ByteBuffer) {
+    package func encode(into buffer: inout ByteBuffer) {
         address.encode(into: &buffer)
         snapshot.encode(into: &buffer)
         position.encode(into: &buffer)
         content.encode(into: &buffer)
     }
 
-    public init(from reader: inout WireReader) throws(WireError) {
+    package init(from reader: inout WireReader) throws(WireError) {
         address = try ConsensusAddress(from: &reader)
         snapshot = try SnapshotName(from: &reader)
         position = try SnapshotPosition(from: &reader)
@@ -112,7 +108,7 @@ extension SnapshotPart: WireCodable {
 }
 
 extension SnapshotPart.Content: WireCodable {
-    public func encode(into buffer: inout ByteBuffer) {
+    package func encode(into buffer: inout ByteBuffer) {
         switch self {
         case .file(let bytes, let length):
             buffer.writeLittle(UInt8(0))
@@ -126,7 +122,7 @@ extension SnapshotPart.Content: WireCodable {
         }
     }
 
-    public init(from reader: inout WireReader) throws(WireError) {
+    package init(from reader: inout WireReader) throws(WireError) {
         switch try reader.integer(as: UInt8.self) {
         case 0:
             let length = try reader.position(as: "length")
@@ -141,33 +137,33 @@ extension SnapshotPart.Content: WireCodable {
 }
 
 extension ConsensusAddress: WireCodable {
-    public func encode(into buffer: inout ByteBuffer) {
+    package func encode(into buffer: inout ByteBuffer) {
         buffer.writeIdentifier(cluster)
         buffer.writeIdentifier(sender)
         buffer.writeIdentifier(target)
     }
 
-    public init(from reader: inout WireReader) throws(WireError) {
+    package init(from reader: inout WireReader) throws(WireError) {
         self.init(cluster: try reader.identifier(), sender: try reader.identifier(), target: try reader.identifier())
     }
 
     /// The address for the response, with sender and target swapped.
-    public var reversed: ConsensusAddress { ConsensusAddress(cluster: cluster, sender: target, target: sender) }
+    package var reversed: ConsensusAddress { ConsensusAddress(cluster: cluster, sender: target, target: sender) }
 }
 
 extension SnapshotName: WireCodable {
-    public func encode(into buffer: inout ByteBuffer) {
+    package func encode(into buffer: inout ByteBuffer) {
         buffer.writeLittle(index.rawValue)
         buffer.writeLittle(term.rawValue)
     }
 
-    public init(from reader: inout WireReader) throws(WireError) {
+    package init(from reader: inout WireReader) throws(WireError) {
         self.init(index: try reader.index(), term: try reader.term())
     }
 }
 
 extension SnapshotPosition: WireCodable {
-    public func encode(into buffer: inout ByteBuffer) {
+    package func encode(into buffer: inout ByteBuffer) {
         switch self {
         case .file(let offset):
             buffer.writeLittle(UInt8(0))
@@ -178,7 +174,7 @@ extension SnapshotPosition: WireCodable {
         }
     }
 
-    public init(from reader: inout WireReader) throws(WireError) {
+    package init(from reader: inout WireReader) throws(WireError) {
         switch try reader.integer(as: UInt8.self) {
         case 0: self = .file(offset: try reader.position(as: "offset"))
         case 1: self = .entries(after: try reader.index())

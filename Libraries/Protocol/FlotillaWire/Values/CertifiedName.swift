@@ -2,16 +2,15 @@
 ///
 /// The certificate contains the name as a URI, such as `flotilla:node/n1` or `flotilla:client/app`. The URI has no
 /// network address, so the certificate remains valid when its owner moves to another host.
-@_documentation(visibility: internal)
-public enum CertifiedName: Hashable, Sendable, CustomStringConvertible {
+package enum CertifiedName: Hashable, Sendable, CustomStringConvertible {
     case node(NodeName)
     case client(ClientName)
 
     /// The scheme of the URI, including the colon.
-    public static let scheme = "flotilla:"
+    package static let scheme = "flotilla:"
 
     /// Parses a string such as `node/n1` or `client/app`, in which the name is percent-encoded.
-    public init(_ text: String) throws(NameError) {
+    package init(_ text: String) throws(NameError) {
         let parts = text.split(separator: "/", maxSplits: 1, omittingEmptySubsequences: false)
         guard parts.count == 2, let role = Role(rawValue: String(parts[0])) else {
             throw NameError(kind: "certified name", reason: "'\(text)' begins neither with node/ nor with client/")
@@ -26,19 +25,19 @@ public enum CertifiedName: Hashable, Sendable, CustomStringConvertible {
     }
 
     /// Parses a URI from a certificate, or returns `nil` if the URI has a different scheme.
-    public init?(uri: String) throws(NameError) {
+    package init?(uri: String) throws(NameError) {
         guard uri.hasPrefix(Self.scheme) else { return nil }
         try self.init(String(uri.dropFirst(Self.scheme.count)))
     }
 
     /// The URI that represents this name in a certificate.
-    public var uri: String { Self.scheme + description }
+    package var uri: String { Self.scheme + description }
 
     /// `node/n1` or `client/app`, with the name percent-encoded.
-    public var description: String { "\(role.rawValue)/\(PercentCode.encode(name))" }
+    package var description: String { "\(role.rawValue)/\(PercentCode.encode(name))" }
 
     /// The name without the role.
-    public var name: String {
+    package var name: String {
         switch self {
         case .node(let name): name.description
         case .client(let name): name.description
@@ -46,13 +45,13 @@ public enum CertifiedName: Hashable, Sendable, CustomStringConvertible {
     }
 
     /// The kind of owner that a certificate identifies.
-    public enum Role: String, CaseIterable, Sendable {
+    package enum Role: String, CaseIterable, Sendable {
         case node
         case client
     }
 
     /// Whether the name belongs to a node or to a client.
-    public var role: Role {
+    package var role: Role {
         switch self {
         case .node: .node
         case .client: .client

@@ -58,13 +58,13 @@ public struct Incarnation: Hashable, Comparable, Sendable, CustomStringConvertib
 /// The number of times that a member has truncated its Raft log since the member started.
 ///
 /// A durability notification from an earlier epoch may refer to entries that have since been truncated.
-@_documentation(visibility: internal)
-public struct LogEpoch: Hashable, Comparable, Sendable {
-    public var rawValue: UInt32
-    @inlinable public init(_ rawValue: UInt32) { self.rawValue = rawValue }
-    @inlinable public static var zero: LogEpoch { LogEpoch(0) }
-    @inlinable public var next: LogEpoch { LogEpoch(rawValue + 1) }
-    @inlinable public static func < (left: LogEpoch, right: LogEpoch) -> Bool { left.rawValue < right.rawValue }
+@usableFromInline
+package struct LogEpoch: Hashable, Comparable, Sendable {
+    @usableFromInline package var rawValue: UInt32
+    @inlinable package init(_ rawValue: UInt32) { self.rawValue = rawValue }
+    @inlinable package static var zero: LogEpoch { LogEpoch(0) }
+    @inlinable package var next: LogEpoch { LogEpoch(rawValue + 1) }
+    @inlinable package static func < (left: LogEpoch, right: LogEpoch) -> Bool { left.rawValue < right.rawValue }
 }
 
 /// The version number that the author of a state machine assigns to its code.
@@ -82,16 +82,15 @@ public struct MachineVersion: Hashable, Comparable, Sendable, CustomStringConver
 
 /// A member's current term and its vote in that term (Raft's persistent state). Both must be durable before the member
 /// acts on them.
-@_documentation(visibility: internal)
-public struct HardState: Hashable, Sendable {
+package struct HardState: Hashable, Sendable {
     /// The latest term that the member has seen.
-    public var term: Term
+    package var term: Term
     /// The member that received this member's vote in `term`, or `nil` if this member has not voted.
-    public var vote: ServerUID?
-    public init(term: Term, vote: ServerUID?) {
+    package var vote: ServerUID?
+    package init(term: Term, vote: ServerUID?) {
         self.term = term
         self.vote = vote
     }
     /// The state of a new member.
-    public static let initial = HardState(term: .zero, vote: nil)
+    package static let initial = HardState(term: .zero, vote: nil)
 }

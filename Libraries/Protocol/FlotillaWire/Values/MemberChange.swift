@@ -1,8 +1,7 @@
 import NIOCore
 
 /// A membership change that affects a single member (Ongaro 2014, section 4.1).
-@_documentation(visibility: internal)
-public enum MemberChange: Equatable, Sendable, WireCodable {
+package enum MemberChange: Equatable, Sendable, WireCodable {
     /// Adds a member on a node, or changes the role of the node's existing member. The leader chooses the target index
     /// of a promotable member.
     case add(on: NodeName, MemberRole)
@@ -13,7 +12,7 @@ public enum MemberChange: Equatable, Sendable, WireCodable {
     /// `FormatLevel.moves`.
     case move(ServerUID, to: NodeName)
 
-    public func encode(into buffer: inout ByteBuffer) {
+    package func encode(into buffer: inout ByteBuffer) {
         switch self {
         case .add(let node, let role):
             buffer.writeInteger(UInt8(0))
@@ -29,7 +28,7 @@ public enum MemberChange: Equatable, Sendable, WireCodable {
         }
     }
 
-    public init(from reader: inout WireReader) throws(WireError) {
+    package init(from reader: inout WireReader) throws(WireError) {
         let kind: UInt8 = try reader.integer()
         switch kind {
         case 0: self = .add(on: try reader.nodeName(), try MemberRole(from: &reader))

@@ -1,6 +1,5 @@
 /// A pattern for names, in which `*` matches any sequence of characters.
-@_documentation(visibility: internal)
-public struct NamePattern: Equatable, Sendable {
+package struct NamePattern: Equatable, Sendable {
     /// The characters of the pattern, with `nil` for each wildcard.
     ///
     /// Names are equal if their characters are equal, regardless of Unicode normalisation, so a pattern must also
@@ -9,7 +8,7 @@ public struct NamePattern: Equatable, Sendable {
     private let parts: [Character?]
 
     /// Creates a pattern in which every `*` is a wildcard.
-    public init(_ text: String) { self.init(between: text.split(separator: "*", omittingEmptySubsequences: false)) }
+    package init(_ text: String) { self.init(between: text.split(separator: "*", omittingEmptySubsequences: false)) }
 
     /// Creates a pattern by joining `texts` with wildcards. A `*` within a text is a literal character.
     package init(between texts: [some StringProtocol]) {
@@ -17,13 +16,13 @@ public struct NamePattern: Equatable, Sendable {
     }
 
     /// Whether the pattern matches every name.
-    public var matchesAll: Bool { !parts.isEmpty && parts.allSatisfy { $0 == nil } }
+    package var matchesAll: Bool { !parts.isEmpty && parts.allSatisfy { $0 == nil } }
 
     /// Returns whether the pattern matches the whole of `name`.
     ///
     /// A mismatch backtracks only to the most recent wildcard, so the running time is bounded by the product of both
     /// lengths.
-    public func matches(_ name: String) -> Bool {
+    package func matches(_ name: String) -> Bool {
         let text = Array(name)
         var (place, wanted) = (0, 0)
         var retry: (place: Int, wanted: Int)?

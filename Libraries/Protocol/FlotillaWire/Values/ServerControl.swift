@@ -2,8 +2,7 @@ import NIOCore
 
 /// An action that a node performs on its own member of a cluster at an operator's request, without consulting the other
 /// members.
-@_documentation(visibility: internal)
-public enum ServerControl: UInt8, Sendable, CaseIterable {
+package enum ServerControl: UInt8, Sendable, CaseIterable {
     /// Starts a member that was stopped.
     case start = 0
     /// Stops the member until the member or its node is started again. The member's data is kept.

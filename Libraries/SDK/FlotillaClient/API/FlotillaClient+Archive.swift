@@ -2,17 +2,16 @@ import FlotillaWire
 import NIOCore
 
 /// The name and ID of a member, and the address of the member's node.
-@_documentation(visibility: internal)
-public struct ServerPlace: Hashable, Sendable {
+package struct ServerPlace: Hashable, Sendable {
     /// The name of the member.
-    public var id: ServerID
+    package var id: ServerID
     /// The unique ID of the member and its stored data.
-    public var uid: ServerUID
+    package var uid: ServerUID
     /// The address of the member's node.
-    public var address: NodeAddress
+    package var address: NodeAddress
 
     /// Creates a value from a member's name, ID and node address.
-    public init(id: ServerID, uid: ServerUID, address: NodeAddress) {
+    package init(id: ServerID, uid: ServerUID, address: NodeAddress) {
         self.id = id
         self.uid = uid
         self.address = address
@@ -28,8 +27,7 @@ extension FlotillaClient {
     ///   - patience: How long to wait, up to one minute. The result is empty if no snapshot was taken in that time.
     /// - Throws: `FlotillaError` with the code `unreachable` if the node cannot be reached, or `unsupported` if the
     ///   node's release does not support the request.
-    @_documentation(visibility: internal)
-    public func snapshotsTaken(
+    package func snapshotsTaken(
         at address: NodeAddress, since number: UInt64, patience: Duration
     ) async throws -> SnapshotAnnouncements {
         let milliseconds = UInt32(clamping: patience.timeAmount.nanoseconds / 1_000_000)
@@ -48,8 +46,7 @@ extension FlotillaClient {
     /// - Parameter name: The snapshot to read, or `nil` for the newest snapshot.
     /// - Returns: The chunk. Its content is `gone` if the member does not have the snapshot.
     /// - Throws: `FlotillaError`. If the code is `busy`, retry after a short delay.
-    @_documentation(visibility: internal)
-    public func readSnapshot(
+    package func readSnapshot(
         _ name: SnapshotName?, at position: SnapshotPosition, of server: ServerPlace, timeout: Duration? = nil
     ) async throws -> SnapshotRead {
         let request = ArchiveRequest.readSnapshot(server.uid, name, position)
@@ -65,8 +62,7 @@ extension FlotillaClient {
     ///   - index: The index of the first entry to read.
     ///   - patience: How long to wait, up to one minute. The result is empty if no entry was committed in that time.
     /// - Throws: `FlotillaError` if the request fails.
-    @_documentation(visibility: internal)
-    public func readLog(
+    package func readLog(
         from index: LogIndex, of server: ServerPlace, patience: Duration
     ) async throws -> LogRead {
         let milliseconds = UInt32(clamping: patience.timeAmount.nanoseconds / 1_000_000)
@@ -84,8 +80,7 @@ extension FlotillaClient {
     ///
     /// - Throws: `FlotillaError` with the code `unsupported` if the state machine does not support snapshots or cannot
     ///   encode its current state. After a `timeout`, the snapshot may still complete.
-    @_documentation(visibility: internal)
-    public func takeSnapshot(of server: ServerPlace, timeout: Duration? = nil) async throws {
+    package func takeSnapshot(of server: ServerPlace, timeout: Duration? = nil) async throws {
         let deadline = deadline(timeout)
         let request = ClientRequest.takeSnapshot(server.uid, timeoutMilliseconds: deadline.millisecondsLeft)
         let response = try await send(request, to: server.address, of: server.id.node, deadline)
@@ -98,8 +93,7 @@ extension FlotillaClient {
     ///
     /// - Throws: `FlotillaError` with the code `clusterExists` if the name is in use, or `unknownMachine` if the state
     ///   machine is not registered on the node.
-    @_documentation(visibility: internal)
-    public func restoreServer(
+    package func restoreServer(
         _ request: ArchiveRequest.RestoreServer, at address: NodeAddress, timeout: Duration? = nil
     ) async throws {
         let deadline = deadline(timeout)
@@ -114,8 +108,7 @@ extension FlotillaClient {
     /// - Returns: The position of the next chunk to send, or `nil` when the member has received the whole snapshot and
     ///   has restored its state machine.
     /// - Throws: `FlotillaError`. If the code is `busy`, resend the same chunk after a short delay.
-    @_documentation(visibility: internal)
-    public func restorePart(
+    package func restorePart(
         _ content: SnapshotPart.Content, at position: SnapshotPosition, of name: SnapshotName, to server: ServerPlace,
         timeout: Duration? = nil
     ) async throws -> SnapshotPosition? {
@@ -134,8 +127,7 @@ extension FlotillaClient {
     /// - Parameter entries: Concatenated encoded entries, with consecutive indexes and non-decreasing terms.
     /// - Throws: `FlotillaError` with the code `halted` if the state machine fails. If the code is `busy`, the member
     ///   accepted none of the entries.
-    @_documentation(visibility: internal)
-    public func restoreEntries(
+    package func restoreEntries(
         _ entries: ByteBuffer, to server: ServerPlace, timeout: Duration? = nil
     ) async throws {
         let deadline = deadline(timeout)

@@ -39,8 +39,7 @@ extension FlotillaClient {
     ///   - `unknownMachine` if the state machine is not registered.
     ///   - `invalidArgument` if an argument is invalid.
     ///   - `unreachable` if a node is unknown.
-    @_documentation(visibility: internal)
-    public func startServer(
+    package func startServer(
         on node: NodeName, of cluster: ClusterID, named name: ClusterName, machine: String,
         settings: ByteBuffer = ByteBuffer(), members: [ClientRequest.StartServer.Member], timeout: Duration? = nil
     ) async throws {
