@@ -252,26 +252,23 @@ let services: [Target] = [
     program("FlotillaEtcdCommand", in: "Services/etcd/Main", ["FlotillaEtcd", "FlotillaServing", "CFlotilla"]),
 ]
 
-let shop: [Target.Dependency] = [
-    "FlotillaCoding", "FlotillaEmbedded", "FlotillaMachine", arguments, hummingbird, lifecycle, logging,
-]
+let kit: [Target.Dependency] = inlinedModules + ["FlotillaKit"]
+let embeddedKit: [Target.Dependency] = inlinedModules + ["FlotillaEmbeddedKit"]
+let shop: [Target.Dependency] = embeddedKit + [arguments, hummingbird, lifecycle, logging]
 
 let examples: [Target] = [
-    part("Hall", in: "Examples/hall", ["FlotillaCoding", "FlotillaMachine"]),
-    part("Seats", in: "Examples/seats/Seats", ["FlotillaMachine", "FlotillaWire", nioCore]),
-    program(
-        "SeatsNode", in: "Examples/seats/Main",
-        ["Seats", "FlotillaEmbedded", lifecycle, logging, signals]),
-    program("Jobs", in: "Examples/jobs/Main", ["Flotilla", lifecycle, logging, signals]),
-    part("Accounts", in: "Examples/bank/Accounts", ["FlotillaCoding", "FlotillaMachine", "FlotillaWire"]),
-    program(
-        "BankNode", in: "Examples/bank/Node", ["Accounts", "FlotillaEmbedded", arguments, lifecycle, logging, signals]),
-    program("Bank", in: "Examples/bank/Client", ["Accounts", "Flotilla", arguments, signals]),
-    program("LockWorker", in: "Examples/lock/Worker", ["Flotilla", arguments, lifecycle, logging, signals]),
-    program("Discovery", in: "Examples/discovery", ["Flotilla"]),
+    part("Hall", in: "Examples/hall", kit),
+    part("Seats", in: "Examples/seats/Seats", kit),
+    program("SeatsNode", in: "Examples/seats/Main", embeddedKit + ["Seats", lifecycle, logging, signals]),
+    program("Jobs", in: "Examples/jobs/Main", kit + [lifecycle, logging, signals]),
+    part("Accounts", in: "Examples/bank/Accounts", kit),
+    program("BankNode", in: "Examples/bank/Node", embeddedKit + ["Accounts", arguments, lifecycle, logging, signals]),
+    program("Bank", in: "Examples/bank/Client", kit + ["Accounts", arguments, signals]),
+    program("LockWorker", in: "Examples/lock/Worker", kit + [arguments, lifecycle, logging, signals]),
+    program("Discovery", in: "Examples/discovery", kit),
     program("ShopServer", in: "Examples/shop/Server", shop),
     // The shop example with the next version of its state machine, for the upgrade test.
-    program("NextShop", in: "Tests/NextShop", shop + ["FlotillaWire"]),
+    program("NextShop", in: "Tests/NextShop", shop),
 ]
 
 let testTargets: [Target] = [

@@ -1,4 +1,4 @@
-import Flotilla
+import FlotillaKit
 import Foundation
 
 /// An example of service discovery. Each process registers itself under a lease, and keeps an automatically updated

@@ -1,5 +1,4 @@
-import FlotillaCoding
-import FlotillaMachine
+import FlotillaKit
 
 /// The seats of a hall. You hold a seat for a minute, and can buy it in that time.
 struct Seats: CodableMachine {

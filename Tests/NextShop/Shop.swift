@@ -1,6 +1,4 @@
-import FlotillaCoding
-import FlotillaMachine
-import FlotillaWire
+import FlotillaEmbeddedKit
 
 /// The next version of the state machine in Examples/shop. It adds a command to return an item, and counts the returns.
 ///

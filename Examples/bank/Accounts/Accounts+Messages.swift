@@ -1,4 +1,4 @@
-import FlotillaCoding
+import FlotillaKit
 
 /// The commands, replies, queries and query results of the `Accounts` state machine.
 extension Accounts {

@@ -1,6 +1,4 @@
-import FlotillaCoding
-import FlotillaMachine
-import FlotillaWire
+import FlotillaKit
 
 /// A state machine that holds the accounts of a bank. Money enters the bank only when an account is opened, and
 /// transfers keep the sum of all balances constant. The sum and the balances therefore reveal transfers that were

@@ -1,5 +1,5 @@
 import Accounts
-import Flotilla
+import FlotillaKit
 
 /// The result of repeatedly checking the sum of all balances while the tellers transfer money.
 struct Audit {

@@ -1,6 +1,6 @@
 import Accounts
 import ArgumentParser
-import Flotilla
+import FlotillaKit
 import Foundation
 import UnixSignals
 

@@ -1,5 +1,5 @@
 import Accounts
-import Flotilla
+import FlotillaKit
 
 /// The bank's totals and balances, read while no transfer is in progress.
 struct Statement {

@@ -1,5 +1,5 @@
 import Accounts
-import Flotilla
+import FlotillaKit
 
 /// Makes random transfers sequentially, and records their outcomes in a ledger.
 struct Teller {

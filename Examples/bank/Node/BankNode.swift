@@ -1,6 +1,6 @@
 import Accounts
 import ArgumentParser
-import FlotillaEmbedded
+import FlotillaEmbeddedKit
 import Logging
 import ServiceLifecycle
 import UnixSignals

@@ -1,4 +1,4 @@
-import Flotilla
+import FlotillaKit
 import Foundation
 import Logging
 import ServiceLifecycle

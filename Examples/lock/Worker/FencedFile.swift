@@ -1,4 +1,4 @@
-import Flotilla
+import FlotillaKit
 import Foundation
 
 #if canImport(Glibc)

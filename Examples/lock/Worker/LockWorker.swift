@@ -1,5 +1,5 @@
 import ArgumentParser
-import Flotilla
+import FlotillaKit
 import Foundation
 import Logging
 import ServiceLifecycle

@@ -1,4 +1,4 @@
-import FlotillaEmbedded
+import FlotillaEmbeddedKit
 import Foundation
 import Logging
 import Seats

@@ -1,5 +1,4 @@
-import FlotillaMachine
-import FlotillaWire
+import FlotillaKit
 import NIOCore
 
 /// The commands, replies, queries and messages of the `Seats` state machine, with their encodings for the network and

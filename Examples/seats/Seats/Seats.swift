@@ -1,5 +1,4 @@
-import FlotillaMachine
-import FlotillaWire
+import FlotillaKit
 import NIOCore
 
 /// A state machine for seat reservations. A client holds a seat for up to a minute, and then buys or releases the seat.

@@ -1,5 +1,4 @@
-import FlotillaCoding
-import FlotillaMachine
+import FlotillaEmbeddedKit
 
 /// A state machine with the stock and the orders of one tenant. Each tenant has its own cluster, so a busy tenant does
 /// not delay the Raft logs of other tenants.

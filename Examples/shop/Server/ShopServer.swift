@@ -1,5 +1,5 @@
 import ArgumentParser
-import FlotillaEmbedded
+import FlotillaEmbeddedKit
 import Hummingbird
 
 /// One process of the shop: a node, two background services and a web server.
