@@ -6,7 +6,7 @@
 @_exported import FlotillaNode
 
 // These types are exported individually, because their modules also contain names that other libraries use: `Counter`
-// (swift-metrics) and `ClientRequest` (gRPC). Exporting any type of a module also exports that module's extensions,
+// (swift-metrics), for example. Exporting any type of a module also exports that module's extensions,
 // such as `put` and `get`.
 @_exported import protocol Flotilla.ByteContent
 @_exported import protocol Flotilla.ByteConvertible

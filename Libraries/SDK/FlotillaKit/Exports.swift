@@ -6,7 +6,7 @@
 @_exported import FlotillaResult
 
 // These types are exported individually, because their modules also contain names that other libraries use: `Counter`
-// (swift-metrics) and `ClientRequest` (gRPC). Exporting any type of a module also exports that module's extensions.
+// (swift-metrics), for example. Exporting any type of a module also exports that module's extensions.
 @_exported import protocol Flotilla.ByteContent
 @_exported import protocol Flotilla.ByteConvertible
 @_exported import typealias Flotilla.FencingToken
