@@ -6,10 +6,10 @@ import TestSupport
 ///
 /// A port is free until its node starts, and again while the node restarts. A concurrent test must not get the same
 /// port, or the nodes of the two tests would connect to each other.
-public enum FreePorts {
+package enum FreePorts {
     /// The error that is thrown if not enough free ports can be found.
-    public struct Failure: Error, CustomStringConvertible {
-        public var description: String
+    package struct Failure: Error, CustomStringConvertible {
+        package var description: String
     }
 
     /// The ports that this process has handed out or tried.
@@ -21,7 +21,7 @@ public enum FreePorts {
 
     /// Returns `count` distinct ports that are currently unused. The ports are below the system's ephemeral range, so
     /// that no outgoing connection takes a port before its node starts.
-    public static func find(_ count: Int) throws -> [UInt16] {
+    package static func find(_ count: Int) throws -> [UInt16] {
         var ports: [UInt16] = []
         for _ in 0..<1_000 where ports.count < count {
             let port = UInt16.random(in: 10_000..<32_000)

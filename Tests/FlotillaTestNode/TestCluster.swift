@@ -5,14 +5,14 @@ import Synchronization
 
 /// A fake cluster that test nodes pretend to host. Provides the cluster's ID and members, and builds the response
 /// frames.
-public struct TestCluster: Sendable {
-    public var id = ClusterID(high: 3, low: 3)
-    public var name: ClusterName
-    public var machine: String
-    public var nodes: [TestNode]
+package struct TestCluster: Sendable {
+    package var id = ClusterID(high: 3, low: 3)
+    package var name: ClusterName
+    package var machine: String
+    package var nodes: [TestNode]
 
     /// Creates a cluster with a member on each of the given nodes.
-    public init(_ name: String = "kv", machine: String = "kv", on nodes: [TestNode]) throws {
+    package init(_ name: String = "kv", machine: String = "kv", on nodes: [TestNode]) throws {
         self.name = try ClusterName(name)
         self.machine = machine
         self.nodes = nodes
@@ -20,16 +20,16 @@ public struct TestCluster: Sendable {
 
     /// Returns the ID of a node's member. The ID depends only on the cluster's name and the node's port, so a recreated
     /// cluster has the same member IDs.
-    public func uid(_ node: TestNode) -> ServerUID {
+    package func uid(_ node: TestNode) -> ServerUID {
         let name = name.description.utf8.reduce(5) { $0 &* 31 &+ UInt64($1) }
         return ServerUID(high: name, low: UInt64(node.address.port))
     }
 
     /// The name of a node's member.
-    public func server(_ node: TestNode) -> ServerID { ServerID(cluster: name, node: node.name) }
+    package func server(_ node: TestNode) -> ServerID { ServerID(cluster: name, node: node.name) }
 
     /// The cluster's configuration, with one member for each node.
-    public var configuration: ClusterConfiguration {
+    package var configuration: ClusterConfiguration {
         ClusterConfiguration(
             members: nodes.map { node in
                 Member(
@@ -39,7 +39,7 @@ public struct TestCluster: Sendable {
     }
 
     /// Returns the response of `node` to a `locate` request.
-    public func located(at node: TestNode, leader: TestNode?, term: Term = 1) -> ClientResponse {
+    package func located(at node: TestNode, leader: TestNode?, term: Term = 1) -> ClientResponse {
         .located(
             Located(
                 cluster: id, machine: machine, local: uid(node), leader: leader.map(uid), term: term,
@@ -47,7 +47,7 @@ public struct TestCluster: Sendable {
     }
 
     /// Returns a node's description of its member, which leads the cluster.
-    public func summary(at node: TestNode) -> ServerSummary {
+    package func summary(at node: TestNode) -> ServerSummary {
         var summary = ServerSummary(
             name: name, node: node.name, cluster: id, uid: uid(node), machine: machine, state: .leading,
             configuration: configuration)
@@ -56,7 +56,7 @@ public struct TestCluster: Sendable {
     }
 
     /// Returns the response of the leader's node to a request about the fleet, which consists of the cluster's nodes.
-    public func answer(to request: FleetRequest, at node: TestNode) -> ClientResponse {
+    package func answer(to request: FleetRequest, at node: TestNode) -> ClientResponse {
         switch request {
         case .findCluster(name, _): return .fleet(.search(ClusterSearch(holder: summary(at: node))))
         case .findCluster(_, let size):
@@ -71,7 +71,7 @@ public struct TestCluster: Sendable {
     }
 
     /// Returns a reaction that sends a `results` or `answers` frame with the given replies.
-    public func results(
+    package func results(
         _ items: [(correlation: UInt64, index: LogIndex, reply: ByteBuffer)], from node: TestNode, term: Term = 1,
         as type: FrameType = .results
     ) -> Reaction {
@@ -90,13 +90,13 @@ public struct TestCluster: Sendable {
     }
 
     /// Returns a script that makes a node act as the cluster's leader. The default is the first node.
-    public func leads(_ machine: some StateMachine, on node: TestNode? = nil) -> TestNode.Script {
+    package func leads(_ machine: some StateMachine, on node: TestNode? = nil) -> TestNode.Script {
         let leader = TestLeader(machine, of: self, on: node ?? nodes[0])
         return { leader.react(to: $0) }
     }
 
     /// Returns a reaction that rejects the given commands or queries with an error code.
-    public func rejections(
+    package func rejections(
         _ items: [Received.Item], _ code: FlotillaError.Code, from node: TestNode, leader: TestNode? = nil
     ) -> Reaction {
         var buffer = ByteBuffer()
@@ -110,7 +110,7 @@ public struct TestCluster: Sendable {
 
 /// A fake leader that applies each command to a state machine immediately, as if the command were committed on arrival.
 /// Sessions open immediately and never expire.
-public final class TestLeader<Machine: StateMachine>: Sendable {
+package final class TestLeader<Machine: StateMachine>: Sendable {
     private struct State: Sendable {
         var machine: Machine
         var sessions = SessionTable()
@@ -132,17 +132,17 @@ public final class TestLeader<Machine: StateMachine>: Sendable {
     private let node: TestNode
 
     /// Creates a leader of `cluster` on `node`, with `machine` as its initial state.
-    public init(_ machine: Machine, of cluster: TestCluster, on node: TestNode) {
+    package init(_ machine: Machine, of cluster: TestCluster, on node: TestNode) {
         state = Mutex(State(machine: machine))
         self.cluster = cluster
         self.node = node
     }
 
     /// The log index of the last applied command.
-    public var lastIndex: LogIndex { state.withLock { $0.index } }
+    package var lastIndex: LogIndex { state.withLock { $0.index } }
 
     /// Returns the leader's reactions to a frame from a client.
-    public func react(to received: Received) -> [Reaction] {
+    package func react(to received: Received) -> [Reaction] {
         switch received {
         case .hello: []
         case .commands(_, let items): [cluster.results(items.map(apply), from: node)]
@@ -152,7 +152,7 @@ public final class TestLeader<Machine: StateMachine>: Sendable {
     }
 
     /// Applies a command.
-    public func apply(_ item: Received.Item) -> (correlation: UInt64, index: LogIndex, reply: ByteBuffer) {
+    package func apply(_ item: Received.Item) -> (correlation: UInt64, index: LogIndex, reply: ByteBuffer) {
         state.withLock { state in
             // Register an unknown session, assuming that a previous leader opened it.
             if let place = item.session, !state.sessions.contains(place.id) { state.sessions.register(place.id) }

@@ -4,7 +4,7 @@ import NIOPosix
 import Synchronization
 
 /// A frame that a test node has received from a client.
-public enum Received: Sendable {
+package enum Received: Sendable {
     case hello
     /// A batch of commands. Each item's body still includes its `CommandPrefix`.
     case commands(target: ServerUID, items: [Item])
@@ -12,29 +12,29 @@ public enum Received: Sendable {
     case request(ClientRequest)
 
     /// A command or a query.
-    public struct Item: Sendable, Equatable {
-        public var correlation: UInt64
-        public var body: ByteBuffer
+    package struct Item: Sendable, Equatable {
+        package var correlation: UInt64
+        package var body: ByteBuffer
 
         /// The encoded command without its `CommandPrefix`.
-        public var payload: ByteBuffer {
+        package var payload: ByteBuffer {
             var payload = body
             payload.moveReaderIndex(forwardBy: body.withUnsafeReadableBytes { CommandPrefix.length(in: $0) } ?? 0)
             return payload
         }
 
         /// The command's session ID and serial number, or `nil` if the command has no session.
-        public var session: CommandPrefix.Session? { CommandPrefix.session(in: body) }
+        package var session: CommandPrefix.Session? { CommandPrefix.session(in: body) }
     }
 
     /// The commands in this frame, or an empty array for any other kind of frame.
-    public var commands: [Item] {
+    package var commands: [Item] {
         if case .commands(_, let items) = self { items } else { [] }
     }
 }
 
 /// An action that a test node performs in response to a received frame.
-public enum Reaction: Sendable {
+package enum Reaction: Sendable {
     /// Sends the given bytes unchanged.
     case bytes(ByteBuffer)
     /// Sends a response to the received request.
@@ -46,9 +46,9 @@ public enum Reaction: Sendable {
 }
 
 /// A fake node that speaks Flotilla's wire protocol, and responds as a test's script specifies.
-public final class TestNode: Sendable {
+package final class TestNode: Sendable {
     /// Returns the reactions to a received frame. Called on the event loop of the connection that received the frame.
-    public typealias Script = @Sendable (Received) -> [Reaction]
+    package typealias Script = @Sendable (Received) -> [Reaction]
 
     struct State: Sendable {
         var script: Script
@@ -63,9 +63,9 @@ public final class TestNode: Sendable {
     }
 
     /// The node's name.
-    public let name: NodeName
+    package let name: NodeName
     /// The address on which the node listens.
-    public let address: NodeAddress
+    package let address: NodeAddress
     let state: Mutex<State>
     private let server: any Channel
 
@@ -83,7 +83,7 @@ public final class TestNode: Sendable {
     }
 
     /// Starts a node on a free port.
-    public static func start(_ name: String, port: UInt16 = 0, script: Script? = nil) async throws -> TestNode {
+    package static func start(_ name: String, port: UInt16 = 0, script: Script? = nil) async throws -> TestNode {
         let box = StateBox()
         let nodeName = try NodeName(name)
         let server = try await ServerBootstrap(group: MultiThreadedEventLoopGroup.singleton)
@@ -101,31 +101,31 @@ public final class TestNode: Sendable {
 
     /// Makes new connections appear to reach another node, as if the address had been given to that node. `nil` ends the
     /// disguise. Open connections are not affected.
-    public func pose(as other: Hello.Node?) { state.withLock { $0.disguise = other } }
+    package func pose(as other: Hello.Node?) { state.withLock { $0.disguise = other } }
 
     /// Replaces the node's script.
-    public func follow(_ script: @escaping Script) { state.withLock { $0.script = script } }
+    package func follow(_ script: @escaping Script) { state.withLock { $0.script = script } }
 
     /// All frames that the node has received so far.
-    public var received: [Received] { state.withLock { $0.received } }
+    package var received: [Received] { state.withLock { $0.received } }
 
     /// All commands that were received so far, in order.
-    public var commands: [Received.Item] { received.flatMap(\.commands) }
+    package var commands: [Received.Item] { received.flatMap(\.commands) }
 
     /// The node ID that the node reports in the handshake of new connections.
-    public var id: NodeID { NodeID(high: 7 + state.withLock { $0.replacements }, low: UInt64(address.port)) }
+    package var id: NodeID { NodeID(high: 7 + state.withLock { $0.replacements }, low: UInt64(address.port)) }
 
     /// Changes the node's ID and closes its connections, to simulate a new node with the same name and address.
-    public func replace() async {
+    package func replace() async {
         state.withLock { $0.replacements += 1 }
         await dropConnections()
     }
 
     /// The number of open client connections.
-    public var connectionCount: Int { state.withLock { $0.connections.count } }
+    package var connectionCount: Int { state.withLock { $0.connections.count } }
 
     /// Waits until the frames received so far satisfy a condition.
-    public func wait(until condition: @escaping @Sendable ([Received]) -> Bool) async {
+    package func wait(until condition: @escaping @Sendable ([Received]) -> Bool) async {
         await withCheckedContinuation { continuation in
             let done = state.withLock { state in
                 if condition(state.received) { return true }
@@ -137,7 +137,7 @@ public final class TestNode: Sendable {
     }
 
     /// Sends all responses that `Reaction.hold` has held back, and sends later held responses immediately.
-    public func release() {
+    package func release() {
         let held = state.withLock { state in
             state.isReleased = true
             defer { state.held = [] }
@@ -147,13 +147,13 @@ public final class TestNode: Sendable {
     }
 
     /// Sends bytes over every connection. The bytes precede the response to any later request.
-    public func broadcast(_ bytes: ByteBuffer) async {
+    package func broadcast(_ bytes: ByteBuffer) async {
         await onEachConnection { $0.writeAndFlush(bytes, promise: nil) }
     }
 
     /// Closes every connection, and keeps accepting new connections. No later request gets a response over a closed
     /// connection.
-    public func dropConnections() async { await onEachConnection { $0.close(promise: nil) } }
+    package func dropConnections() async { await onEachConnection { $0.close(promise: nil) } }
 
     /// Runs an action on each connection's event loop, and waits for it. An event loop reads its sockets before it runs
     /// queued tasks, so without the wait, a later request could be handled before the action.
@@ -165,7 +165,7 @@ public final class TestNode: Sendable {
     }
 
     /// Stops listening and closes every connection.
-    public func stop() async {
+    package func stop() async {
         try? await server.close().get()
         await dropConnections()
     }

@@ -135,7 +135,7 @@ final class TestNodeHandler: ChannelInboundHandler {
 
 extension ClientResponse {
     /// Encodes the response as a frame with the given correlation number.
-    public func frame(_ correlation: UInt64) -> ByteBuffer {
+    package func frame(_ correlation: UInt64) -> ByteBuffer {
         var buffer = ByteBuffer()
         buffer.writeFrame(frameType, correlation: correlation) { encodeBody(into: &$0) }
         return buffer
