@@ -47,7 +47,7 @@ import Testing
         var rig = try rig()
         rig.enqueue("b", "c")
         #expect(try rig.retry([1], by: 8) == .done(count: 0))
-        #expect(try rig.retry([1, 1, 2, 99], after: .milliseconds(50), by: 7) == .done(count: 1))
+        #expect(try rig.retry([1, 1, 2, 99], after: 50, by: 7) == .done(count: 1))
         #expect(rig.status?.bytes == 3)
         rig.pass(.milliseconds(50))
         rig.run(.settle([2]), by: 7)
@@ -70,15 +70,15 @@ import Testing
         #expect(try new.retry([1], by: 7) == old.run(.giveBack([1]), by: 7))
         #expect(new.got(7) == ["1:ax1", "1:ax2"])
         #expect(try pieces(of: new.queue.snapshot()) == pieces(of: old.queue.snapshot()))
-        #expect(throws: WireError.self) { try new.retry([1], after: .milliseconds(1), by: 7) }
+        #expect(throws: WireError.self) { try new.retry([1], after: 1, by: 7) }
     }
 
     @Test func `retries have a fixed encoding, and malformed retries are rejected`() throws {
         let ids: [UInt8] = [1, 0, 0, 0, 9, 0, 0, 0, 0, 0, 0, 0]
         let delay: [UInt8] = [2, 0, 0, 0, 0, 0, 0, 0]
-        #expect(Array(buffer: encoded(Queue.Retry([9], after: .backoff))) == [5] + ids + [1])
-        #expect(Array(buffer: encoded(Queue.Retry([9], after: .milliseconds(2)))) == [12] + ids + delay)
-        #expect(try Queue.Retry(wholePiece: encoded(Queue.Command.giveBack([9]))).delay == .milliseconds(0))
+        #expect(Array(buffer: encoded(Queue.Command.retry([9]))) == [5] + ids + [1])
+        #expect(Array(buffer: encoded(Queue.Command.retryLater([9], milliseconds: 2))) == [12] + ids + delay)
+        #expect(try Queue.Command(wholePiece: ByteBuffer(bytes: [5] + ids + [0])) == .giveBack([9]))
         for bytes in [[], [12], [12] + ids] as [[UInt8]] {
             var reader = WireReader(ByteBuffer(bytes: bytes))
             #expect(throws: WireError.self) { try Queue.readCommand(from: &reader, at: 3) }
@@ -106,7 +106,7 @@ import Testing
     @Test(arguments: [5_000, UInt64.max])
     func `a new leader continues a delay from a snapshot`(milliseconds: UInt64) throws {
         var rig = try rig()
-        try rig.retry([1], after: .milliseconds(milliseconds), by: 7)
+        try rig.retry([1], after: milliseconds, by: 7)
         let due = try #require(rig.timer)
         (rig.queue, rig.timer) = (try restored(pieces(of: rig.queue.snapshot())), nil)
         rig.lead()

@@ -38,22 +38,11 @@ import Testing
             return reply
         }
 
-        /// Encodes a `Queue.Retry` command and applies it from its bytes, as a member does.
+        /// Gives messages back with a delay, or with backoff, in a command that the queue's version decodes.
         @discardableResult
-        mutating func retry(
-            _ ids: [UInt64], after delay: Queue.Retry.Delay = .backoff, by session: UInt64
-        ) throws -> Queue.Reply {
-            index = index.next
-            let context = ApplyContext(
-                index: index, term: 1, time: time, machineVersion: queue.version, session: SessionID(session))
-            let bytes = encoded(Queue.Retry(ids, after: delay))
-            var reader = WireReader(bytes)
-            let command = try Queue.readCommand(from: &reader, at: queue.version)
-            var effects = Effects()
-            let direct = bytes.withUnsafeReadableBytes { queue.applyEncoded($0, at: context, effects: &effects) }
-            let reply = direct ?? queue.apply(command, at: context, effects: &effects)
-            recordEffects(effects)
-            return reply
+        mutating func retry(_ ids: [UInt64], after milliseconds: UInt64? = nil, by session: UInt64) throws -> Queue.Reply {
+            var reader = WireReader(encoded(milliseconds.map { Queue.Command.retryLater(ids, milliseconds: $0) } ?? .retry(ids)))
+            return run(try Queue.readCommand(from: &reader, at: queue.version), by: session)
         }
 
         mutating func tell(_ event: MachineEvent) {
@@ -240,8 +229,8 @@ import Testing
                 case 2: rig.run(.leave(working: .random(in: 0...3, using: &draws)), by: session)
                 case 3 where version >= 3:
                     let held = rig.queue.consumers.compactMap(\.held.first)
-                    let fixed = Queue.Retry.Delay.milliseconds(.random(in: 0...99, using: &draws))
-                    try rig.retry(held + some, after: Bool.random(using: &draws) ? .backoff : fixed, by: session)
+                    let fixed = UInt64.random(in: 0...99, using: &draws)
+                    try rig.retry(held + some, after: Bool.random(using: &draws) ? nil : fixed, by: session)
                 default: break
                 }
             }

@@ -38,7 +38,7 @@ extension ClusterClient where Machine == Queue {
     ) async throws -> Bool {
         let command = Queue.Command.enqueueLater(
             message.byteBuffer, key: key?.byteBuffer, milliseconds: Queue.milliseconds(of: delay))
-        return try isNew(try await observed(as: "enqueue").processNew(command, timeout: timeout))
+        return try isNew(try await observed(as: "enqueue").process(command, timeout: timeout).reply)
     }
 
     private func isNew(_ reply: Queue.Reply) throws(FlotillaError) -> Bool {

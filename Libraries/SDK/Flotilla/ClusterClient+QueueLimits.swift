@@ -37,6 +37,6 @@ extension ClusterClient where Machine == Queue {
         guard changes.arePossible else {
             throw FlotillaError(.invalidArgument, "the queue's message or byte limit is too large")
         }
-        _ = try await observed(as: "changeLimits").processNew(Queue.Command.changeLimits(changes), timeout: timeout)
+        _ = try await observed(as: "changeLimits").process(.changeLimits(changes), timeout: timeout)
     }
 }

@@ -30,13 +30,10 @@ final class TreeRunner {
     }
 
     func change(_ limits: Tree.LimitChanges) throws {
-        var bytes = ByteBuffer()
-        limits.encode(into: &bytes)
-        try MachineHost(tree).check(bytes, at: tree.version)
+        let command = Tree.Command.changeLimits(limits)
+        try MachineHost(tree).check(encoded(command), at: tree.version)
         var effects = Effects()
-        let context = context
-        #expect(
-            bytes.withUnsafeReadableBytes { tree.applyEncoded($0, at: context, effects: &effects) }?.outcome == .done)
+        #expect(tree.apply(command, at: context, effects: &effects).outcome == .done)
     }
 
     var context: ApplyContext {

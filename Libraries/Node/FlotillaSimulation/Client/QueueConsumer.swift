@@ -11,7 +11,7 @@ import NIOCore
 final class QueueConsumer {
     /// A command in the consumer's session, which is resent until a reply arrives.
     private struct OpenCommand {
-        var command: any WireCodable
+        var command: Queue.Command
         var copies: [UInt64] = []
     }
 
@@ -76,16 +76,16 @@ final class QueueConsumer {
         open?.copies.append(number)
     }
 
-    private func nextCommand(isIdle: Bool, at version: MachineVersion) -> (any WireCodable)? {
-        guard serial > 0 else { return Queue.Command.subscribe(prefetch: UInt32(random.number(2...4))) }
+    private func nextCommand(isIdle: Bool, at version: MachineVersion) -> Queue.Command? {
+        guard serial > 0 else { return .subscribe(prefetch: UInt32(random.number(2...4))) }
         // Deliveries are lost when a connection breaks, so an idle consumer asks for them again.
-        guard !held.isEmpty else { return isIdle ? Queue.Command.resume : nil }
+        guard !held.isEmpty else { return isIdle ? .resume : nil }
         let id = held.removeFirst()
-        guard random.chance(perMille: 100) else { return Queue.Command.settle([id]) }
+        guard random.chance(perMille: 100) else { return .settle([id]) }
         switch serial % 3 {
-        case 0: return Queue.Command.giveBack([id])
-        case 1 where version >= 3: return Queue.Retry([id], after: .milliseconds(UInt64(random.number(0...2_000))))
-        default: return Queue.Retry([id], after: .backoff)
+        case 0: return .giveBack([id])
+        case 1 where version >= 3: return .retryLater([id], milliseconds: UInt64(random.number(0...2_000)))
+        default: return .retry([id])
         }
     }
 
@@ -125,7 +125,7 @@ final class QueueConsumer {
     private func receiveReply() throws(Violation) {
         guard let open, let reply = open.copies.compactMap(trialClient.answer).first else { return }
         self.open = nil
-        guard case .settle(let ids)? = open.command as? Queue.Command,
+        guard case .settle(let ids) = open.command,
             try read(Queue.Reply.self, from: reply) == .done(count: 1)
         else {
             return

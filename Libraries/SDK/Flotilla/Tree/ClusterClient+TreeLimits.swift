@@ -30,7 +30,7 @@ extension ClusterClient where Machine == Tree {
         do {
             let changes = try Tree.LimitChanges(
                 maxBytes: maxBytes, historySeconds: historySeconds, historyBytes: historyBytes)
-            _ = try await observed(as: "changeLimits").process(item: item(of: changes.encode), timeout: timeout)
+            _ = try await observed(as: "changeLimits").process(.changeLimits(changes), timeout: timeout)
         } catch let error as WireError {
             throw FlotillaError(.invalidArgument, error.message)
         }

@@ -72,7 +72,7 @@ public struct QueueConsumer: AsyncSequence, Sendable {
     ///   counted.
     /// - Throws: The errors of `ClusterClient.process(_:timeout:)`.
     @discardableResult
-    public func giveBack(_ ids: [UInt64]) async throws -> Int { try await retry(ids, after: .backoff) }
+    public func giveBack(_ ids: [UInt64]) async throws -> Int { try await retry(ids, by: Queue.Command.retry) }
 
     /// Returns messages to the queue, which redelivers them after the given delay.
     ///
@@ -87,7 +87,7 @@ public struct QueueConsumer: AsyncSequence, Sendable {
     @discardableResult
     public func giveBack(_ ids: [UInt64], after delay: Duration) async throws -> Int {
         guard delay > .zero else { return try await handBack(ids, by: Queue.Command.giveBack) }
-        return try await retry(ids, after: .milliseconds(Queue.milliseconds(of: delay)))
+        return try await retry(ids) { .retryLater($0, milliseconds: Queue.milliseconds(of: delay)) }
     }
 
     /// Turns messages into dead letters, which the queue keeps but no longer delivers.
@@ -117,16 +117,16 @@ public struct QueueConsumer: AsyncSequence, Sendable {
     package func leave() { registration.subscription.removeConsumer(registration.number) }
 
     /// Gives back only messages that this consumer has received, so that a prefetched message is never delayed.
-    private func retry(_ ids: [UInt64], after delay: Queue.Retry.Delay) async throws -> Int {
+    private func retry(_ ids: [UInt64], by command: ([UInt64]) -> Queue.Command) async throws -> Int {
         let received = registration.subscription.state.withLock { state in
             ids.filter { state.messages.isAssigned($0, to: registration.number) }
         }
-        return try await handBack(received) { Queue.Retry($0, after: delay) }
+        return try await handBack(received, by: command)
     }
 
     /// Sends a command for those of `ids` that this consumer still holds. After a disconnect, the queue may have
     /// redelivered some messages to another consumer of this client, which keeps them.
-    private func handBack(_ ids: [UInt64], by command: ([UInt64]) -> some WireCodable) async throws -> Int {
+    private func handBack(_ ids: [UInt64], by command: ([UInt64]) -> Queue.Command) async throws -> Int {
         let own = registration.subscription.state.withLock {
             $0.messages.beginRelease(of: ids, by: registration.number)
         }
@@ -134,11 +134,11 @@ public struct QueueConsumer: AsyncSequence, Sendable {
         return try await send(command(own), about: own)
     }
 
-    private func send(_ command: some WireCodable, about ids: [UInt64]) async throws -> Int {
+    private func send(_ command: Queue.Command, about ids: [UInt64]) async throws -> Int {
         // Record the messages' delivery counts before sending the command. The queue may redeliver a message before the
         // reply arrives, and that new delivery must not be marked as released.
         let deliveries = registration.subscription.state.withLock { $0.messages.deliveries(of: ids) }
-        guard case .done(let count) = try await queue.processNew(command) else {
+        guard case .done(let count) = try await queue.process(command).reply else {
             throw FlotillaError(.sessionExpired, "the queue does not know the consumer's session")
         }
         registration.subscription.state.withLock { $0.messages.release(deliveries) }

@@ -48,6 +48,22 @@ extension Queue {
         case leave(working: UInt32)
         /// Changes limits of the queue.
         case changeLimits(LimitChanges)
+
+        // The following commands were added in version 3 of the state machine.
+
+        /// Returns messages that the session holds to the queue, for redelivery after an exponential backoff.
+        ///
+        /// Earlier versions treat this command as `giveBack`.
+        case retry([UInt64])
+        /// Returns messages that the session holds to the queue, for redelivery after a delay. Requires version 3.
+        case retryLater([UInt64], milliseconds: UInt64)
+    }
+
+    /// Decodes a command, and rejects commands that `version` does not support.
+    public static func readCommand(
+        from reader: inout WireReader, at version: MachineVersion
+    ) throws(WireError) -> Command {
+        try Command(from: &reader, at: version)
     }
 
     /// The result of a command.
@@ -127,8 +143,9 @@ extension Queue.Command {
     ///
     /// The message body and the deduplication key are length-prefixed, and an absent key is empty. `prefetch` has 4
     /// bytes, and message IDs form a list. `enqueueLater` has tag 10 and ends with the delay (8 bytes). `changeLimits`
-    /// has tag 11. `consume` and `leave` use the tags 2 and 3 with 4 additional bytes, which version 0 ignores. Tag 12
-    /// belongs to `Queue.Retry`.
+    /// has tag 11. `consume` and `leave` use the tags 2 and 3 with 4 additional bytes, which version 0 ignores. `retry`
+    /// uses tag 5 with an additional byte of 1, which versions before 3 ignore. `retryLater` has tag 12 and ends with the
+    /// delay (8 bytes).
     public func encode(into buffer: inout ByteBuffer) {
         func write(_ tag: UInt8, _ ids: [UInt64]) {
             buffer.writeLittle(tag)
@@ -164,6 +181,12 @@ extension Queue.Command {
         case .changeLimits(let limits):
             buffer.writeLittle(UInt8(11))
             limits.encode(into: &buffer)
+        case .retry(let ids):
+            write(5, ids)
+            buffer.writeBool(true)
+        case .retryLater(let ids, let milliseconds):
+            write(12, ids)
+            buffer.writeLittle(milliseconds)
         }
     }
 
@@ -193,7 +216,9 @@ extension Queue.Command {
             }
             self = .leave(working: try reader.integer())
         case 4: self = .settle(try reader.messageIDs())
-        case 5: self = .giveBack(try reader.messageIDs())
+        case 5:
+            let ids = try reader.messageIDs()
+            if version >= 3, reader.remaining > 0, try reader.bool() { self = .retry(ids) } else { self = .giveBack(ids) }
         case 6: self = .reject(try reader.messageIDs())
         case 7: self = .resume
         case 8: self = .revive(try reader.messageIDs())
@@ -202,6 +227,7 @@ extension Queue.Command {
             let (body, key) = try reader.message()
             self = .enqueueLater(body, key: key, milliseconds: try reader.integer())
         case 11 where version > 0: self = .changeLimits(try Queue.LimitChanges(from: &reader))
+        case 12 where version >= 3: self = .retryLater(try reader.messageIDs(), milliseconds: try reader.integer())
         default: throw WireError(.malformed, "unknown command \(tag) of a queue")
         }
     }
@@ -242,7 +268,7 @@ extension WireReader {
     }
 
     /// Reads a list of message IDs.
-    mutating func messageIDs() throws(WireError) -> [UInt64] {
+    fileprivate mutating func messageIDs() throws(WireError) -> [UInt64] {
         try list(limit: Int(Queue.Settings.prefetchMax)) { (reader) throws(WireError) -> UInt64 in
             try reader.integer()
         }

@@ -130,15 +130,9 @@ public struct Queue: StateMachine {
     public mutating func apply(_ command: Command, at context: ApplyContext, effects: inout Effects) -> Reply {
         let firstDelayed = delayed.first
         let reply = perform(command, at: context, &effects)
-        finishCommand(firstDelayedBefore: firstDelayed, at: context, &effects)
-        return reply
-    }
-
-    /// Completes a command by delivering the ready messages. Also resets the timer for delayed messages if the earliest
-    /// delayed message is no longer `firstDelayedBefore`.
-    mutating func finishCommand(firstDelayedBefore: Delayed?, at context: ApplyContext, _ effects: inout Effects) {
         deliverReady(at: context, &effects)
-        if delayed.first != firstDelayedBefore { setTimer(&effects) }
+        if delayed.first != firstDelayed { setTimer(&effects) }
+        return reply
     }
 
     private mutating func perform(_ command: Command, at context: ApplyContext, _ effects: inout Effects) -> Reply {
@@ -154,6 +148,9 @@ public struct Queue: StateMachine {
         case .leave(let working): return unsubscribe(session, working: working, &effects)
         case .settle(let ids): return .done(count: ids.count { settle($0, by: session) })
         case .giveBack(let ids): return .done(count: giveBack(ids, after: .milliseconds(0), at: context))
+        case .retry(let ids): return .done(count: giveBack(ids, after: .backoff, at: context))
+        case .retryLater(let ids, let milliseconds):
+            return .done(count: giveBack(ids, after: .milliseconds(milliseconds), at: context))
         case .reject(let ids): return .done(count: ids.count { reject($0, by: session) })
         case .resume:
             guard let session else { return .noSession }

@@ -52,6 +52,8 @@ public struct Tree: StateMachine, MachineWithScans {
         let before = revision
         let outcome: Outcome
         do { outcome = try run(command, at: context, &effects) } catch { outcome = .refused(error) }
+        // In version 1, new limits take effect with the next entry. Changing that would make members diverge.
+        if case .changeLimits = command { return reply(outcome) }
         finishEntry(after: before, at: context.time, &effects)
         return reply(outcome)
     }
@@ -72,6 +74,7 @@ public struct Tree: StateMachine, MachineWithScans {
         case .deleteTrigger(let name): return .deleted(count: deleteTrigger(name) ? 1 : 0, previous: [])
         case .tidy(let round): if round == tidyRound { tidy(at: context.time, &effects) }
         case .announce(let content): try announce(content, in: context.session, &effects)
+        case .changeLimits(let changes): changeLimits(changes, at: context)
         }
         return .done
     }

@@ -40,8 +40,8 @@ struct QueueCommand: ParsableCommand {
             let reply = try await global.withClient(context) { client in
                 let queue = try await global.cluster(client, "queue", of: Queue.self)
                 guard let delay else { return try await queue.process(.enqueue(body, key: key)).reply }
-                return try await queue.processNew(
-                    Queue.Command.enqueueLater(body, key: key, milliseconds: UInt64((delay * 1_000).rounded(.up))))
+                let milliseconds = UInt64((delay * 1_000).rounded(.up))
+                return try await queue.process(.enqueueLater(body, key: key, milliseconds: milliseconds)).reply
             }
             guard case .enqueued(let id, let isNew) = reply else {
                 throw ControlFailure(ControlFailure.refused, "the queue \(global.cluster) is full", code: .queueFull)

@@ -29,6 +29,15 @@ extension Tree {
         /// Publishes data that describes the client, such as an etcd gateway, for the duration of the client's session.
         /// See `Announcement`.
         case announce([UInt8])
+        /// Changes limits of the tree. Requires version 1.
+        case changeLimits(LimitChanges)
+    }
+
+    /// Decodes a command, and rejects commands that `version` does not support.
+    public static func readCommand(
+        from reader: inout WireReader, at version: MachineVersion
+    ) throws(WireError) -> Command {
+        try Command(from: &reader, at: version)
     }
 
     /// A query that reads a tree.
@@ -82,13 +91,16 @@ extension Tree.Command: WireCodable {
         case .announce(let content):
             buffer.write(tag: 11)
             buffer.writeBlock(ByteBuffer(bytes: content))
+        case .changeLimits(let changes): buffer.write(tag: 12, changes)
         }
     }
 
-    public init(from reader: inout WireReader) throws(WireError) { try self.init(tag: try reader.tag(), from: &reader) }
+    public init(from reader: inout WireReader) throws(WireError) {
+        try self.init(from: &reader, at: Tree.versions.upperBound)
+    }
 
-    init(tag: UInt8, from reader: inout WireReader) throws(WireError) {
-        switch tag {
+    fileprivate init(from reader: inout WireReader, at version: MachineVersion) throws(WireError) {
+        switch try reader.tag() {
         case 1: self = .perform(try Tree.Operation(from: &reader))
         case 2: self = .grant(try Tree.Lease(from: &reader), seconds: try reader.integer())
         case 3: self = .keepAlive(try reader.all(limit: Tree.Limits.operations))
@@ -104,6 +116,7 @@ extension Tree.Command: WireCodable {
         case 9: self = .deleteTrigger(try reader.triggerName())
         case 10: self = .tidy(round: try reader.integer())
         case 11: self = .announce(try reader.bytes(limit: Limits.commandBytesMax))
+        case 12 where version > 0: self = .changeLimits(try Tree.LimitChanges(from: &reader))
         case let tag: throw WireError(unknown: Self.self, tag)
         }
     }
