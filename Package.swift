@@ -136,8 +136,8 @@ let libraries: [Target] = [
         "FlotillaNode", in: "Node",
         [
             "FlotillaKernel", "FlotillaAccess", "FlotillaDNS", "FlotillaSecurity", "FlotillaWire", "FlotillaMemory",
-            "FlotillaConsensus", "FlotillaStorage", "FlotillaMachine", "CFlotilla", nioCore, nioPosix, logging,
-            lifecycle,
+            "FlotillaConsensus", "FlotillaFleet", "FlotillaStorage", "FlotillaMachine", "CFlotilla", nioCore, nioPosix,
+            logging, lifecycle,
         ], settings: hot),
     library(
         "FlotillaSimulation", in: "Node",

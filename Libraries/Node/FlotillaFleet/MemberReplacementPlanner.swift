@@ -237,3 +237,15 @@ extension ClusterConfiguration {
         members.filter { $0.uid != member.uid && ($0.role == .nonVoter) == (member.role == .nonVoter) }.map(\.id.node)
     }
 }
+
+extension MemberReplacementPlanner.Step {
+    /// Describes the step for the node's log output.
+    package func description(in cluster: ClusterName) -> String {
+        switch self {
+        case .add(let node): "adding \(cluster)@\(node)"
+        case .move(let old, let node): "moving \(old.id) to \(node)"
+        case .remove(let old): "removing \(old.id)"
+        case .replace(let old, _): "replacing \(old.id)"
+        }
+    }
+}

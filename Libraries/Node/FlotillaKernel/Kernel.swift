@@ -91,9 +91,7 @@ package final class Kernel {
         package var failure: StorageError?
         /// Events to write to the node's log output.
         package var events: [KernelEvent] = []
-        package var healing: [HealingEvent] = []
         package var audits: [AuditRecord] = []
-        package var warnings: [MachineWarning] = []
     }
 
     /// A request to the kernel's owner to connect to another node.

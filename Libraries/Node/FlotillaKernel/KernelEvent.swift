@@ -1,3 +1,4 @@
+import FlotillaFleet
 import FlotillaStorage
 import FlotillaWire
 
@@ -22,6 +23,8 @@ package enum KernelEvent: Sendable, Equatable {
     /// This node retains many records of deleted clusters, because the nodes in `unheardBy` have not confirmed the
     /// deletions.
     case manyDeletions(Int, limit: Int, unheardBy: [NodeName])
+    /// Another node advertises this node's address.
+    case addressShared(NodeAddress, with: NodeName)
 
     // MARK: The fleet
 
@@ -37,6 +40,22 @@ package enum KernelEvent: Sendable, Equatable {
     case duplicateName(ServerID, ClusterID, other: ServerID, ClusterID, areSingle: Bool)
     /// A new cluster's first election is blocked, because another cluster may already have the same name.
     case firstElectionWaits(ServerID, reason: String)
+    case fleetAdopted(FleetID)
+    /// Another node has connected to this empty node, which therefore joins that node's fleet.
+    case fleetClaimed(by: Hello.Node)
+    case censusBegun(Ballot, reason: String)
+    case censusFailed(Ballot, reason: String)
+    case censusFinished(Ballot, names: Int)
+    /// This node has caught up in all clusters that count on it.
+    case ready
+
+    // MARK: Healing
+
+    case stepTaken(ClusterName, MemberReplacementPlanner.Step, reason: String)
+    case leaderBalanced(ClusterName, to: NodeName)
+    case leaderUnwilling(ClusterName, to: NodeName)
+    /// A member lacks the memory or disk space to catch up.
+    case memberStarved(ServerID)
 
     // MARK: Clients
 
@@ -96,6 +115,11 @@ package enum KernelEvent: Sendable, Equatable {
     /// A state machine trapped on a query or while decoding a command. The node rejected the request instead of
     /// crashing.
     case trapCaught(ServerID)
+    /// A snapshot was restored without the listed fields, because the running code does not have those fields.
+    case lostFields(ServerID, [String])
+    /// A normally fast state machine took `milliseconds` for one step while a background job held a copy of its state.
+    /// The usual cause is copy-on-write.
+    case copiedState(ServerID, milliseconds: UInt64)
 
     // MARK: Storage
 

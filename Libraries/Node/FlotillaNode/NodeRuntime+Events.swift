@@ -1,4 +1,5 @@
 import FlotillaDNS
+import FlotillaFleet
 import FlotillaKernel
 import FlotillaWire
 import Logging
@@ -147,6 +148,39 @@ extension NodeRuntime {
         case .machineHalted(let server, let reason):
             logger.error("the machine of \(server) has failed and applies nothing more: \(reason)")
         case .membersDiffer(let difference): logger.error("\(difference)")
+        case .lostFields(let server, let fields):
+            logger.warning(
+                """
+                the snapshot of \(server) was restored without \(fields.joined(separator: ", ")), which this code does not have. The \
+                values are lost with the next snapshot. That is expected after you roll back a release that added the fields. \
+                Otherwise, run code that has the fields, or list them in `droppedFields`
+                """)
+        case .copiedState(let server, let milliseconds):
+            logger.warning(
+                """
+                the state machine of \(server) is slow during a snapshot: one step took \(milliseconds) ms. The usual cause is \
+                copy-on-write of a large Dictionary, Set or Array. A TreeDictionary of swift-collections copies only what changes
+                """)
+        case .stepTaken(let name, let step, let reason): logger.info("\(step.description(in: name)), because \(reason)")
+        case .leaderBalanced(let name, let node): logger.info("handing \(name) over to \(node), to spread the leaders")
+        case .leaderUnwilling(let name, let node):
+            logger.info("handing \(name) over to \(node), which is more willing to lead")
+        case .memberStarved(let member):
+            logger.info(
+                "\(member) lacks the memory or disk space to catch up, so its leader replaces it as soon as that is safe")
+        case .fleetAdopted(let fleet): logger.info("this node belongs to fleet \(fleet)")
+        case .fleetClaimed(let node):
+            logger.info(
+                "node \(node.name) at \(node.address) has connected to this empty node, which therefore joins its fleet")
+        case .censusBegun(let ballot, let reason): logger.info("census \(ballot.number) begins, because \(reason)")
+        case .censusFailed(let ballot, let reason):
+            logger.info("census \(ballot.number) has failed, and will be repeated: \(reason)")
+        case .censusFinished(let ballot, let names):
+            logger.info("census \(ballot.number) has finished; names in the catalogue: \(names)")
+        case .ready: logger.info("this node has caught up in all clusters that count on it")
+        case .addressShared(let address, let node):
+            logger.warning(
+                "node \(node) also advertises the address \(address), so clients cannot reach both nodes. Correct 'advertise'")
         }
     }
 

@@ -288,14 +288,6 @@ final class NodeRuntime {
         if !kernel.output.audits.isEmpty {
             for record in exchange(&kernel.output.audits, with: []) { logger.notice("\(record)") }
         }
-        if !kernel.output.warnings.isEmpty {
-            for warning in exchange(&kernel.output.warnings, with: []) { logger.warning("\(warning)") }
-        }
-        if !kernel.output.healing.isEmpty {
-            for event in exchange(&kernel.output.healing, with: []) {
-                logger.log(level: event.isWarning ? .warning : .info, "\(event)")
-            }
-        }
         if !kernel.output.overdueMachineJobs.isEmpty {
             for job in exchange(&kernel.output.overdueMachineJobs, with: []) { machineThreads.demote(job) }
             if kernel.areAllWorkersStuck {

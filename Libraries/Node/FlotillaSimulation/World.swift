@@ -416,9 +416,15 @@ package final class World {
         case .duplicateName: report.count("duplicate names")
         case .firstElectionWaits: report.count("first elections that wait")
         case .endRefused: report.count("ends of clusters that are refused")
+        case .censusBegun: report.count("censuses")
+        case .censusFailed: report.count("censuses that fail")
+        case .stepTaken: report.count("automatic changes of members")
+        case .memberStarved: report.count("starved members")
+        case .leaderBalanced: report.count("leaders balanced")
         case .diskRecovered, .peerUp, .peerRefused, .peerDown, .leaderChanged, .serverStarted, .serverStopped,
             .serverDeleted, .dataNotKept, .effectDropped, .memberRefused, .roomAgain, .emptyNodeIsOutOfReach,
-            .changeRequested, .nodeMarked, .formatLevelTaken, .trapCaught:
+            .changeRequested, .nodeMarked, .formatLevelTaken, .trapCaught, .lostFields, .copiedState, .leaderUnwilling,
+            .fleetAdopted, .fleetClaimed, .censusFinished, .ready, .addressShared:
             break
         }
     }

@@ -126,6 +126,7 @@ import Testing
             let number = try submit(1, rig)[0]
             #expect(rig.fleet.run { rig.client(1).results[number] != nil })
         }
-        #expect(rig.fleet[1].warnings == (isFrozen ? [.copiedState(server.creation.id, milliseconds: 300)] : []))
+        let warnings = rig.fleet[1].events.filter { if case .copiedState = $0 { true } else { false } }
+        #expect(warnings == (isFrozen ? [.copiedState(server.creation.id, milliseconds: 300)] : []))
     }
 }

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaMachine
 import FlotillaMachines
 import FlotillaStorage
@@ -92,8 +93,9 @@ extension KernelFleet {
 
     /// Descriptions of the healing steps that the nodes have logged for all clusters except the catalogue.
     var steps: [String] {
-        nodes.flatMap(\.healing).compactMap { event in
-            if case .stepTaken(let name, _, _) = event, !name.isCatalogue { "\(event)" } else { nil }
+        nodes.flatMap(\.events).compactMap { event in
+            guard case .stepTaken(let name, let step, let reason) = event, !name.isCatalogue else { return nil }
+            return "\(step.description(in: name)), because \(reason)"
         }
     }
 }

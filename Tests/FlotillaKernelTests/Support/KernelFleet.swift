@@ -53,9 +53,7 @@ final class KernelFleet {
         var settledDeletions: [ServerUID] = []
         /// All events that the node's kernel has reported.
         var events: [KernelEvent] = []
-        var healing: [HealingEvent] = []
         var audits: [String] = []
-        var warnings: [MachineWarning] = []
         /// The disk error for which the kernel has asked the node to exit, or `nil` if there is none.
         var failure: StorageError?
         /// The number of `HealingMessage` frames that the node has sent. These frames are counted separately because
@@ -236,13 +234,11 @@ final class KernelFleet {
         }
         // Return early if the turn has no output, which is the usual case, because a debug build is slow even with
         // empty arrays.
-        let reports: Int = output.events.count + output.healing.count + output.warnings.count + output.calls.count
+        let reports: Int = output.events.count + output.calls.count
         let writes: Int = output.jobs.count + output.settledDeletions.count + output.records.count
         if reports + writes + output.links.count + output.dials.count == 0 { return more }
         node.events += output.events
-        node.healing += output.healing
         node.audits += output.audits.map(\.description)
-        node.warnings += output.warnings
         let wasNoted = acceptJobs(output.jobs, of: node)
         node.calls += output.calls
         node.settledDeletions += output.settledDeletions

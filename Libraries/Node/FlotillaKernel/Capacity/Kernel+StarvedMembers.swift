@@ -109,7 +109,7 @@ extension Kernel {
             // Replace the member only after the start of the leader's log has been compacted, which an archiver can
             // delay. Otherwise the new member would receive the whole log instead of the snapshot.
             if server.core.logTerms.baseIndex > .zero { scheduleReplacement(of: member.uid, in: server) }
-            if !wasLogged { output.healing.append(.memberStarved(member.id)) }
+            if !wasLogged { output.events.append(.memberStarved(member.id)) }
         }
     }
 }

@@ -31,7 +31,7 @@ extension Kernel {
         let ballot = Ballot(
             number: min(standing.latest.number + 1, Limits.position), catalogue: .random(using: &random))
         census = Census(ballot, electorate: standing.electorate, fleets: standing.fleets, now: now)
-        output.healing.append(.censusBegun(ballot, reason: reason))
+        output.events.append(.censusBegun(ballot, reason: reason))
         for node in standing.electorate {
             send(.censusQuery(ballot, electorate: standing.electorateHash, page: 0), to: node)
         }
@@ -151,13 +151,13 @@ extension Kernel {
             row.facts.finished = finished.ballot
             row.facts.fleetsCovered = UInt32(max(1, finished.fleets.count))
         }
-        output.healing.append(.censusFinished(finished.ballot, names: names))
+        output.events.append(.censusFinished(finished.ballot, names: names))
     }
 
     private func fail(_ failed: Census, _ reason: String) {
         census = nil
         nextCensus = now + catalogueTimeout
-        output.healing.append(.censusFailed(failed.ballot, reason: reason))
+        output.events.append(.censusFailed(failed.ballot, reason: reason))
         // Delete the new catalogue. It never became the current catalogue, so it contains no name that is not stored
         // elsewhere.
         guard let server = servers[failed.ballot.catalogue] else { return }

@@ -116,7 +116,7 @@ extension Kernel {
     @inline(__always)
     private func reportPace(of server: HostedServer, copyingNanoseconds: UInt64?) {
         if let nanoseconds = copyingNanoseconds {
-            output.warnings.append(.copiedState(server.creation.id, milliseconds: nanoseconds / 1_000_000))
+            output.events.append(.copiedState(server.creation.id, milliseconds: nanoseconds / 1_000_000))
         }
         if let average = server.pace.endPeriodIfDue(at: now) {
             output.events.append(.machineIsSlow(server.creation.id, nanoseconds: average))

@@ -130,7 +130,7 @@ extension Kernel {
     func adopt(_ fleet: FleetID) {
         guard founding.mayAdoptFleet else { return }
         updateOwnRow { $0.facts.fleet = fleet }
-        output.healing.append(.fleetAdopted(fleet))
+        output.events.append(.fleetAdopted(fleet))
     }
 
     /// Sends roster rows to `peer`.

@@ -68,7 +68,7 @@ extension Kernel {
         // different fleet at the same time.
         if greeting.founding.offersFleet(to: update.roster) { return }
         if founding.joinsFleet(of: update.roster), dialled == nil, !ownRow.isUsed {
-            output.healing.append(.fleetClaimed(by: node))
+            output.events.append(.fleetClaimed(by: node))
         }
         merge(update.roster)
         guard !isForgotten, mark(of: node.id) != .forgotten else {

@@ -27,7 +27,7 @@ extension Kernel {
         case .replace(let member, let disk): added = replace(member, on: disk, for: cluster, by: server)
         }
         guard let added else { return false }
-        output.healing.append(.stepTaken(cluster.name, step, reason: reason))
+        output.events.append(.stepTaken(cluster.name, step, reason: reason))
         guard !server.isCatalogue else { return true }
         healingThrottle.begin(.init(of: server.clusterID, to: added.server, through: added.index, at: now))
         return true
@@ -47,7 +47,7 @@ extension Kernel {
         guard mayRemove(member, from: server), (try? change(.remove(member.uid), by: server)) != nil else {
             return false
         }
-        output.healing.append(.stepTaken(cluster.name, .remove(member), reason: reason))
+        output.events.append(.stepTaken(cluster.name, .remove(member), reason: reason))
         if isStalled {
             server.healingState?.cancelCopy(to: member, isNodeUp: deadNodeDetector.isUp(member.nodeID), at: now)
         }

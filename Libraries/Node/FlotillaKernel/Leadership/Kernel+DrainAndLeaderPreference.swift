@@ -74,6 +74,6 @@ extension Kernel {
         guard shedsLeaders, willingness(of: member.uid, in: server) < willingness,
             handOver(server, because: .unwilling, to: { $0.filter { $0.uid == member.uid } })
         else { return }
-        output.healing.append(.leaderUnwilling(server.creation.clusterName, to: member.id.node))
+        output.events.append(.leaderUnwilling(server.creation.clusterName, to: member.id.node))
     }
 }

@@ -45,6 +45,6 @@ extension Kernel {
             successor == member, begins <= now,
             handOver(server, because: .balance, to: { $0.filter { $0.uid == member.uid } })
         else { return }
-        output.healing.append(.leaderBalanced(server.creation.clusterName, to: member.id.node))
+        output.events.append(.leaderBalanced(server.creation.clusterName, to: member.id.node))
     }
 }

@@ -30,7 +30,7 @@ extension Kernel {
         sendApprovals(to: peer)
         sendTreeNames(to: peer)
         shareAddresses(of: peer)
-        if peer.address == identity.address { output.healing.append(.addressShared(peer.address, with: peer.name)) }
+        if peer.address == identity.address { output.events.append(.addressShared(peer.address, with: peer.name)) }
         dropCandidates()
     }
 

@@ -71,7 +71,7 @@ extension Kernel {
             return server.core.isRemoved || isBlockedByJob(server) ? nil : trouble(of: server)
         }
         readiness.conclude(troubles)
-        if isReady { output.healing.append(.ready) }
+        if isReady { output.events.append(.ready) }
     }
 
     private var obstacleOfNode: String? {

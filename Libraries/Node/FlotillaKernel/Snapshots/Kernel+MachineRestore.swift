@@ -63,7 +63,7 @@ extension Kernel {
         }
         if case let fields = machine.lostFields, !fields.isEmpty {
             server.counters.lostFields += UInt64(fields.count)
-            output.warnings.append(.lostFields(server.creation.id, fields))
+            output.events.append(.lostFields(server.creation.id, fields))
         }
         if let metadata {
             install(machine, file, metadata, for: server)

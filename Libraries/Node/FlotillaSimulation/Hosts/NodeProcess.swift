@@ -280,7 +280,6 @@ package final class NodeProcess: Party, @unchecked Sendable {
         for job in output.machineJobs { start(job) }
         if let failure = output.failure { diskFailed(failure) }
         if !output.calls.isEmpty { world.wanted(output.calls, of: self) }
-        for event in output.healing { world.heard(event, from: computer.number) }
         for event in output.events { world.heard(event, from: computer.number) }
     }
 

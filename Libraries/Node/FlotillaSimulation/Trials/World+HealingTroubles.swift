@@ -184,16 +184,4 @@ extension World {
     }
 
     private var censusesBegun: Int { report.faults["censuses", default: 0] }
-
-    func heard(_ event: HealingEvent, from host: Int) {
-        trace.add(scheduler.now, .told, UInt64(host), note: "\(event)")
-        switch event {
-        case .censusBegun: report.count("censuses")
-        case .censusFailed: report.count("censuses that fail")
-        case .stepTaken: report.count("automatic changes of members")
-        case .memberStarved: report.count("starved members")
-        case .leaderBalanced: report.count("leaders balanced")
-        case .leaderUnwilling, .fleetAdopted, .fleetClaimed, .censusFinished, .ready, .addressShared: break
-        }
-    }
 }

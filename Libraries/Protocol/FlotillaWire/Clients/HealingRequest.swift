@@ -2,8 +2,7 @@ import NIOCore
 
 /// A client request that concerns healing or the catalogue.
 ///
-/// All actions share one frame type, and the response is `done` unless documented otherwise. Nodes before release 0.4
-/// respond with `unsupported`.
+/// All actions share one frame type, and the response is `done` unless documented otherwise.
 package struct HealingRequest: Equatable, Sendable {
     package enum Action: Equatable, Sendable {
         /// Waits until the node is ready and its member of `store` has caught up. At the timeout, a `notUpToDate` error
@@ -22,8 +21,8 @@ package struct HealingRequest: Equatable, Sendable {
         case listNames(after: ClusterName?)
     }
 
-    /// The frame type. `FrameType` has no case for this number, because a new case would break exhaustive `switch`
-    /// statements in applications.
+    /// The frame type. It is not a case of `FrameType`, where each type needs one permission, because the permission
+    /// depends on the action.
     package static let frameType: UInt8 = 140
 
     package var action: Action

@@ -29,8 +29,7 @@ package enum HealingMessage: Equatable, Sendable {
     /// Names that trees have used. Sent after connecting, and for each new tree. Release 0.6 ignores this message.
     case treeNames(UsedTreeNames)
 
-    /// The frame type. `FrameType` has no case for this number, because a new case would break exhaustive `switch`
-    /// statements in applications.
+    /// The frame type of all these messages. The first byte of the body is the message's kind.
     package static let frameType: UInt8 = 56
 
     private var kind: UInt8 {
