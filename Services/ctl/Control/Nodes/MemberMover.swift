@@ -126,7 +126,6 @@ struct MemberMover: Sendable {
     ///
     /// - Returns: the new member, if the move was that of `old`.
     private func awaitOpenMove(of old: ServerUID) async throws -> Member? {
-        var watch = NewMemberWatch(client: client, timeout: Self.timeout)
         var found: Member?
         while true {
             let list = try await cluster.members()
@@ -134,7 +133,6 @@ struct MemberMover: Sendable {
                 return found
             }
             if move.old == old { found = new }
-            try await cancelIfStuck(old, new: new, in: list, &watch)
             try await Task.sleep(for: .milliseconds(50))
         }
     }

@@ -2,26 +2,11 @@ import FlotillaClient
 import FlotillaMachines
 import FlotillaWire
 
-/// Fallbacks for moving members of clusters that still use an older format level. Below `FormatLevel.moves`, the
-/// command performs each step of the move itself. Below `FormatLevel.histories`, the leader may run a release that
-/// never cancels a stalled move, so the command cancels the move.
+/// Moves members of clusters at format level 0, whose log cannot record a move. A cluster stays at that level while one
+/// of its members is on a node that has not adopted a higher level, such as a dead node that the move must replace.
 extension MemberMover {
-    /// Throws if the move in progress is stuck, after cancelling it if it is the move of `old`. Does nothing from
-    /// `FormatLevel.histories` on, where the leader cancels stalled moves.
-    func cancelIfStuck(_ old: ServerUID, new: Member, in list: MemberList, _ watch: inout NewMemberWatch) async throws {
-        guard list.configuration.formatLevel < .histories, let trouble = try await watch.trouble(of: new, in: list)
-        else {
-            return
-        }
-        guard list.configuration.move?.old == old else {
-            throw FlotillaError(.refused, "another move is stuck: \(trouble)")
-        }
-        try await cluster.cancelMove(of: old)
-        throw FlotillaError(.refused, "the move was cancelled: \(trouble)")
-    }
-
-    /// Adds the new member and then removes the old member, for clusters whose log can't record a move. If the command
-    /// is interrupted, the cluster is left with an extra member.
+    /// Adds the new member and then removes the old member. If the command is interrupted, the cluster is left
+    /// with an extra member.
     func moveStepByStep(_ old: Member, _ members: ClusterConfiguration) async throws -> MemberMove {
         let target = try target(members, [:])
         let added: MemberChanged
@@ -76,8 +61,6 @@ struct NewMemberWatch {
     let timeout: Duration
     private var member: ServerUID?
     private var nextCheck = ContinuousClock.now
-    /// How many checks have found the member to be a caught-up voter while the move was still open.
-    private var checksWithVote = 0
 
     init(client: FlotillaClient, timeout: Duration) {
         self.client = client
@@ -95,7 +78,7 @@ struct NewMemberWatch {
 
     /// Returns why the move is stuck; `nil` while it may still finish.
     mutating func trouble(of new: Member, in list: MemberList) async throws -> String? {
-        if member != new.uid { (member, nextCheck, checksWithVote) = (new.uid, .now + timeout, 0) }
+        if member != new.uid { (member, nextCheck) = (new.uid, .now + timeout) }
         guard nextCheck <= .now else { return nil }
         nextCheck = .now + timeout
         let node = new.id.node
@@ -115,8 +98,6 @@ struct NewMemberWatch {
         if let place = list.configuration.members.firstIndex(of: new), !list.isUp.isEmpty, !list.isUp[place] {
             return "the leader can't reach node \(node)"
         }
-        guard new.isVoter, found["applied_index"] ?? 0 >= found["commit_index"] ?? 0 else { return nil }
-        checksWithVote += 1
-        return checksWithVote < 3 ? nil : "too few members are up to remove the old member safely"
+        return nil
     }
 }
