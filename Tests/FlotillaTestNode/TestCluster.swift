@@ -206,7 +206,8 @@ package final class TestLeader<Machine: StateMachine>: Sendable {
                         MemberList(
                             leader: cluster.server(node), term: 1, configuration: cluster.configuration,
                             matched: cluster.nodes.map { _ in lastIndex },
-                            next: cluster.nodes.map { _ in lastIndex.next }, initial: cluster.nodes.map(cluster.server))
+                            next: cluster.nodes.map { _ in lastIndex.next }, initial: cluster.nodes.map(cluster.server),
+                            isUp: cluster.nodes.map { _ in true })
                     ))
             ]
         case .listClusters:

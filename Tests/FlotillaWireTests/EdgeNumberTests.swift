@@ -55,7 +55,8 @@ struct EdgeNumberTests {
             return .hello(Hello(role: .peer(node, .log, Hello.Start(number: .max, previous: .max, lastBatch: batch))))
         }
         func ping(batch: UInt64) -> Message {
-            .peer(.ping(.init(sequence: .max, digest: .max, count: .max, lastBatch: batch)))
+            .peer(
+                .ping(.init(sequence: .max, digest: .max, count: .max, lastBatch: batch, isFull: false, wallClock: 0)))
         }
         func request(offset: UInt64) -> Message {
             let name = SnapshotName(index: 1, term: 1)

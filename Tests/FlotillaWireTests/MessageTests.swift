@@ -25,18 +25,18 @@ struct MessageTests {
         #expect(Set(Sample.all.map(\.name)).count == Sample.all.count)
     }
 
-    @Test("A truncated message body is rejected unless it matches an older release's format", arguments: Sample.all)
+    @Test("A truncated message body is rejected unless only optional fields are missing", arguments: Sample.all)
     func truncation(sample: Sample) throws {
         let (type, body) = try body(of: sample)
         // The decoder does not validate log entries, except that it requires enough bytes for their headers.
         var required = body.readableBytes
         if case .consensus(_, _, let entries) = sample.message { required -= entries.readableBytes }
-        let older = sample.older
-        let olderLengths = try older.map { try self.body(of: $0).body.readableBytes }
+        let shorter = sample.shorter
+        let shorterLengths = try shorter.map { try self.body(of: $0).body.readableBytes }
         for length in 0..<body.readableBytes {
             let cut = try #require(body.getSlice(at: body.readerIndex, length: length))
-            if let release = olderLengths.firstIndex(of: length) {
-                #expect(try Message.decode(type, body: cut) == older[release].message)
+            if let form = shorterLengths.firstIndex(of: length) {
+                #expect(try Message.decode(type, body: cut) == shorter[form].message)
             } else if length < required {
                 #expect(throws: WireError.self, "\(length) of \(body.readableBytes) bytes") {
                     try Message.decode(type, body: cut)

@@ -241,14 +241,7 @@ extension Sample {
                         release: Release(major: 0, minor: 2), isManual: true,
                         machines: [NodeVersions.Machine(name: "bank", lowest: 2, highest: 3, approved: 2)])))),
         Sample(
-            "member-list", "three members, how far each has come, and the two of the beginning", correlation: 24,
-            .response(
-                .memberList(
-                    MemberList(
-                        leader: server(1), term: 5, configuration: mixedConfiguration, matched: [18, 18, 12],
-                        next: [19, 19, 13], initial: [server(1), server(4)])))),
-        Sample(
-            "member-list-up", "the same, and the node of the second is down", correlation: 24,
+            "member-list-up", "three members with their progress; the node of the second is down", correlation: 24,
             .response(
                 .memberList(
                     MemberList(

@@ -17,13 +17,7 @@ extension Sample {
 
     static let nodes: [Sample] = [
         Sample(
-            "ping", "a sign of life",
-            .peer(.ping(.init(sequence: 7, digest: 0x1122_3344_5566_7788, count: 2, lastBatch: 1_000)))),
-        Sample(
-            "ping-full", "the same of a node without room for commands",
-            .peer(.ping(.init(sequence: 7, digest: 0x1122_3344_5566_7788, count: 2, lastBatch: 1_000, isFull: true)))),
-        Sample(
-            "ping-clock", "the same with what the node's wall clock shows",
+            "ping-clock", "a sign of life, with the node's wall clock",
             .peer(
                 .ping(
                     .init(
@@ -46,7 +40,7 @@ extension Sample {
             .peer(.emptyNodes([node(2).name, node(3).name]))),
         Sample(
             "pong", "its answer",
-            .peer(.pong(.init(sequence: 7, digest: 0x8877_6655_4433_2211, count: 2, lastBatch: 12)))),
+            .peer(.pong(.init(sequence: 7, digest: 0x8877_6655_4433_2211, count: 2, lastBatch: 12, isFull: true, wallClock: 3)))),
         Sample(
             "leaderships", "the last page: one cluster with a leader, one without",
             .peer(
@@ -60,13 +54,6 @@ extension Sample {
         Sample("server-stopped", "two servers have stopped", .peer(.serverStopped([uid(1), uid(4)]))),
         Sample("goodbye", "the node stops", .peer(.goodbye)),
         Sample(
-            "start-server", "host a member of cluster kv", correlation: 31,
-            .peer(
-                .startServer(
-                    .init(
-                        cluster: cluster, name: clusterName, machine: "kv",
-                        machineConfiguration: ByteBuffer(string: "settings"), initial: configuration)))),
-        Sample(
             "start-server-joining", "host a member that joins cluster kv", correlation: 32,
             .peer(
                 .startServer(
@@ -75,7 +62,7 @@ extension Sample {
                         machineConfiguration: ByteBuffer(string: "settings"), initial: configuration,
                         joining: .init(member: member(4, .promotable(target: 41)), term: 5))))),
         Sample(
-            "start-server-made", "the same as the first, with when the asker's server was made", correlation: 31,
+            "start-server-made", "host a member of cluster kv, with the creation time of the sender's member", correlation: 31,
             .peer(
                 .startServer(
                     .init(

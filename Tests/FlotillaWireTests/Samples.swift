@@ -22,17 +22,17 @@ struct Sample: Sendable, CustomTestStringConvertible {
     var frame: ByteBuffer { message.frame(correlation: correlation) }
     var testDescription: String { name }
 
-    /// The same message as nodes of earlier releases send it, without the fields that later releases have added.
-    var older: [Sample] {
+    /// The same message without its optional fields at the end.
+    var shorter: [Sample] {
         switch message {
         case .response(.memberList(var list)) where list.configuration.formatLevel > .original:
             list.configuration = ClusterConfiguration(members: list.configuration.members)
             let last = Sample(name, comment, .response(.memberList(list)))
-            return [last] + last.older
+            return [last] + last.shorter
         case .peer(.startServer(var request)) where request.initial.formatLevel > .original:
             request.initial.formatLevel = .original
             let last = Sample(name, comment, .peer(.startServer(request)))
-            return [last] + last.older
+            return [last] + last.shorter
         case .request(.startCluster(var request)) where request.mode != nil:
             request.mode = nil
             return [Sample(name, comment, .request(.startCluster(request)))]
@@ -44,34 +44,21 @@ struct Sample: Sendable, CustomTestStringConvertible {
         case .response(.located(var located)) where !located.namesakes.isEmpty:
             located.namesakes = []
             return [Sample(name, comment, .response(.located(located)))]
-        case .response(.memberList(var list)) where !list.isUp.isEmpty:
-            list.isUp = []
-            return [Sample(name, comment, .response(.memberList(list)))]
         case .response(.nodeOverview(var overview)) where overview.release != nil:
             (overview.release, overview.zone) = (nil, "")
             let last = Sample(name, comment, .response(.nodeOverview(overview)))
-            return [last] + last.older
+            return [last] + last.shorter
         case .response(.nodeOverview(var overview)) where !overview.dataDirectory.isEmpty:
             overview.dataDirectory = ""
             for position in overview.servers.indices { overview.servers[position].vote = nil }
             return [Sample(name, comment, .response(.nodeOverview(overview)))]
-        case .peer(.ping(var ping)) where ping.isFull != nil:
-            var older: [Sample] = []
-            if ping.freeCapacity != FreeCapacity() {
-                ping.freeCapacity = FreeCapacity()
-                ping.program = ping.program ?? 0
-                older.append(Sample(name, comment, .peer(.ping(ping))))
-            }
-            if ping.program != nil {
-                ping.program = nil
-                older.append(Sample(name, comment, .peer(.ping(ping))))
-            }
-            if ping.wallClock != nil {
-                ping.wallClock = nil
-                older.append(Sample(name, comment, .peer(.ping(ping))))
-            }
-            ping.isFull = nil
-            return older + [Sample(name, comment, .peer(.ping(ping)))]
+        case .peer(.ping(var ping)) where ping.freeCapacity != FreeCapacity():
+            (ping.freeCapacity, ping.program) = (FreeCapacity(), ping.program ?? 0)
+            let last = Sample(name, comment, .peer(.ping(ping)))
+            return [last] + last.shorter
+        case .peer(.ping(var ping)) where ping.program != nil:
+            ping.program = nil
+            return [Sample(name, comment, .peer(.ping(ping)))]
         case .response(.fleet(.search(var search))) where search.hadEarlierTree:
             search.hadEarlierTree = false
             let last = Sample(name, comment, .response(.fleet(.search(search))))
@@ -82,9 +69,6 @@ struct Sample: Sendable, CustomTestStringConvertible {
         case .response(.clusters(var page)) where page.clusters.contains(where: { $0.version != nil }):
             for position in page.clusters.indices { page.clusters[position].version = nil }
             return [Sample(name, comment, .response(.clusters(page)))]
-        case .peer(.startServer(var request)) where request.createdAt != nil:
-            request.createdAt = nil
-            return [Sample(name, comment, .peer(.startServer(request)))]
         default: return []
         }
     }

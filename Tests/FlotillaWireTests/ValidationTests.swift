@@ -49,7 +49,7 @@ struct ValidationTests {
                     .memberList(
                         MemberList(
                             leader: Sample.server(1), term: 1, configuration: Sample.configuration, matched: matched,
-                            next: next, initial: []))))
+                            next: next, initial: [], isUp: [true, true, true]))))
         }
     }
 

@@ -66,7 +66,7 @@ struct MembersView: Encodable {
         var matched: UInt64
         var next: UInt64
         /// Whether the member's node is up; omitted if the leader runs a release that does not report this.
-        var up: Bool?
+        var up: Bool
         /// The member that this member replaces in an ongoing move; omitted otherwise.
         var replaces: String?
     }
@@ -88,7 +88,7 @@ struct MembersView: Encodable {
                 role: member.role.text, address: member.address.description,
                 matched: position < list.matched.count ? list.matched[position].rawValue : 0,
                 next: position < list.next.count ? list.next[position].rawValue : 0,
-                up: position < list.isUp.count ? list.isUp[position] : nil,
+                up: list.isUp[position],
                 replaces: move?.new == member.uid ? old?.id.description : nil)
         }
     }

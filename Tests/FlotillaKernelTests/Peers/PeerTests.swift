@@ -243,7 +243,8 @@ import Testing
             let before = peer.counters.leadershipLists
             fleet.run(milliseconds: 5)
             for digest in digests {
-                kernel.compare(.init(sequence: 1, digest: digest, count: 1, lastBatch: 0), with: peer)
+                kernel.compare(
+                    .init(sequence: 1, digest: digest, count: 1, lastBatch: 0, isFull: false, wallClock: 0), with: peer)
             }
             return peer.counters.leadershipLists - before
         }
@@ -262,7 +263,10 @@ import Testing
         let peer = try #require(kernel.peers.first)
         let before = peer.counters.leadershipLists
         // Deliver many mismatched pings together, as if they had waited in a queue.
-        for _ in 0..<20 { kernel.compare(.init(sequence: 1, digest: 1, count: 1, lastBatch: 0), with: peer) }
+        for _ in 0..<20 {
+            kernel.compare(
+                .init(sequence: 1, digest: 1, count: 1, lastBatch: 0, isFull: false, wallClock: 0), with: peer)
+        }
         #expect(peer.counters.leadershipLists == before + 1)
         fleet.run(milliseconds: 90)
         #expect(peer.counters.leadershipLists == before + 1)

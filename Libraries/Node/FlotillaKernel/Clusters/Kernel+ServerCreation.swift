@@ -46,7 +46,7 @@ extension Kernel {
         } else if request.joining == nil, deletions.isGone(request.cluster) {
             throw FlotillaError(.deleted, "cluster \(request.cluster) was deleted on node \(identity.name)")
         }
-        if let createdAt = request.createdAt, createdAt <= deletions.droppedAt, existing == nil,
+        if request.createdAt <= deletions.droppedAt, existing == nil,
             (request.joining?.term ?? .zero) == .zero
         {
             throw FlotillaError(

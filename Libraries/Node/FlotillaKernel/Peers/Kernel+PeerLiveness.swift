@@ -263,12 +263,12 @@ extension Kernel {
     /// Updates the status of `peer` from a ping or pong that the peer has sent.
     func receive(_ ping: PeerMessage.Ping, from peer: Peer) {
         peer.lastBatch = max(peer.lastBatch, ping.lastBatch)
-        peer.isFull = ping.isFull ?? false
+        peer.isFull = ping.isFull
         if peer.isFull { peer.lastFull = now }
         peer.freeCapacity = ping.freeCapacity
         // Network delay makes the peer's clock appear to lag. That error is harmless, because it can never move the
         // timestamps of a Raft log forward.
-        peer.wallClock = ping.wallClock.map { ClockReading($0, at: now) }
+        peer.wallClock = ClockReading(ping.wallClock, at: now)
         peer.program = ping.program
         compare(ping, with: peer)
     }

@@ -21,15 +21,15 @@ public struct MemberList: Equatable, Sendable, WireCodable {
     public var initial: [ServerID]
     /// For each member, whether the leader's node considers the member's node up.
     ///
-    /// The array has the same order as the members of ``configuration``, and is empty if the leader runs release 0.1.
+    /// The array has the same order as the members of ``configuration``.
     public var isUp: [Bool]
 
     /// Creates a member list.
     ///
-    /// `matched` and `next` must have one element per member of `configuration`, and so must `isUp` unless it is empty.
+    /// `matched`, `next` and `isUp` must have one element per member of `configuration`.
     public init(
         leader: ServerID, term: Term, configuration: ClusterConfiguration, matched: [LogIndex], next: [LogIndex],
-        initial: [ServerID], isUp: [Bool] = []
+        initial: [ServerID], isUp: [Bool]
     ) {
         self.leader = leader
         self.term = term
@@ -47,7 +47,6 @@ public struct MemberList: Equatable, Sendable, WireCodable {
         buffer.writeList(matched) { $0.writeLittle($1.rawValue) }
         buffer.writeList(next) { $0.writeLittle($1.rawValue) }
         buffer.writeList(initial) { $0.writeServerID($1) }
-        guard !isUp.isEmpty else { return }
         buffer.writeBool(true)
         buffer.writeList(isUp) { $0.writeBool($1) }
         configuration.encodeAdditions(into: &buffer)
@@ -60,11 +59,11 @@ public struct MemberList: Equatable, Sendable, WireCodable {
             leader: try reader.serverID(), term: try reader.term(),
             configuration: try ClusterConfiguration(from: &reader),
             matched: try reader.list(limit: Limits.members, index), next: try reader.list(limit: Limits.members, index),
-            initial: try reader.list(limit: Limits.members, server))
+            initial: try reader.list(limit: Limits.members, server), isUp: [])
         for positions in [matched, next] where positions.count != configuration.members.count {
             throw WireError(.malformed, "\(positions.count) positions of \(configuration.members.count) members")
         }
-        guard reader.hasAddedFields() else { return }
+        try reader.expectAddedFields()
         isUp = try reader.list(limit: Limits.members) { (reader) throws(WireError) -> Bool in try reader.bool() }
         guard isUp.count == configuration.members.count else {
             throw WireError(.malformed, "\(isUp.count) states of \(configuration.members.count) members")

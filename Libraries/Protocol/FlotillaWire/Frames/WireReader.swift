@@ -180,15 +180,20 @@ public struct WireReader: Sendable {
     /// Reads a 64-bit term, and throws if the term exceeds ``Limits/position``.
     public mutating func term() throws(WireError) -> Term { Term(try position(as: "term")) }
 
-    /// Consumes the flag that precedes the fields that a later release added to a message.
+    /// Consumes the flag that precedes optional fields at the end of a message.
     ///
-    /// - Returns: whether the added fields follow. An older sender ends the message before the flag. A byte other than
-    ///   1 is left unread, because the byte may be a `FieldTag`.
+    /// - Returns: whether the fields follow. Without them, the message ends before the flag. A byte other than 1 is left
+    ///   unread, because the byte may be a `FieldTag`.
     mutating func hasAddedFields() -> Bool {
         var rest = self
         guard (try? rest.bool()) == true else { return false }
         self = rest
         return true
+    }
+
+    /// Consumes the flag that precedes added fields that every supported sender includes.
+    mutating func expectAddedFields() throws(WireError) {
+        guard try bool() else { throw WireError(.malformed, "the message lacks required fields") }
     }
 
     /// Reads one byte as the raw value of an enumeration.

@@ -15,24 +15,20 @@ extension PeerMessage {
         /// The number of the newest durable batch in the sender's write-ahead log. The number never decreases. A node
         /// that reports a lower number after a restart has lost part of its log, including votes and acknowledgements.
         package var lastBatch: UInt64
-        /// Whether the sender lacks the capacity for commands, so that other nodes should host the leaders. The value
-        /// is `nil` from an older node, which also does not support the frame types that were added with this field.
-        package var isFull: Bool?
-        /// The sender's wall clock in nanoseconds since 1970, or `nil` from an older node. After a clock jump, the
-        /// sender extrapolates the old time until the new time has persisted for ten seconds. The field is sent only
-        /// together with `isFull`.
-        package var wallClock: UInt64?
-        /// A checksum that identifies the sender's executable. The value is `nil` until the sender has computed the
-        /// checksum. The value is also `nil` from an older node, which does not support the frame types that were added
-        /// with this field. The field is sent only together with `wallClock`.
+        /// Whether the sender lacks the capacity for commands, so that other nodes should host the leaders.
+        package var isFull: Bool
+        /// The sender's wall clock in nanoseconds since 1970. After a clock jump, the sender extrapolates the old time
+        /// until the new time has persisted for ten seconds.
+        package var wallClock: UInt64
+        /// A checksum that identifies the sender's executable, or `nil` until the sender has computed the checksum.
         package var program: UInt64?
         /// The sender's free memory and disk space. This field follows `program` on the wire, so a `nil` program is
         /// encoded as 0 when this field is present.
         package var freeCapacity = FreeCapacity()
 
         package init(
-            sequence: UInt64, digest: UInt64, count: UInt32, lastBatch: UInt64, isFull: Bool? = nil,
-            wallClock: UInt64? = nil, program: UInt64? = nil
+            sequence: UInt64, digest: UInt64, count: UInt32, lastBatch: UInt64, isFull: Bool, wallClock: UInt64,
+            program: UInt64? = nil
         ) {
             self.isFull = isFull
             self.wallClock = wallClock
@@ -49,9 +45,7 @@ extension PeerMessage.Ping {
     init(from reader: inout WireReader) throws(WireError) {
         self.init(
             sequence: try reader.integer(), digest: try reader.integer(), count: try reader.integer(),
-            lastBatch: try reader.position(as: "batch"))
-        isFull = reader.remaining > 0 ? try reader.bool() : nil
-        wallClock = reader.remaining > 0 ? try reader.integer() : nil
+            lastBatch: try reader.position(as: "batch"), isFull: try reader.bool(), wallClock: try reader.integer())
         program = reader.remaining > 0 ? try reader.integer() : nil
         guard reader.remaining > 0 else { return }
         freeCapacity = try FreeCapacity(from: &reader)

@@ -13,8 +13,7 @@ extension PeerMessage {
             /// if the existing member has no later term, or knows that it was removed.
             package var term: Term
             /// The random ID that the cluster received at its latest recovery from quorum loss, if any. The ID
-            /// distinguishes logs that were recovered separately. This field and the following fields are sent only
-            /// together with `createdAt`.
+            /// distinguishes logs that were recovered separately.
             package var history: HistoryID?
             /// The memory and disk space that the member will need once it has caught up.
             package var size = MemberSize.zero
@@ -41,12 +40,12 @@ extension PeerMessage {
         /// The receiver's member, if that member is not one of the initial members.
         package var joining: Joining?
         /// The creation time of the sender's own member in nanoseconds since 1970, or `UInt64.max` while the cluster is
-        /// being created. The value is `nil` from a node of release 0.1.
-        package var createdAt: UInt64?
+        /// being created.
+        package var createdAt: UInt64
 
         package init(
             cluster: ClusterID, name: ClusterName, machine: String, machineConfiguration: ByteBuffer,
-            initial: ClusterConfiguration, joining: Joining? = nil, createdAt: UInt64? = nil
+            initial: ClusterConfiguration, joining: Joining? = nil, createdAt: UInt64 = .max
         ) {
             self.createdAt = createdAt
             self.cluster = cluster
@@ -83,7 +82,6 @@ extension PeerMessage.StartServer: WireCodable {
             joining.member.encode(into: &buffer)
             buffer.writeLittle(joining.term.rawValue)
         }
-        guard let createdAt else { return }
         buffer.writeBool(true)
         buffer.writeLittle(createdAt)
         initial.encodeAdditions(into: &buffer)
@@ -100,10 +98,11 @@ extension PeerMessage.StartServer: WireCodable {
             cluster: try reader.identifier(), name: try reader.clusterName(), machine: try reader.string(),
             machineConfiguration: try reader.block(limit: Limits.machineConfigurationBytes),
             initial: try ClusterConfiguration(from: &reader),
-            joining: try reader.bool() ? Joining(member: try Member(from: &reader), term: try reader.term()) : nil,
-            createdAt: reader.hasAddedFields() ? try reader.integer() : nil)
+            joining: try reader.bool() ? Joining(member: try Member(from: &reader), term: try reader.term()) : nil)
+        try reader.expectAddedFields()
+        createdAt = try reader.integer()
         try initial.readAdditions(from: &reader)
-        guard createdAt != nil, reader.consumeTag(.invitation) else { return }
+        guard reader.consumeTag(.invitation) else { return }
         joining?.history = HistoryID(rawValue: try reader.integer())
         joining?.size = try MemberSize(from: &reader)
         joining?.mayUseReserve = try reader.bool()

@@ -107,10 +107,8 @@ package enum PeerMessage: Equatable, Sendable {
             buffer.writeLittle(ping.digest)
             buffer.writeLittle(ping.count)
             buffer.writeLittle(ping.lastBatch)
-            guard let isFull = ping.isFull else { break }
-            buffer.writeBool(isFull)
-            guard let wallClock = ping.wallClock else { break }
-            buffer.writeLittle(wallClock)
+            buffer.writeBool(ping.isFull)
+            buffer.writeLittle(ping.wallClock)
             let hasCapacity = ping.freeCapacity != FreeCapacity()
             if hasCapacity || ping.program != nil { buffer.writeLittle(ping.program ?? 0) }
             if hasCapacity { ping.freeCapacity.encode(into: &buffer) }

@@ -95,7 +95,7 @@ struct NewMemberWatch {
         // leader.
         let leader = try? await client.overview(of: list.leader.node).servers.first { $0.id == list.leader }
         if let leader, leader.state == "halted" { return "the leader \(leader.id) is halted: \(leader.note)" }
-        if let place = list.configuration.members.firstIndex(of: new), !list.isUp.isEmpty, !list.isUp[place] {
+        if let place = list.configuration.members.firstIndex(of: new), !list.isUp[place] {
             return "the leader can't reach node \(node)"
         }
         return nil
