@@ -16,12 +16,13 @@ struct WorldTests {
         return options
     }
 
-    @Test func `a simulation without faults passes with one election and no unknown outcomes`() {
+    @Test func `a simulation without faults passes with one election for each cluster and no unknown outcomes`() {
         let world = World(Plan(seed: 1, options: options()))
         #expect(world.run() == nil)
         #expect(world.report.answers > 100)
         #expect(world.report.unknown == 0)
-        #expect(world.report.elections == 1)
+        // The second cluster is the catalogue.
+        #expect(world.report.elections == 2)
     }
 
     @Test func `with an access file, nodes reject the intruder's requests and serve other clients`() {

@@ -135,9 +135,9 @@ package struct WorldOptions: Equatable, Sendable {
     /// `nil` if only an operator can trigger the rebuild.
     package var rebuildMilliseconds: Int?
 
-    /// Whether the fleet creates a catalogue. Without a catalogue, the fleet follows the rules of release 0.3, as it
-    /// does during an upgrade.
-    var keepsCatalogue = false
+    /// Whether the fleet creates a catalogue. Without a catalogue, the fleet stays unfounded, as every fleet is
+    /// before its first census.
+    var keepsCatalogue = true
     /// Whether automatic healing is enabled, with shorter delays than in production. Most scenarios need members and
     /// leaders to stay where they are.
     var heals = false
@@ -251,7 +251,7 @@ extension WorldOptions {
         handoverNanoseconds = 1_000...random.pick([5_000, 100_000, 20_000_000])
         var others = Randomness.of("rebuilding", seed: seed)
         rebuildMilliseconds = others.pick([nil, 1_000, 3_000, 6_000])
-        keepsCatalogue = others.chance(perMille: 600)
+        keepsCatalogue = others.chance(perMille: 900)
         hasSmallAppendWindow = others.chance(perMille: 200)
         electionTimeoutMilliseconds = random.pick([300, 500, 500, 1_000])
         appendBytes = random.pick([200, 1 << 10, 64 << 10, 256 << 10])
