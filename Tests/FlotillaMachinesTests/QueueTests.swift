@@ -374,7 +374,8 @@ import Testing
             .subscribe(prefetch: 3), .unsubscribe, .settle(ids), .giveBack(ids), .reject(ids), .resume, .revive(ids),
             .drop([]), .enqueueLater(ByteBuffer(string: "a"), key: ByteBuffer(string: "k"), milliseconds: 5),
             .consume(prefetch: 3, working: 2), .leave(working: 0),
-            .changeLimits(Queue.LimitChanges(deliveriesMax: 5, bytesMax: 7)),
+            .changeLimits(Queue.LimitChanges(deliveriesMax: 5, bytesMax: 7)), .retry(ids),
+            .retryLater(ids, milliseconds: 9),
         ]
         for command in commands { #expect(try roundTrip(command) == command) }
         for reply in [.enqueued(id: 4, isNew: true), .done(count: 2), .full, .noSession] as [Queue.Reply] {
@@ -384,7 +385,6 @@ import Testing
             #expect(try roundTrip(query) == query)
         }
         let answers: [Queue.Answer] = [
-            .status(Queue.Status(ready: 1, held: 2, dead: 3, consumers: 4, bytes: 5)),
             .status(
                 Queue.Status(ready: 1, held: 2, dead: 3, consumers: 4, bytes: 5, delayed: 6, limits: Queue.Settings())),
             .messages([Queue.Delivery(id: 1, count: 2, body: ByteBuffer(string: "a"))]),

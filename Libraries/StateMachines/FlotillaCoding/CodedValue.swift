@@ -136,8 +136,8 @@ enum CodedValue {
     /// Returns the error for a command whose encoding has fields or elements that the command's type has not decoded.
     ///
     /// A constant field, which the type encodes but never decodes, is allowed in a query but is an error in a command.
-    /// Members that run release 0.4 would halt at a command with such a field. Earlier releases also skipped such a
-    /// command if no leader had validated its log entry, and a log replay must give the same result.
+    /// Stored logs may contain such commands, which were skipped if no leader had validated them, and a log replay must
+    /// give the same result.
     @inline(never)
     private static func refusal<Value: Codable>(ofCommand value: Value, in source: ValueSource) -> WireError {
         let unknown = unknownParts(in: source, of: value, except: [])

@@ -63,7 +63,6 @@ struct WaitingStart {
 }
 
 extension ClientRequest.StartCluster {
-    /// The requested start mode, or a default based on the number of nodes, because clients before release 0.3 send no
-    /// mode.
+    /// The requested start mode, or a default based on the number of nodes, because the mode is optional.
     var effectiveMode: Mode { mode ?? (nodes.count == 1 ? .private : .named) }
 }

@@ -132,7 +132,7 @@ extension Kernel {
         // quarantined.
         if !servers.awaitingQuarantine.isEmpty, servers.awaitingQuarantine[server.uid] != nil { return }
         // The sender was excluded by this member's `server shrink`, so its log belongs to a diverged history. Ignore
-        // its messages except for vote requests, because older releases understand only a rejected vote.
+        // its messages except for vote requests, which this member rejects.
         if !server.isPlain, let record = server.leftBehind.last(where: { $0.uid == address.sender }) {
             if !server.isShrinkPending { send(.leftBehind([record.message]), to: peer) }
             guard case .voteRequest = message else { return }

@@ -70,7 +70,7 @@ extension Kernel {
     }
 
     /// Removes the peer for a node that the roster now marks as forgotten. Also writes a record to the write-ahead log,
-    /// because earlier releases read that record instead of the roster.
+    /// from which `recoverRoster` restores the mark if the roster file is lost.
     func forget(_ node: Roster.Node) {
         output.records.append(.peer(KnownPeer(forgotten: node.id, name: node.name)))
         guard let peer = peersByID[node.id] else { return }

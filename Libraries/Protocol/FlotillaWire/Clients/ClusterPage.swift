@@ -14,7 +14,7 @@ public struct ClusterPage: Equatable, Sendable, WireCodable {
         public var leader: ServerID?
         /// The cluster's members, as known to the node.
         public var members: [ServerID]
-        /// The state machine version that the node's member runs, or `nil` if the node runs release 0.1.
+        /// The state machine version that the node's member runs, or `nil` in a list of registered names.
         public var version: MachineVersion?
 
         /// Creates a summary of a cluster.

@@ -72,7 +72,7 @@ public struct NodeOverview: Equatable, Sendable, WireCodable {
         public var values: [NamedValue]
         /// The member for which this member voted in its current term, possibly itself.
         ///
-        /// The value is `nil` if the member has not voted, or if the node runs release 0.1.
+        /// The value is `nil` if the member has not voted.
         public var vote: ServerID?
         /// The member's view of its cluster. Only the compact encoding transmits this value.
         package var membership: ReportedMembership?
@@ -106,15 +106,15 @@ public struct NodeOverview: Equatable, Sendable, WireCodable {
     public var histograms: [NamedHistogram]
     /// Whether more members follow on another page.
     public var more: Bool
-    /// The path of the node's data directory, or an empty string if the node runs release 0.1.
+    /// The path of the node's data directory.
     public var dataDirectory: String
     /// The node's zone, such as a rack or a data centre.
     ///
     /// The string is empty if the node has no zone. A node reports its zone only together with its release.
     public var zone: String
-    /// The Flotilla release that the node runs, or `nil` if the node runs release 0.1.
+    /// The Flotilla release that the node runs, which every supported node reports.
     public var release: Release?
-    /// The node's free memory and disk space. Nodes report these values since release 0.5.
+    /// The node's free memory and disk space.
     package var freeCapacity = FreeCapacity()
     /// The level of detail if the members are in the compact encoding, which requires a `release`. `nil` for the plain
     /// encoding.

@@ -27,7 +27,7 @@ extension ClientRequest {
         package var nodes: [NodeName]
         /// The time allowed for a majority of the members to start and elect a leader.
         package var timeoutMilliseconds: UInt32
-        /// How strictly the name is checked. Older clients send no mode, which means `private` for a single member and
+        /// How strictly the name is checked. No mode means `private` for a single member and
         /// `named` otherwise.
         package var mode: Mode?
         /// The number of voters to which the cluster should grow later if the fleet does not have enough nodes yet.

@@ -1,7 +1,7 @@
 import NIOCore
 
 /// Announces a group of optional fields at the end of a message. Unlike the flag of `WireReader.hasAddedFields`, a tag may
-/// follow other optional fields that are absent. Releases before 0.5 ignore a tag and everything after it.
+/// follow other optional fields that are absent. A reader ignores an unknown tag and everything after it.
 enum FieldTag: UInt8 {
     case histories = 0x10
     case invitation = 0x11

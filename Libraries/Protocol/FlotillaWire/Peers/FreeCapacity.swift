@@ -17,7 +17,7 @@ package struct FreeCapacity: Equatable, Sendable {
         /// The size in bytes of retained old revisions above which a cluster should compact those revisions to free
         /// capacity on the node, or 0 if no cluster needs to compact.
         package var historyBytes = 0
-        /// The bytes that the node's members use, or 0 if the node runs release 0.5.
+        /// The bytes that the node's members use.
         package var usedBytes = 0
         /// Whether the node expects to free capacity soon, so that clients should retry.
         package var isFreeing = false
@@ -48,7 +48,7 @@ extension FreeCapacity: WireCodable {
         }
     }
 
-    /// Appends the fields that were added after release 0.5. They must follow all fields that release 0.5 reads.
+    /// Appends the optional usage fields, which follow the fields of `encode`.
     func encodeAdditions(into buffer: inout ByteBuffer) {
         let used = MemberSize(memoryBytes: memory?.usedBytes ?? 0, diskBytes: disk?.usedBytes ?? 0)
         guard used != .zero else { return }

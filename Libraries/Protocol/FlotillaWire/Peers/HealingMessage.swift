@@ -24,7 +24,7 @@ package enum HealingMessage: Equatable, Sendable {
     /// The clusters that are registered under each requested name, or `nil` if the sender is not the catalogue's
     /// leader. The changes may have been committed even if the list is `nil`.
     case catalogueReply(CatalogueBatch.Stamp, [[ClusterID]]?)
-    /// Reports a member that lacks memory or disk space to its leader. Nodes of release 0.4 ignore this message.
+    /// Reports a member that lacks memory or disk space to its leader.
     case starved(StarvationReport)
     /// Names that trees have used. Sent after connecting, and for each new tree. Release 0.6 ignores this message.
     case treeNames(UsedTreeNames)

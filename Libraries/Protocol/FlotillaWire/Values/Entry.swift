@@ -56,7 +56,7 @@ public struct EntryHeader: Equatable, Sendable {
     /// time of the preceding entry.
     public var time: UInt64
     /// Records that the leader successfully decoded the command, and with which state machine version. The value is 0
-    /// if the leader did not check the command. Releases before 0.3 ignore the field.
+    /// if the leader did not check the command.
     public var mark: UInt16 = 0
 
     /// The length of the body.

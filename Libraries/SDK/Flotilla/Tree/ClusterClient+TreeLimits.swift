@@ -8,10 +8,10 @@ extension ClusterClient where Machine == Tree {
     /// - Throws: `FlotillaError`.
     public func limits(timeout: Duration? = nil) async throws -> Tree.Settings {
         let reply = try await read(.status, as: "limits", .consistent, timeout)
-        guard case .status(let status) = reply.outcome, let limits = status.limits else {
+        guard case .status(let status) = reply.outcome else {
             throw FlotillaError(.internalError, "the tree \(name) has not reported its limits")
         }
-        return limits
+        return status.limits
     }
 
     /// Changes the limits of a running tree. A `nil` argument leaves that limit unchanged.

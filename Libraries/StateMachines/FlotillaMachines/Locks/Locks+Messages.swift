@@ -140,8 +140,6 @@ extension Locks {
     /// A query for the holder of a lock, or for the state machine version that the cluster runs.
     public struct Query: WireCodable, Equatable {
         /// A query for the state machine version that the cluster runs.
-        ///
-        /// Nodes older than release 0.3 interpret this query as a query about the lock with an empty name.
         public static let version = Query(lock: "", asksForVersion: true)
 
         /// The lock's name.

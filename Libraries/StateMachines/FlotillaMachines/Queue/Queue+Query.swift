@@ -29,7 +29,7 @@ extension Queue {
         public var bytes: Int
         /// The number of messages that were enqueued or returned with a delay that has not elapsed yet.
         public var delayed = 0
-        /// The limits, or `nil` if a node of release 0.1 answered.
+        /// The limits, which every answer of a queue contains.
         public var limits: Settings?
     }
 
@@ -117,7 +117,7 @@ extension Queue.Query {
 
 extension Queue.Answer {
     /// Writes a tag byte, followed by the status or the messages. A status consists of five 8-byte counts, followed by
-    /// the number of delayed messages and the limits. Nodes of release 0.1 omit the last two parts.
+    /// the number of delayed messages and the limits.
     public func encode(into buffer: inout ByteBuffer) {
         switch self {
         case .status(let status):
@@ -125,9 +125,8 @@ extension Queue.Answer {
             for number in [status.ready, status.held, status.dead, status.consumers, status.bytes] {
                 buffer.writeLittle(UInt64(number))
             }
-            guard let limits = status.limits else { return }
             buffer.writeLittle(UInt64(status.delayed))
-            limits.encode(into: &buffer)
+            (status.limits ?? Queue.Settings()).encode(into: &buffer)
         case .messages(let messages):
             buffer.writeLittle(UInt8(2))
             Queue.Deliveries(list: messages).encode(into: &buffer)
@@ -140,10 +139,8 @@ extension Queue.Answer {
             var status = Queue.Status(
                 ready: try reader.count(), held: try reader.count(), dead: try reader.count(),
                 consumers: try reader.count(), bytes: try reader.count())
-            if reader.remaining > 0 {
-                status.delayed = try reader.count()
-                status.limits = try Queue.Settings(from: &reader)
-            }
+            status.delayed = try reader.count()
+            status.limits = try Queue.Settings(from: &reader)
             self = .status(status)
         case 2: self = .messages(try Queue.Deliveries(from: &reader).list)
         case let tag: throw WireError(.malformed, "unknown answer \(tag) of a queue")

@@ -19,8 +19,7 @@ extension Tree {
         /// The maximum size of the history in bytes, up to 256 GiB.
         ///
         /// With 0, only ``maxBytes`` limits the size. With `nil`, a new tree uses 256 MiB if ``historySeconds`` has its
-        /// default value, and otherwise 0. Nodes older than release 0.4 reject a new tree for which this property is
-        /// set.
+        /// default value, and otherwise 0.
         public var historyBytes: Int?
         /// The revision of the empty tree, from 1 (the default) to ``Tree/Limits/revision``. The first write creates
         /// the next revision.

@@ -13,8 +13,8 @@ extension Tree {
         public var isFull: Bool
         /// The announcements of the active sessions, oldest first.
         public var announcements: [Announcement]
-        /// The tree's current settings, or `nil` if the responding node is older than release 0.4.
-        public var limits: Settings?
+        /// The tree's current settings.
+        public var limits: Settings
     }
 
     /// Data that a client publishes about itself.
@@ -47,12 +47,13 @@ extension Tree.Status: WireCodable {
         buffer.write(number: byteCount)
         buffer.writeBool(isFull)
         buffer.write(all: announcements)
-        limits?.encode(into: &buffer)
+        limits.encode(into: &buffer)
     }
 
     public init(from reader: inout WireReader) throws(WireError) {
-        self.init(byteCount: try reader.number(), isFull: try reader.bool(), announcements: try reader.all())
-        if reader.remaining > 0 { limits = try Tree.Settings(from: &reader) }
+        self.init(
+            byteCount: try reader.number(), isFull: try reader.bool(), announcements: try reader.all(),
+            limits: try Tree.Settings(from: &reader))
     }
 }
 

@@ -38,7 +38,7 @@ struct MemberCommand: ParsableCommand {
                 return
             }
             for member in view.members {
-                let mark = member.id == view.leader ? "leader" : member.up == false ? "down" : "follower"
+                let mark = member.id == view.leader ? "leader" : member.up ? "follower" : "down"
                 let move = member.replaces.map { "\treplaces \($0)" } ?? ""
                 context.output.line(
                     "\(member.id)\t\(member.role)\t\(mark)\t\(member.matched)\t\(member.address)\(move)")

@@ -48,7 +48,7 @@ extension Call {
             )
             // Report at least 1 byte, because etcdctl divides by the database size.
             $0.dbSize = Int64(max(1, status.byteCount))
-            ($0.dbSizeInUse, $0.dbSizeQuota) = ($0.dbSize, Int64(status.limits?.maxBytes ?? 0))
+            ($0.dbSizeInUse, $0.dbSizeQuota) = ($0.dbSize, Int64(status.limits.maxBytes))
             ($0.raftIndex, $0.raftAppliedIndex) = (result.source.index.rawValue, result.source.index.rawValue)
             $0.raftTerm = result.source.term.rawValue
             if !hasLeader { ($0.leader, $0.errors) = (0, [EtcdError.noLeader.message]) }

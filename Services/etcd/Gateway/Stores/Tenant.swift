@@ -220,7 +220,7 @@ final class Tenant: Sendable {
     }
 
     /// Returns the sessions of gateway announcements that a restore may have copied from the source store.
-    /// Announcements from release 0.3 contain no cluster ID, so they cannot be filtered by ID.
+    /// Announcements that release 0.3 stored contain no cluster ID, so they cannot be filtered by ID.
     private func inheritedAnnouncements(in tree: ClusterClient<Tree>) async throws -> Set<SessionID> {
         let unmarked = try await tree.query(.status).status().gateways.prefix {
             $0.gateway.clusterID != tree.identity?.high

@@ -86,8 +86,7 @@ extension Tree {
         public var limit: Int
         /// Whether a node may delay its response while there are no matching changes.
         ///
-        /// The flag is encoded as an extra byte after the query. Only `Tree.queryToRepeat` reads the byte, and nodes
-        /// older than release 0.4 ignore it.
+        /// The flag is encoded as an extra byte after the query. Only `Tree.queryToRepeat` reads the byte.
         package var waitsForNews = false
 
         /// Creates a request for the changes to `ranges` at or after `start`.
