@@ -2,16 +2,11 @@
 # The options are part of SHELL, because GNU Make 3.81 on macOS ignores .SHELLFLAGS.
 SHELL := /bin/bash -euo pipefail
 .DEFAULT_GOAL := help
-.PHONY: api-check bench bench-check bench-codecs bench-create bench-neighbours bench-peers bench-states \
-	bench-trees bench-workers benchmarks build chaos check clean cluster compose-test demo docs etcd-clients etcd-fuzz \
-	etcd-messages fleet format help install lint models mutants package page-test pieces programs shop simulate \
-	simulate-coverage soak test test-all test-build test-clocked test-debug test-deployment test-end-to-end \
-	test-etcd test-external test-fleet test-outside test-pieces test-programs test-repeat test-soak \
-	test-sources test-system test-threads test-tools test-units test-warnings test-worlds
+.PHONY: api-check bench bench-check benchmarks build chaos check clean cluster demo docs etcd-clients etcd-fuzz \
+	etcd-messages format help install lint models mutants package programs shop simulate soak test test-all \
+	test-repeat test-system
 
 SOURCES := Package.swift Libraries Services Examples Tests Benchmarks/Sources
-SEEDS ?= 1..10000
-WORLDS ?= $(if $(filter 1,$(FLOTILLA_TEST_ALL)),300,50)
 # Where `make install` puts things; DESTDIR stands for the root of the system.
 PREFIX ?= /usr/local
 export PREFIX DESTDIR
@@ -24,12 +19,12 @@ PEERS := etcd-server nghttp2-client
 # Tests that wait for clocks and sockets.
 CLOCKED := DocsTests FlotillaTests FlotillaArchiveTests FlotillaClientTests FlotillaControlTests FlotillaEmbeddedTests \
 	FlotillaExporterTests FlotillaNodeTests FlotillaSecurityTests FlotillaStoreTests
-# Swift suites that need programs from TOOLS, or namespaces. They belong to `make test-system`.
-EXTERNAL := (EndToEnd|Security)Tests\.(ArchiverMetrics|EncryptedPages|Exporter|OpenSSL|Shop|SlowName|SmallDisk)Tests(/|$$)
+export CLOCKED
 # Swift 6.4 has another default build system, whose file layout differs and which cannot link Foundation statically.
 RELEASE_BUILD := swift build -c release --build-system native
 # The build of the programs in Benchmarks/Sources. Valgrind cannot read the compiler's debug information.
 BENCHMARK_BUILD := $(RELEASE_BUILD) -debug-info-format none --disable-index-store --scratch-path .build/pieces
+BENCHMARKS := codecs creation neighbours pieces states trees workers
 # The programs of a fleet, without the gateway.
 FLEET := FlotillaCommand,FlotillaNodeCommand,FlotillaArchiverCommand,FlotillaExporterCommand
 EXAMPLES := Bank,BankNode,Discovery,Jobs,LockWorker,SeatsNode,ShopServer
@@ -37,8 +32,16 @@ EXAMPLES := Bank,BankNode,Discovery,Jobs,LockWorker,SeatsNode,ShopServer
 QUICK := .build/quick/release
 # Runs modules of Tests/Etcd and Tests/Fleet.
 PYTHON_TESTS := PYTHONPATH=Tests/Etcd:Tests/Fleet python3 -B -m unittest --verbose
-# Gives a command only the processor time that tests leave unused. SwiftPM would undo `nice` for its compilers.
-IN_BACKGROUND := $(shell chrt --idle 0 echo chrt --idle 0 2>/dev/null || echo nice -n 19)
+
+# Builds the programs of a fleet as the tests do, unless FLOTILLA_BIN names a folder of finished programs.
+ifndef FLOTILLA_BIN
+define BUILD_FLEET
+	ops/need-packages $(LIBRARIES)
+	@echo "Fetching the dependencies, and compiling the node, the command line, the archiver and the exporter."
+	@echo "The first build takes 4 to 18 minutes on two cores. The last modules take minutes each, and print nothing."
+	FLOTILLA_TARGETS=$(FLEET) ops/compilers/swift-build
+endef
+endif
 
 help:
 	@awk -F ':.*## ' '/^##@/ { print substr($$0, 5) } /^[a-z-]+:.*## / { printf "  %-13s%s\n", $$1, $$2 }' Makefile
@@ -46,26 +49,19 @@ help:
 
 ##@ Try Flotilla
 
-demo: fleet ## loads real data into three nodes, kills them, and verifies that nothing is lost
+demo: ## loads real data into three nodes, kills them, and verifies that nothing is lost
+	$(BUILD_FLEET)
 	ops/need-packages python3
 	ops/demo
 
-cluster: fleet ## runs three local nodes, the archiver and the exporter until Ctrl-C
+cluster: ## runs three local nodes, the archiver and the exporter until Ctrl-C
+	$(BUILD_FLEET)
 	ops/local-cluster
 
 shop: ## runs the example shop on http://127.0.0.1:8081 to 8083 until Ctrl-C
 	ops/need-packages $(LIBRARIES)
 	ops/compilers/swift-build --product ShopServer
 	Examples/shop/run
-
-# FLOTILLA_BIN names a folder of finished programs, such as /usr/bin.
-fleet:
-ifndef FLOTILLA_BIN
-	ops/need-packages $(LIBRARIES)
-	@echo "Fetching the dependencies, and compiling the node, the command line, the archiver and the exporter."
-	@echo "The first build takes 5 to 15 minutes on two cores. The last modules take minutes each, and print nothing."
-	FLOTILLA_TARGETS=$(FLEET) ops/compilers/swift-build
-endif
 
 ##@ Build and install
 
@@ -116,128 +112,53 @@ api-check:
 
 check: ## runs the lint, the unit tests and 50 simulated worlds
 	ops/need-packages $(LIBRARIES) $(LINTERS)
-	Tests/scripts/run-parts 'lint! test-build!' 'test-warnings test-units test-worlds'
+	Tests/scripts/run-parts 'lint! build!' 'warnings units worlds'
 
 # The phases of `test`, of `test-system`, and of both together. Suites that wait for clocks run beside work that only
 # computes. The suites in Python need only the programs, so they run while the Swift tests compile.
-TEST := 'test-build!' 'test-clocked+test-end-to-end test-units test-worlds'
-SYSTEM := 'test-sources! test-programs!' 'test-etcd+test-fleet test-build!' 'test-warnings test-deployment test-external'
-BOTH := 'test-sources! test-programs!' 'test-etcd+test-fleet test-build!' \
-	'test-clocked+test-end-to-end test-units+test-deployment+test-external test-warnings+test-worlds'
+TEST := 'build!' 'clocked+end-to-end units worlds'
+SYSTEM := 'sources! programs!' 'etcd+fleet build!' 'warnings deployment external'
+BOTH := 'sources! programs!' 'etcd+fleet build!' 'clocked+end-to-end units+deployment+external warnings+worlds'
 RUN_PARTS := FLOTILLA_TEST_NO_SKIPS=1 Tests/scripts/run-parts
 # `make test test-system` makes one run, so that the two targets do not compete for the build or the processor.
 IS_BOTH := $(and $(filter test,$(MAKECMDGOALS)),$(filter test-system,$(MAKECMDGOALS)))
+SELECTION := $(if $(PART),PART=$(PART),FILTER=$(FILTER))
+# What a part needs when it runs alone.
+NEEDS_TOOLS := $(filter sources external deployment etcd fleet outside debug,$(PART))
+NEEDS_BUILD := $(if $(filter units clocked end-to-end external deployment soak warnings,$(PART)),build) \
+	$(if $(filter etcd fleet worlds outside page,$(PART)),programs)
 
 test: $(if $(IS_BOTH),test-system) ## runs the tests that need only Swift and Python (FILTER=KernelTests: one folder)
 ifneq ($(IS_BOTH),)
 	@:
+else ifdef PART
+	@ops/need-packages $(LIBRARIES) python3 $(if $(NEEDS_TOOLS),$(TOOLS))
+	$(foreach part,$(NEEDS_BUILD),Tests/scripts/run-part $(part) &&) Tests/scripts/run-part $(PART)
 else
 	@ops/need-packages $(LIBRARIES) python3
 	@$(if $(FILTER),Tests/scripts/test-part '$(FILTER)' $(CLOCKED),$(RUN_PARTS) $(TEST))
 endif
 
 test-system: ## runs the lint, and the tests that need Linux namespaces, etcd or Prometheus
-	$(if $(FILTER),$(error test-system takes no FILTER. Run: make test-tools test FILTER=$(FILTER)))
+	$(if $(FILTER)$(PART),$(error test-system takes no FILTER or PART. Run: make test $(SELECTION)))
 	@ops/need-packages $(LIBRARIES) $(TOOLS) $(LINTERS)
 	@$(RUN_PARTS) $(if $(IS_BOTH),$(BOTH),$(SYSTEM))
 
 test-all: ## runs both, with the full searches, a short soak test, instruction counts and an outside build
-	$(if $(FILTER),$(error test-all takes no FILTER. Run: FLOTILLA_TEST_ALL=1 make test FILTER=$(FILTER)))
+	$(if $(FILTER)$(PART),$(error test-all takes no FILTER or PART. Run: FLOTILLA_TEST_ALL=1 make test $(SELECTION)))
 	@ops/need-packages $(LIBRARIES) $(TOOLS) $(LINTERS) valgrind
-	@FLOTILLA_TEST_ALL=1 $(RUN_PARTS) $(BOTH) 'test-soak test-outside test-pieces'
+	@FLOTILLA_TEST_ALL=1 $(RUN_PARTS) $(BOTH) 'soak outside pieces'
 
+test-repeat:
+	ops/need-packages $(LIBRARIES) $(TOOLS)
 ifdef FILTER
-test-repeat: test-tools
 	Tests/scripts/repeat-tests --rounds $(or $(ROUNDS),50) 'Tests/scripts/test-part "$(FILTER)" $(CLOCKED)'
 else
-test-repeat: test-build test-tools
-	Tests/scripts/repeat-tests $(if $(ROUNDS),--rounds $(ROUNDS),--minutes $(or $(MINUTES),120)) \
-		'make -k test-clocked test-end-to-end test-external' 'make -k test-etcd' \
-		'make -k test-fleet test-deployment'
-endif
-
-test-debug:
-	ops/need-packages $(LIBRARIES) $(TOOLS)
-	swift build --build-tests
-	Tests/scripts/run-tests --debug --skip EndToEndTests $(CLOCKED:%=--skip %)
-	Tests/scripts/run-tests --debug --no-parallel $(CLOCKED:%=--filter %)
-	# Simulated worlds are the same in a debug build and in an optimised one.
 	Tests/scripts/build-tests
-	FLOTILLA_BIN="$(CURDIR)/$(QUICK)" Tests/scripts/run-tests --debug --filter EndToEndTests.SimulatorTests
-
-# The parts of the test runs. A part that is made individually first installs and builds what it needs.
-ifeq ($(MAKELEVEL),0)
-test-units test-clocked test-end-to-end test-external test-deployment test-soak test-warnings: test-build
-test-etcd test-fleet test-worlds test-outside: test-programs
-test-sources test-external test-deployment test-etcd test-fleet test-outside: test-tools
+	Tests/scripts/repeat-tests $(if $(ROUNDS),--rounds $(ROUNDS),--minutes $(or $(MINUTES),120)) \
+		'Tests/scripts/run-part clocked end-to-end external' 'Tests/scripts/run-part etcd' \
+		'Tests/scripts/run-part fleet deployment'
 endif
-
-test-tools:
-	ops/need-packages $(LIBRARIES) $(TOOLS)
-
-test-sources: lint
-	Tests/scripts/check
-	Tests/scripts/check-darwin
-	Tests/scripts/make-test
-
-test-programs:
-	ops/need-packages $(LIBRARIES) python3
-	Tests/scripts/build-tests --programs
-
-test-build:
-	ops/need-packages $(LIBRARIES) python3
-	$(IN_BACKGROUND) Tests/scripts/build-tests
-
-test-warnings:
-	Tests/scripts/check-warnings
-
-# The parts of `make test` must not depend on the programs that this host happens to have.
-test-units test-clocked test-end-to-end: export FLOTILLA_TEST_NO_TOOLS := 1
-
-test-units:
-	Tests/scripts/run-tests --skip EndToEndTests $(CLOCKED:%=--skip %)
-	# These compute for seconds on a thread that the clients of other tests would wait for.
-	Tests/scripts/run-tests --filter EndToEndTests.SimulatorTests
-
-test-clocked:
-	FLOTILLA_TEST_SKIP='$(EXTERNAL)' Tests/scripts/run-clocked-tests $(CLOCKED)
-
-test-end-to-end:
-	Tests/scripts/run-tests --filter EndToEndTests --skip SimulatorTests --skip DeploymentTests --skip SoakTests \
-		--skip MemoryUseTests --skip MemoryBudgetTests --skip '$(EXTERNAL)'
-
-test-external:
-	Tests/scripts/run-tests --filter '$(EXTERNAL)'
-
-test-deployment:
-	Tests/scripts/run-tests --filter DeploymentTests
-
-test-soak:
-	Tests/scripts/run-tests --filter SoakTests --skip SlowLinks
-	# One round.
-	FLOTILLA_SOAK_SECONDS=1 Tests/scripts/run-tests --filter SlowLinksSoakTests
-
-test-etcd:
-	FLOTILLA_BIN=$(QUICK) $(PYTHON_TESTS) test_comparison test_etcdctl test_calls test_stores test_faults \
-		test_status test_certificates test_locks test_transport test_fuzz test_recipes test_manual test_http \
-		test_migration test_busy_leases test_half_closed
-
-test-fleet:
-	FLOTILLA_BIN=$(QUICK) $(PYTHON_TESTS) test_runbook test_operators test_lost_fleet test_health test_services \
-		test_repeated_restores test_restore_capacity test_rollout test_package_version test_safe_defaults
-
-test-worlds:
-	$(IN_BACKGROUND) $(QUICK)/flotilla-simulate --seeds 1..$(WORLDS)
-	# With worker threads.
-	$(IN_BACKGROUND) $(QUICK)/flotilla-simulate --seeds 1000001..$$((1000000 + $(WORLDS) / 2))
-
-test-pieces:
-	# Without those of the gateway, whose release build would take a quarter of an hour.
-	$(IN_BACKGROUND) $(MAKE) pieces
-	$(IN_BACKGROUND) Benchmarks/scripts/bench-check
-
-test-outside:
-	FLOTILLA_BIN=$(QUICK) $(IN_BACKGROUND) Tests/scripts/outside-test
 
 ##@ Search for faults, and measure
 
@@ -245,11 +166,7 @@ simulate: ## runs simulated worlds with failing networks, disks and clocks (SEED
 	ops/need-packages $(LIBRARIES)
 	$(RELEASE_BUILD) --product flotilla-simulate
 	@echo "commit $$(git describe --always --dirty 2>/dev/null || echo unknown)"
-	.build/release/flotilla-simulate --seeds $(SEEDS)
-
-simulate-coverage:
-	ops/need-packages $(LIBRARIES) python3
-	Tests/scripts/simulate-coverage $(if $(filter file,$(origin SEEDS)),1..2000,$(SEEDS))
+	.build/release/flotilla-simulate --seeds $(or $(SEEDS),1..10000)
 
 models:
 	ops/need-packages spin gcc
@@ -290,47 +207,31 @@ etcd-fuzz:
 	FLOTILLA_TEST_SECONDS=$${FLOTILLA_TEST_SECONDS:-600} $(PYTHON_TESTS) test_fuzz
 	FLOTILLA_TEST_SECONDS=$${FLOTILLA_TEST_SECONDS:-600} $(MAKE) --no-print-directory test FILTER=SnapshotFileTests
 
-test-threads:
-	ops/need-packages $(LIBRARIES)
-	mkdir -p .build/threads
-	clang -c -fPIC Tests/scripts/mutex-annotations.c -o .build/threads/mutex-annotations.o
-	FLOTILLA_TARGETS=FlotillaNodeTests swift build --sanitize thread --build-tests --scratch-path .build/threads \
-		-Xlinker "$(CURDIR)/.build/threads/mutex-annotations.o"
-	TSAN_OPTIONS=halt_on_error=1 .build/threads/debug/flotillaPackageTests.xctest --testing-library swift-testing \
-		--filter MachineThreadsTests
-
-page-test:
-	ops/need-packages $(LIBRARIES) chromium fonts-liberation python3
-	Tests/scripts/build-tests
-	FLOTILLA_BIN=$(QUICK) $(PYTHON_TESTS) test_status_page
-
-compose-test:
-	Tests/scripts/compose-test
-
-bench: ## measures three local nodes (FLAGS=--quick)
+bench: ## measures three local nodes (FLAGS=--quick), or runs another benchmark (NAME=peers)
 	ops/need-packages $(LIBRARIES) python3
+ifneq ($(origin NAME),command line)
 	FLOTILLA_TARGETS=$(FLEET),EmbeddedHost $(RELEASE_BUILD)
 	Benchmarks/scripts/bench $(FLAGS)
-
-bench-peers: build
-	ops/need-packages python3 $(PEERS)
+else ifeq ($(NAME),peers)
+	ops/need-packages $(PEERS)
+	$(MAKE) --no-print-directory build
 	Benchmarks/scripts/bench-peers $(FLAGS)
+else
+	$(if $(filter $(NAME),$(BENCHMARKS)),,$(error There is no benchmark '$(NAME)'. Choose one of: peers $(BENCHMARKS)))
+	FLOTILLA_TARGETS=$(NAME) $(BENCHMARK_BUILD)
+	ulimit -Sn hard && .build/pieces/release/$(NAME) $(FLAGS)
+endif
 
-pieces:
-	ops/need-packages $(LIBRARIES) python3 valgrind
+GATEWAY := --gateway
+
+bench-check: $(if $(GATEWAY),build)
+	ops/need-packages $(LIBRARIES) binutils python3 valgrind
 	FLOTILLA_TARGETS=pieces $(BENCHMARK_BUILD)
+	Benchmarks/scripts/bench-check $(GATEWAY) $(FLAGS)
 
-bench-check: build pieces
-	ops/need-packages binutils
-	Benchmarks/scripts/bench-check --gateway $(FLAGS)
-
-bench-codecs bench-create bench-neighbours bench-states bench-trees bench-workers: bench-%:
-	ops/need-packages $(LIBRARIES)
-	FLOTILLA_TARGETS=$(*:create=creation) $(BENCHMARK_BUILD)
-	ulimit -Sn hard && .build/pieces/release/$(*:create=creation) $(FLAGS)
-
-benchmarks: programs pieces test-build
-	ops/need-packages binutils $(PEERS)
+benchmarks: programs
+	ops/need-packages binutils python3 valgrind $(PEERS)
+	Tests/scripts/build-tests
 	$(RELEASE_BUILD) --static-swift-stdlib --product EmbeddedHost
-	FLOTILLA_TARGETS=codecs,creation,neighbours,states,trees,workers $(BENCHMARK_BUILD)
+	FLOTILLA_TARGETS=$$(tr ' ' , <<<'$(BENCHMARKS)') $(BENCHMARK_BUILD)
 	Benchmarks/scripts/save-benchmarks $(FLAGS)

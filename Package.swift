@@ -58,7 +58,7 @@ let common: [SwiftSetting] =
 let hot = inRelease("-enforce-exclusivity=unchecked") + inRelease(with: "TestBuild", "-enforce-exclusivity=checked")
 /// Disables optimisation in the test build for services, examples and tests, which halves their compile time.
 let unoptimisedInTests = inRelease(with: "TestBuild", "-Onone")
-/// Enables coverage instrumentation for the libraries that `make simulate-coverage` reports on, and for the libraries
+/// Enables coverage instrumentation for the libraries that `make test PART=coverage` reports on, and for the libraries
 /// that inline code from those libraries.
 let counted = inRelease(with: "Coverage", "-profile-generate", "-profile-coverage-mapping")
 

@@ -33,6 +33,21 @@ jobs:
       - if: github.event_name == 'schedule'
         run: make test-all
 
+  plain-swiftpm:
+    if: github.event_name == 'schedule'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
+    container:
+      image: swift:6.3.1-bookworm
+      options: --init
+    steps:
+      - run: apt-get update && apt-get install -y --no-install-recommends libsqlite3-dev python3 zlib1g-dev
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: swift build
+      - run: swift test
+
   oldest-swift:
     runs-on: ubuntu-24.04
     timeout-minutes: 90

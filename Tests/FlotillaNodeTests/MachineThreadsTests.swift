@@ -10,7 +10,7 @@ import Testing
 
 @testable import FlotillaNode
 
-/// Tests state machines on real worker threads. `make test-threads` runs these tests under ThreadSanitizer.
+/// Tests state machines on real worker threads. `make test PART=threads` runs these tests under ThreadSanitizer.
 @Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct MachineThreadsTests {
     /// A list of numbers. A negative command or query blocks until `isOpen` is set.
     private struct Numbers: StateMachine, WireCodable {
