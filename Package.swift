@@ -268,7 +268,7 @@ let examples: [Target] = [
     program("Discovery", in: "Examples/discovery", kit),
     program("ShopServer", in: "Examples/shop/Server", shop),
     // The shop example with the next version of its state machine, for the upgrade test.
-    program("NextShop", in: "Tests/NextShop", shop),
+    program("NextShop", in: "Tests/Programs/NextShop", shop),
 ]
 
 let testTargets: [Target] = [
@@ -395,12 +395,12 @@ let testTargets: [Target] = [
     // An application with an embedded node, for `make bench`.
     program("EmbeddedHost", in: "Benchmarks/Sources/Embedded", inlinedModules + ["FlotillaEmbeddedKit", nioCore]),
     // An application with an embedded node, for the soak test.
-    program("TenantHost", in: "Tests/TenantHost", ["Flotilla", "FlotillaEmbedded", "FlotillaKernel"]),
+    program("TenantHost", in: "Tests/Programs/TenantHost", ["Flotilla", "FlotillaEmbedded", "FlotillaKernel"]),
     // A program that holds locks or works on a queue, for the soak test.
-    program("LeaseUser", in: "Tests/LeaseUser", ["Flotilla", lifecycle, logging, signals]),
+    program("LeaseUser", in: "Tests/Programs/LeaseUser", ["Flotilla", lifecycle, logging, signals]),
     // A node whose state machine crashes the process.
     program(
-        "TrapNode", in: "Tests/TrapNode",
+        "TrapNode", in: "Tests/Programs/TrapNode",
         [
             "FlotillaNode", "FlotillaKernel", "FlotillaMachine", "FlotillaMachines", "FlotillaWire", lifecycle, logging,
             signals, nioCore,

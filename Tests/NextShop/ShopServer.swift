@@ -1,1 +1,0 @@
-../../Examples/shop/Server/ShopServer.swift

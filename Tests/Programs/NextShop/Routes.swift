@@ -1,0 +1,1 @@
+../../../Examples/shop/Server/Routes.swift

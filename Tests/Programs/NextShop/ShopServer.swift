@@ -1,0 +1,1 @@
+../../../Examples/shop/Server/ShopServer.swift
