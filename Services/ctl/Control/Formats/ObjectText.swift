@@ -12,6 +12,11 @@ enum ObjectText {
     }
 
     private static let decoder = JSONDecoder()
+    private static let encoder = {
+        let encoder = JSONEncoder()
+        encoder.outputFormatting = .withoutEscapingSlashes
+        return encoder
+    }()
 
     private static let usedNames = ["key", "key_base64", "value", "value_base64"].map { Array($0.utf8) }
 
@@ -102,22 +107,12 @@ enum ObjectText {
     }
 
     private static func append(_ name: String, _ bytes: [UInt8], to text: inout [UInt8]) {
-        guard UTF8Text.isValid(bytes) else {
+        // Every string can be encoded, and Base64 would lose nothing.
+        guard let string = String(validating: bytes, as: UTF8.self), let quoted = try? encoder.encode(string) else {
             text += "\"\(name)_base64\":\"\(Data(bytes).base64EncodedString())\"".utf8
             return
         }
-        var quoted = Array("\"\(name)\":\"".utf8)
-        for byte in bytes {
-            switch byte {
-            case .quote, .backslash: quoted += [.backslash, byte]
-            case .lineFeed: quoted += "\\n".utf8
-            case .carriageReturn: quoted += "\\r".utf8
-            case .tab: quoted += "\\t".utf8
-            case _ where byte.isControl: quoted += "\\u00\(byte.hexadecimal)".utf8
-            default: quoted.append(byte)
-            }
-        }
-        text += VisibleText.json(quoted)
-        text.append(.quote)
+        text += "\"\(name)\":".utf8
+        text += VisibleText.json(Array(quoted))
     }
 }
