@@ -70,6 +70,24 @@ import Testing
         #expect(fleet.run { levels(fleet) == [.moves] })
     }
 
+    @Test func `a member on a dead node at level 0 can be replaced step by step, but not moved`() throws {
+        let fleet = try olderFleet()
+        let member = try #require(fleet.server("c", on: 3))
+        fleet.kill(fleet[3])
+        let spare = try fleet.addNode("n4", peers: ["n1": 1])
+        fleet.run(milliseconds: 3_000)
+        fleet.ask(.fleet(.approveFormatLevel(.highest)), at: 1)
+        #expect(fleet.run { [1, 2, spare].allSatisfy { fleet[$0].formatLevel == .highest } })
+        fleet.run(milliseconds: 3_000)
+        #expect(fleet.members()?.formatLevel == .original)
+        #expect(try fleet.changeMembers(.move(member.uid, to: fleet[spare].name))?.failure?.code == .unsupported)
+
+        #expect(try fleet.changeMembers(.add(on: fleet[spare].name, .promotable(target: .zero)))?.failure == nil)
+        #expect(fleet.run { fleet.voters() == [1, 2, 3, spare] })
+        #expect(try fleet.changeMembers(.remove(member.creation.id))?.failure == nil)
+        #expect(fleet.run { fleet.isWhole(on: [1, 2, spare]) && fleet.members()?.formatLevel == .highest })
+    }
+
     @Test func `an approval that times out does not claim that the format level is reached`() throws {
         let fleet = try olderFleet()
         fleet[1].savesRosterPromptly = false
