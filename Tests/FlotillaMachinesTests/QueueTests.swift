@@ -40,8 +40,11 @@ import Testing
 
         /// Gives messages back with a delay, or with backoff, in a command that the queue's version decodes.
         @discardableResult
-        mutating func retry(_ ids: [UInt64], after milliseconds: UInt64? = nil, by session: UInt64) throws -> Queue.Reply {
-            var reader = WireReader(encoded(milliseconds.map { Queue.Command.retryLater(ids, milliseconds: $0) } ?? .retry(ids)))
+        mutating func retry(
+            _ ids: [UInt64], after milliseconds: UInt64? = nil, by session: UInt64
+        ) throws -> Queue.Reply {
+            var reader = WireReader(
+                encoded(milliseconds.map { Queue.Command.retryLater(ids, milliseconds: $0) } ?? .retry(ids)))
             return run(try Queue.readCommand(from: &reader, at: queue.version), by: session)
         }
 

@@ -40,7 +40,11 @@ extension Sample {
             .peer(.emptyNodes([node(2).name, node(3).name]))),
         Sample(
             "pong", "its answer",
-            .peer(.pong(.init(sequence: 7, digest: 0x8877_6655_4433_2211, count: 2, lastBatch: 12, isFull: true, wallClock: 3)))),
+            .peer(
+                .pong(
+                    .init(
+                        sequence: 7, digest: 0x8877_6655_4433_2211, count: 2, lastBatch: 12, isFull: true, wallClock: 3)
+                ))),
         Sample(
             "leaderships", "the last page: one cluster with a leader, one without",
             .peer(
@@ -62,7 +66,8 @@ extension Sample {
                         machineConfiguration: ByteBuffer(string: "settings"), initial: configuration,
                         joining: .init(member: member(4, .promotable(target: 41)), term: 5))))),
         Sample(
-            "start-server-made", "host a member of cluster kv, with the creation time of the sender's member", correlation: 31,
+            "start-server-made", "host a member of cluster kv, with the creation time of the sender's member",
+            correlation: 31,
             .peer(
                 .startServer(
                     .init(

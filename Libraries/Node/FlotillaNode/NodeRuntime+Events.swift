@@ -167,11 +167,13 @@ extension NodeRuntime {
             logger.info("handing \(name) over to \(node), which is more willing to lead")
         case .memberStarved(let member):
             logger.info(
-                "\(member) lacks the memory or disk space to catch up, so its leader replaces it as soon as that is safe")
+                "\(member) lacks the memory or disk space to catch up, so its leader replaces it as soon as that is safe"
+            )
         case .fleetAdopted(let fleet): logger.info("this node belongs to fleet \(fleet)")
         case .fleetClaimed(let node):
             logger.info(
-                "node \(node.name) at \(node.address) has connected to this empty node, which therefore joins its fleet")
+                "node \(node.name) at \(node.address) has connected to this empty node, which therefore joins its fleet"
+            )
         case .censusBegun(let ballot, let reason): logger.info("census \(ballot.number) begins, because \(reason)")
         case .censusFailed(let ballot, let reason):
             logger.info("census \(ballot.number) has failed, and will be repeated: \(reason)")
@@ -180,7 +182,8 @@ extension NodeRuntime {
         case .ready: logger.info("this node has caught up in all clusters that count on it")
         case .addressShared(let address, let node):
             logger.warning(
-                "node \(node) also advertises the address \(address), so clients cannot reach both nodes. Correct 'advertise'")
+                "node \(node) also advertises the address \(address), so clients cannot reach both nodes. Correct 'advertise'"
+            )
         }
     }
 

@@ -144,8 +144,8 @@ extension Queue.Command {
     /// The message body and the deduplication key are length-prefixed, and an absent key is empty. `prefetch` has 4
     /// bytes, and message IDs form a list. `enqueueLater` has tag 10 and ends with the delay (8 bytes). `changeLimits`
     /// has tag 11. `consume` and `leave` use the tags 2 and 3 with 4 additional bytes, which version 0 ignores. `retry`
-    /// uses tag 5 with an additional byte of 1, which versions before 3 ignore. `retryLater` has tag 12 and ends with the
-    /// delay (8 bytes).
+    /// uses tag 5 with an additional byte of 1, which versions before 3 ignore. `retryLater` has tag 12 and ends with
+    /// the delay (8 bytes).
     public func encode(into buffer: inout ByteBuffer) {
         func write(_ tag: UInt8, _ ids: [UInt64]) {
             buffer.writeLittle(tag)
@@ -218,7 +218,8 @@ extension Queue.Command {
         case 4: self = .settle(try reader.messageIDs())
         case 5:
             let ids = try reader.messageIDs()
-            if version >= 3, reader.remaining > 0, try reader.bool() { self = .retry(ids) } else { self = .giveBack(ids) }
+            let backsOff = version >= 3 && reader.remaining > 0 ? try reader.bool() : false
+            self = backsOff ? .retry(ids) : .giveBack(ids)
         case 6: self = .reject(try reader.messageIDs())
         case 7: self = .resume
         case 8: self = .revive(try reader.messageIDs())
