@@ -22,7 +22,7 @@ package enum MutantFiles {
     /// The top-level files and directories of the repository that a build needs.
     private static let parts = [
         "Package.swift", "Package.resolved", "Libraries", "Services", "Examples", "Tests",
-        "Benchmarks/Sources/Embedded",
+        "Benchmarks/Sources",
     ]
 
     /// Copies a repository, substituting the files that contain mutants. Files whose contents have not changed keep

@@ -13,12 +13,15 @@ struct CapacityRig {
     let files: FleetFiles
     var fleet: KernelFleet { files.fleet }
 
-    init(_ clusters: KeyValuePairs<String, String>, memory: Int? = nil, logTail: Int = 0) async throws {
+    /// - Parameter isFounded: `false` for a test that fills the memory exactly, because a catalogue needs memory too.
+    init(
+        _ clusters: KeyValuePairs<String, String>, memory: Int? = nil, logTail: Int = 0, isFounded: Bool = true
+    ) async throws {
         var configuration = KernelConfiguration()
         configuration.memoryMaxBytes = memory
         configuration.logTail = logTail
         configuration.snapshotBytes = 8 << 20
-        let fleet = try KernelFleet(3, configuration: configuration)
+        let fleet = try KernelFleet(3, configuration: configuration, isFounded: isFounded)
         for (name, machine) in clusters { try fleet.start(name, machine: machine, on: [1, 2, 3]) }
         files = try await FleetFiles(fleet)
     }

@@ -94,7 +94,7 @@ import Testing
     }
 
     @Test func `a tree with few keys drops its history when the node is at its memory limit`() async throws {
-        let rig = try await CapacityRig(["c": "queue", "t": "tree"], memory: 2 << 20)
+        let rig = try await CapacityRig(["c": "queue", "t": "tree"], memory: 2 << 20, isFounded: false)
         for bytes in [25_000, 1] {
             try await rig.send(
                 Tree.Command.perform(.put(Tree.Put(Tree.Key("/a"), ByteBuffer(repeating: 0, count: bytes)))), to: "t")

@@ -90,7 +90,7 @@ import Testing
     }
 
     @Test func `a snapshot is installed even if it would not fit into memory next to the old state`() async throws {
-        let rig = try await CapacityRig(["c": "queue"], memory: 2 << 20)
+        let rig = try await CapacityRig(["c": "queue"], memory: 2 << 20, isFounded: false)
         try await rig.enqueue(9, to: "c")
         for other in [1, 2] { rig.fleet.cut(rig.fleet[other], rig.fleet[3]) }
         try await rig.enqueue(1, to: "c")

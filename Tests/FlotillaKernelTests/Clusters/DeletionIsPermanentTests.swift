@@ -43,7 +43,7 @@ import Testing
             #expect(await files.run { client.response(asked) != nil })
             #expect(client.response(asked) == .done)
         }
-        #expect(await files.run { (1...2).allSatisfy { fleet[$0].kernel.deletions.count == 0 } })
+        #expect(await files.run { (1...2).allSatisfy { fleet[$0].kernel.deletions.endCount == 0 } })
         try fleet.restart(fleet[3])
         await files.run(milliseconds: 20_000)
         #expect((1...2).allSatisfy { fleet.server("c", on: $0) == nil }, "nobody has asked for it")

@@ -9,7 +9,8 @@ import Testing
 /// Tests the roster, which is the table of the fleet's nodes that every node stores.
 @Suite struct RosterTests {
     @Test func `nodes with one common peer get the same roster and connect to each other`() throws {
-        let fleet = try KernelFleet(1, knowsAll: false)
+        // Without a catalogue, the new nodes stay unused.
+        let fleet = try KernelFleet(1, knowsAll: false, isFounded: false)
         try fleet.start("c", on: [1])
         fleet.configuration.zone = "west"
         for name in ["n2", "n3"] { try fleet.addNode(name, peers: ["n1": 1]) }

@@ -10,10 +10,12 @@ import Testing
     /// A fleet of the nodes `n1` and `n2`, which host the cluster `c`.
     private let fleet: KernelFleet
 
-    init() throws {
+    init() throws { try self.init(isFounded: true) }
+
+    private init(isFounded: Bool) throws {
         var configuration = KernelConfiguration()
         configuration.rebuildAfter = .seconds(1)
-        fleet = try KernelFleet(1, configuration: configuration, knowsAll: false)
+        fleet = try KernelFleet(1, configuration: configuration, knowsAll: false, isFounded: isFounded)
         try fleet.addNode("n2", peers: ["n1": 1])
         try fleet.start("c", on: [1, 2])
     }
@@ -103,6 +105,11 @@ import Testing
     }
 
     @Test func `fleets with a common node name merge only on request, and not while both nodes run`() throws {
+        // Founded fleets already refuse each other because of their IDs.
+        try Self(isFounded: false).mergeWithCommonNodeName()
+    }
+
+    private func mergeWithCommonNodeName() throws {
         let stranger = try addUsedNode("x")
         let namesake = try fleet.addNode("n2", peers: ["x": stranger])
         #expect(fleet.run { fleet.sees(stranger, namesake) })

@@ -22,7 +22,7 @@ import Testing
         let isRepaired = fleet.run(atMost: 5_000) {
             for node in fleet.nodes {
                 let copying = node.kernel.servers.count { leader in
-                    leader.core.role == .leader
+                    leader.core.role == .leader && !leader.isCatalogue
                         && leader.core.peerOverview.contains {
                             !$0.isVoter && $0.match < leader.core.configurationIndex
                         }

@@ -102,6 +102,8 @@ import Testing
         fleet.machinesOfNodes[fleet[3].name] = .versioned(SecondCode.self)
         try fleet.wipe(fleet[3], as: NodeID(high: 9, low: 9))
         fleet.run(milliseconds: 1_000)
+        #expect(fleet.ask(.rebuildNode(fleet[3].name), at: 1) == .done)
+        fleet.run(milliseconds: 1_000)
         try start("d", on: [3, 1, 2])
         fleet.run(milliseconds: 1_500)
         #expect(versions(of: "d") == [0, 0, 0])

@@ -15,7 +15,9 @@ import Testing
         fleet.kill(fleet[3])
         fleet.run(milliseconds: 1_000)
         try fleet.wipe(fleet[3], as: NodeID(high: 9, low: 3))
-        func replaced() -> Int { fleet[1].events.count { if case .memberReplaced = $0 { true } else { false } } }
+        func replaced() -> Int {
+            fleet[1].events.count { if case .memberReplaced(let name, _) = $0 { !name.isCatalogue } else { false } }
+        }
         var most = 0
         for _ in 0..<3_000 where replaced() < 60 {
             let before = replaced()

@@ -16,6 +16,8 @@ import Testing
     private func fleet(_ count: Int, members: Int) throws -> (KernelFleet, leader: Int) {
         let fleet = try KernelFleet(count)
         try fleet.start("c", on: Array(1...members))
+        // Let the fleet create its catalogue.
+        fleet.run(milliseconds: 5_000)
         return (fleet, try #require(fleet.leader(of: "c")))
     }
 
@@ -113,6 +115,8 @@ import Testing
         #expect(server.core.isRemoved)
         #expect(fleet.leader(of: "c").map { $0 != leader } ?? false, "without any time passing")
         #expect(try count(1, in: fleet) == 4)
+        // Let the catalogue record the change.
+        fleet.run(milliseconds: 5_000)
         #expect(isQuiet(fleet))
     }
 
@@ -227,8 +231,9 @@ import Testing
         }
         fleet.run(milliseconds: 3_000)
         #expect(isQuiet(fleet))
-        #expect(left.kernel.peersByID[right.id]?.sharedServers.count == 1)
-        #expect(right.kernel.peersByID[left.id]?.sharedServers.count == 1)
+        // The nodes share the cluster and the catalogue.
+        #expect(left.kernel.peersByID[right.id]?.sharedServers.count == 2)
+        #expect(right.kernel.peersByID[left.id]?.sharedServers.count == 2)
     }
 
     @Test func `a member that joined has the same role after a restart`() throws {

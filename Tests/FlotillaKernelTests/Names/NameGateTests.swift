@@ -11,19 +11,21 @@ import Testing
 @Suite struct NameGateTests {
     typealias Mode = ClientRequest.StartCluster.Mode
 
-    private func fleet(_ count: Int) throws -> KernelFleet {
-        let fleet = try KernelFleet(count)
+    private func fleet(_ count: Int, isFounded: Bool = true) throws -> KernelFleet {
+        let fleet = try KernelFleet(count, isFounded: isFounded)
         fleet.run(milliseconds: 200)
         return fleet
     }
 
-    /// Returns the clusters that have written a log entry on any node, which shows that they have had a leader.
+    /// Returns the users' clusters that have written a log entry on any node, which shows that they have had a leader.
     private func ledClusters(_ fleet: KernelFleet) -> Set<ClusterID> {
         let records = fleet.nodes.flatMap(\.log)
         let led = Set(records.compactMap { if case .entries(let entries) = $0 { entries.uid } else { nil } })
         return Set(
             records.compactMap { record in
-                if case .serverCreated(let creation) = record, led.contains(creation.uid) {
+                if case .serverCreated(let creation) = record, led.contains(creation.uid),
+                    !creation.clusterName.isCatalogue
+                {
                     creation.clusterID
                 } else {
                     nil
@@ -86,7 +88,8 @@ import Testing
     }
 
     @Test func `a member that was removed from its cluster does not reserve the cluster's name`() throws {
-        let fleet = try fleet(3)
+        // A catalogue would reserve the name.
+        let fleet = try fleet(3, isFounded: false)
         try fleet.start("c", on: [1, 2])
         #expect(try fleet.changeMembers(.remove(ServerID("c@n2")))?.changed != nil)
         #expect(fleet.run { fleet.server("c", on: 2)?.core.isRemoved == true })

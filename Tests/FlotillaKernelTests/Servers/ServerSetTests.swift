@@ -42,11 +42,12 @@ import Testing
             let server = try #require(fleet.server("c\(number)", on: leader))
             _ = fleet.client(of: fleet[leader]).ask(.deleteCluster(server.uid, timeoutMilliseconds: 5_000))
         }
-        #expect(fleet.run { fleet.nodes.allSatisfy { $0.kernel.hostedServers.count == 13 } })
+        // 13 clusters and the catalogue remain.
+        #expect(fleet.run { fleet.nodes.allSatisfy { $0.kernel.hostedServers.count == 14 } })
         fleet.run(milliseconds: 2_000)
         let peers = fleet.nodes.flatMap(\.kernel.peers)
         #expect(peers.count == 2)
-        #expect(peers.allSatisfy { $0.sharedServers.count == 13 && $0.excludedServers.isEmpty })
+        #expect(peers.allSatisfy { $0.sharedServers.count == 14 && $0.excludedServers.isEmpty })
         #expect(peers[0].digest == peers[1].digest)
     }
 }

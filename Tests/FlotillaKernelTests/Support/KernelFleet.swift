@@ -132,17 +132,19 @@ final class KernelFleet {
 
     /// Creates a fleet of `count` nodes named `n1`, `n2` and so on.
     ///
-    /// - Parameter heals: Whether the fleet creates a catalogue and moves members and leaders automatically. Healing is
-    ///   off by default, because most tests count members, records and jobs, and need stable leaders.
+    /// - Parameters:
+    ///   - heals: Whether the fleet moves members and leaders automatically. Healing is off by default, because most
+    ///     tests need stable leaders.
+    ///   - isFounded: Whether the fleet creates a catalogue. Otherwise it stays in the state before its first census.
     init(
         _ count: Int, machines: MachineRegistry = .shipped, configuration: KernelConfiguration = .init(),
-        knowsAll: Bool = true, heals: Bool = false, zones: String = ""
+        knowsAll: Bool = true, heals: Bool = false, isFounded: Bool = true, zones: String = ""
     ) throws {
         self.machines = machines
         self.knowsAll = knowsAll
         self.zones = zones.map(String.init)
         self.configuration = configuration
-        self.configuration.keepsCatalogue = heals
+        self.configuration.keepsCatalogue = isFounded
         self.configuration.awaitsFleet = false
         self.configuration.healsAutomatically = heals && configuration.healsAutomatically
         for number in 1...count {
