@@ -38,7 +38,7 @@ ifndef FLOTILLA_BIN
 define BUILD_FLEET
 	ops/need-packages $(LIBRARIES)
 	@echo "Fetching the dependencies, and compiling the node, the command line, the archiver and the exporter."
-	@echo "The first build takes 4 to 18 minutes on two cores. The last modules take minutes each, and print nothing."
+	@echo "The first build takes 4 to 20 minutes on two cores. The last modules take minutes each, and print nothing."
 	FLOTILLA_TARGETS=$(FLEET) ops/compilers/swift-build
 endef
 endif
