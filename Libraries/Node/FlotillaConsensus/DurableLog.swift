@@ -6,6 +6,7 @@ import FlotillaWire
 /// grown again, those indexes hold different entries, which the notice must not confirm. Each truncation therefore
 /// increments a counter, the *epoch*, and each notice carries the epoch of its write. A notice from an earlier epoch
 /// confirms only the entries that no later truncation has removed.
+@usableFromInline
 package struct DurableLog: Hashable, Sendable {
     private struct Truncation: Hashable, Sendable {
         var epoch: LogEpoch
@@ -17,9 +18,9 @@ package struct DurableLog: Hashable, Sendable {
     private static let truncationsMax = 64
 
     /// The epoch with which new appends are labelled. Each truncation of the log increments the epoch.
-    package private(set) var epoch: LogEpoch = .zero
+    @usableFromInline package private(set) var epoch: LogEpoch = .zero
     /// The log is durable through this index.
-    package private(set) var index: LogIndex
+    @usableFromInline package private(set) var index: LogIndex
     /// Past truncations, in ascending order of both epoch and index. A new truncation replaces the earlier truncations
     /// at or after its index.
     private var truncations: [Truncation] = []

@@ -20,6 +20,7 @@ package struct TermRun: Hashable, Sendable {
 ///
 /// The consensus algorithm needs only the terms of the entries. They take little memory however long the log is, so
 /// comparing logs and granting votes never requires a disk read.
+@usableFromInline
 package struct LogTerms: Hashable, Sendable {
     /// The index before the first entry: the last compacted index, or zero if the log has never been compacted.
     package private(set) var baseIndex: LogIndex
@@ -32,7 +33,7 @@ package struct LogTerms: Hashable, Sendable {
     /// memory.
     private var lastRun: TermRun?
     /// The index of the last entry, or `baseIndex` if the log is empty.
-    package private(set) var lastIndex: LogIndex
+    @usableFromInline package private(set) var lastIndex: LogIndex
 
     /// Creates an empty log whose first entry will follow `baseIndex`.
     package init(baseIndex: LogIndex = .zero, baseTerm: Term = .zero) {
@@ -123,7 +124,7 @@ package struct LogTerms: Hashable, Sendable {
 
 extension LogTerms: CustomStringConvertible {
     /// The index range of each term, for example `[1...3 of term 1, 4...5 of term 4]`.
-    package var description: String {
+    @usableFromInline package var description: String {
         let base = baseIndex == .zero ? [] : ["base \(baseIndex) of term \(baseTerm)"]
         let parts = runs.indices.map { "\(runs[$0].first)...\(end(ofRunAt: $0)) of term \(runs[$0].term)" }
         return "[" + (base + parts).joined(separator: ", ") + "]"

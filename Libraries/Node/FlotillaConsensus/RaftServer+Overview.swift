@@ -1,23 +1,25 @@
 import FlotillaMemory
 import FlotillaWire
 
+// The properties that the kernel reads for every message are inlinable. To call a getter in another module, the kernel
+// would copy the whole `RaftServer`.
 extension RaftServer {
     /// The candidate for which this member voted in the current term.
     package var vote: ServerUID? { hardState.vote }
 
     /// The current term.
-    package var term: Term { hardState.term }
+    @inlinable package var term: Term { hardState.term }
     /// The latest term that is known to be on disk.
     package var durableTerm: Term { durableHardState.term }
     /// The index of the last entry, durable or not.
-    package var lastIndex: LogIndex { logTerms.lastIndex }
+    @inlinable package var lastIndex: LogIndex { logTerms.lastIndex }
     /// The term of the last entry.
     package var lastTerm: Term { logTerms.lastTerm }
     /// The index through which the local log is durable.
-    package var durableIndex: LogIndex { durableLog.index }
+    @inlinable package var durableIndex: LogIndex { durableLog.index }
     /// A counter that increases with each truncation of the log. The caller labels each append with the current value,
     /// and passes that value back in `Event.entriesDurable`.
-    package var logEpoch: LogEpoch { durableLog.epoch }
+    @inlinable package var logEpoch: LogEpoch { durableLog.epoch }
     /// The configuration in effect, which is the latest configuration in the log, whether or not it is committed.
     package var configuration: ClusterConfiguration { configurations.latest.configuration }
     /// The log index of the configuration in effect.
@@ -43,7 +45,7 @@ extension RaftServer {
 
     /// Whether this member knows that it has been removed, either from the committed configuration or from another
     /// member's notice. Always `false` on a leader, and on a joining member that has never been in a configuration.
-    package var isRemoved: Bool { role != .leader && (removedAt != nil || isInNoConfiguration) }
+    @inlinable package var isRemoved: Bool { role != .leader && (removedAt != nil || isInNoConfiguration) }
 
     /// Whether this member is the leader and has committed the no-op entry of its term, so that its commit index is up
     /// to date.
@@ -81,7 +83,7 @@ extension RaftServer {
 
 extension RaftServer: CustomStringConvertible {
     /// The whole state on one line, for messages about violated invariants.
-    package var description: String {
+    @usableFromInline package var description: String {
         """
         \(uid) \(role) term \(term) vote \(hardState.vote?.description ?? "none") \
         durable (\(durableHardState.term), \(durableHardState.vote?.description ?? "none")) \

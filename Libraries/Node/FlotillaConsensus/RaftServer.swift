@@ -50,11 +50,12 @@ import FlotillaWire
 
 /// The Raft state of one member of a cluster, which consumes `Event` values and produces `Action` values. The comment
 /// at the top of this file describes how to drive it.
+@usableFromInline
 package struct RaftServer: Sendable {
     /// The unique ID of this member and its storage.
     package let uid: ServerUID
     /// The role in the current term.
-    package internal(set) var role: Role = .follower
+    @usableFromInline package internal(set) var role: Role = .follower
     /// The leader of the current term, or `nil` if no leader is known or contact with the leader has been lost.
     package internal(set) var leader: ServerUID?
     /// The highest log index that is known to be committed. Never decreases.
@@ -64,16 +65,16 @@ package struct RaftServer: Sendable {
     /// The time at which the caller must report `Event.tick`, or `nil` if no timer is running, as in an idle cluster.
     package internal(set) var deadline: Instant?
     /// The current term and vote. The caller may still be writing them to disk.
-    package internal(set) var hardState: HardState
+    @usableFromInline package internal(set) var hardState: HardState
     /// The terms of all entries in the log, durable or not.
-    package internal(set) var logTerms: LogTerms
+    @usableFromInline package internal(set) var logTerms: LogTerms
     /// The index of the entry that deletes the cluster, whether or not it is committed, or `nil` if the log has no such
     /// entry.
     package internal(set) var endIndex: LogIndex?
 
     /// The latest term and vote that are known to be on disk.
     var durableHardState: HardState
-    var durableLog: DurableLog
+    @usableFromInline var durableLog: DurableLog
     /// The flow-control limits and the reply timeout for replication, copied from `settings`.
     let window: Window
     var configurations: ConfigurationHistory
@@ -87,14 +88,14 @@ package struct RaftServer: Sendable {
     var hasPromotable = false
     /// Whether this member was once in a configuration, but is in neither the committed configuration nor any later
     /// one.
-    var isInNoConfiguration = false
+    @usableFromInline var isInNoConfiguration = false
 
     /// The time at which the election timer expires. `nil` on a leader, on a follower in contact with its leader, and
     /// on a member that may not campaign.
     var electionDeadline: Instant?
     /// The commit index in the notice by which another member reported this member's removal, or `nil` if no such
     /// notice applies.
-    var removedAt: LogIndex?
+    @usableFromInline var removedAt: LogIndex?
     /// Whether the caller forbids campaigning (`Event.unfitToLead`).
     package internal(set) var isUnfitToLead = false
     /// Whether this member delays its campaigns and rejects leadership transfers because it cannot serve clients

@@ -1,4 +1,5 @@
 /// The Raft role of a member in its current term.
+@usableFromInline
 package enum Role: Equatable, Hashable, Sendable {
     /// The member accepts entries from a leader, or waits for a leader to be elected.
     case follower

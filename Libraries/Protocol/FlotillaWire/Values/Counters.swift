@@ -82,9 +82,10 @@ public struct MachineVersion: Hashable, Comparable, Sendable, CustomStringConver
 
 /// A member's current term and its vote in that term (Raft's persistent state). Both must be durable before the member
 /// acts on them.
+@usableFromInline
 package struct HardState: Hashable, Sendable {
     /// The latest term that the member has seen.
-    package var term: Term
+    @usableFromInline package var term: Term
     /// The member that received this member's vote in `term`, or `nil` if this member has not voted.
     package var vote: ServerUID?
     package init(term: Term, vote: ServerUID?) {
