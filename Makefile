@@ -24,7 +24,7 @@ export CLOCKED
 RELEASE_BUILD := swift build -c release --build-system native
 # The build of the programs in Benchmarks/Sources. Valgrind cannot read the compiler's debug information.
 BENCHMARK_BUILD := $(RELEASE_BUILD) -debug-info-format none --disable-index-store --scratch-path .build/pieces
-BENCHMARKS := codecs creation neighbours pieces states trees workers
+BENCHMARKS := codecs creation neighbours pieces queues states trees workers
 # The programs of a fleet, without the gateway.
 FLEET := FlotillaCommand,FlotillaNodeCommand,FlotillaArchiverCommand,FlotillaExporterCommand
 EXAMPLES := Bank,BankNode,Discovery,Jobs,LockWorker,SeatsNode,ShopServer
@@ -190,6 +190,7 @@ soak:
 		Tests/scripts/run-tests --no-parallel --filter MemoryUseTests --filter MemoryBudgetTests
 	FLOTILLA_BIN=$(or $(FLOTILLA_BIN),$(QUICK)) $(PYTHON_TESTS) test_growth
 	FLOTILLA_BIN=$(or $(FLOTILLA_BIN),$(QUICK)) FLOTILLA_TEST_CLUSTERS=1000 $(PYTHON_TESTS) test_lost_fleet -k many_clusters
+	FLOTILLA_BIN=$(or $(FLOTILLA_BIN),$(QUICK)) FLOTILLA_TEST_BACKLOG_MIB=6144 $(PYTHON_TESTS) test_queues -k backlog
 
 etcd-clients:
 	ops/need-packages $(LIBRARIES) $(TOOLS) haproxy patroni postgresql python3-etcd python3-venv
@@ -210,11 +211,11 @@ etcd-fuzz:
 bench: ## measures three local nodes (FLAGS=--quick), or runs another benchmark (NAME=peers)
 	ops/need-packages $(LIBRARIES) python3
 ifneq ($(origin NAME),command line)
-	FLOTILLA_TARGETS=$(FLEET),EmbeddedHost $(RELEASE_BUILD)
+	FLOTILLA_TARGETS=$(FLEET),EmbeddedHost,QueueLoad $(RELEASE_BUILD)
 	Benchmarks/scripts/bench $(FLAGS)
 else ifeq ($(NAME),peers)
 	ops/need-packages $(PEERS)
-	$(MAKE) --no-print-directory build
+	FLOTILLA_TARGETS=$(FLEET),FlotillaEtcdCommand,QueueLoad $(RELEASE_BUILD)
 	Benchmarks/scripts/bench-peers $(FLAGS)
 else
 	$(if $(filter $(NAME),$(BENCHMARKS)),,$(error There is no benchmark '$(NAME)'. Choose one of: peers $(BENCHMARKS)))
@@ -232,6 +233,6 @@ bench-check: $(if $(GATEWAY),build)
 benchmarks: programs
 	ops/need-packages binutils python3 valgrind $(PEERS)
 	Tests/scripts/build-tests
-	$(RELEASE_BUILD) --static-swift-stdlib --product EmbeddedHost
+	for program in EmbeddedHost QueueLoad; do $(RELEASE_BUILD) --static-swift-stdlib --product "$$program"; done
 	FLOTILLA_TARGETS=$$(tr ' ' , <<<'$(BENCHMARKS)') $(BENCHMARK_BUILD)
 	Benchmarks/scripts/save-benchmarks $(FLAGS)

@@ -72,6 +72,9 @@ func library(
         name: name, dependencies: dependencies, path: "Libraries/\(group)/\(name)", swiftSettings: common + settings)
 }
 
+/// The examples and the samples of the manual must compile with the public API alone, as applications do.
+func hasPackageAccess(_ folder: String) -> Bool { !folder.hasPrefix("Examples/") && folder != "Tests/DocsTests" }
+
 /// Returns the target of a library that is part of a service, an example or the tests.
 func part(
     _ name: String, in folder: String, _ dependencies: [Target.Dependency], settings: [SwiftSetting] = [],
@@ -79,16 +82,20 @@ func part(
 ) -> Target {
     .target(
         name: name, dependencies: dependencies, path: folder, resources: resources,
+        packageAccess: hasPackageAccess(folder),
         swiftSettings: common + unoptimisedInTests + settings)
 }
 
 func program(_ name: String, in folder: String, _ dependencies: [Target.Dependency]) -> Target {
-    .executableTarget(name: name, dependencies: dependencies, path: folder, swiftSettings: common + unoptimisedInTests)
+    .executableTarget(
+        name: name, dependencies: dependencies, path: folder, packageAccess: hasPackageAccess(folder),
+        swiftSettings: common + unoptimisedInTests)
 }
 
 func tests(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
     .testTarget(
         name: name, dependencies: dependencies + ["TestSupport"], path: "Tests/\(name)",
+        packageAccess: hasPackageAccess("Tests/\(name)"),
         swiftSettings: common + unoptimisedInTests)
 }
 
@@ -203,7 +210,7 @@ let services: [Target] = [
     .target(name: "CSupervisor", path: "Services/common/Supervisor", cSettings: [.define("_GNU_SOURCE")]),
     part(
         "FlotillaCommandLine", in: "Services/common/CommandLine",
-        ["CSupervisor", "FlotillaSecurity", "FlotillaText", "FlotillaWire", arguments]),
+        ["CSupervisor", "FlotillaMachine", "FlotillaSecurity", "FlotillaText", "FlotillaWire", arguments, nioCore]),
     // The snapshot file of etcd, which the archiver reads and the gateway writes.
     part("EtcdFile", in: "Services/common/EtcdFile", [nioCore, crypto], settings: hot),
     part(
@@ -218,7 +225,7 @@ let services: [Target] = [
         [
             "Flotilla", "FlotillaClient", "FlotillaText", "FlotillaMachine", "FlotillaMachines", "FlotillaSecurity",
             "FlotillaStorage", "FlotillaWire", "FlotillaCommandLine", nioCore, nioPosix, logging, arguments, histogram,
-            system, x509, "FlotillaFleet",
+            system, x509, lifecycle, "FlotillaFleet",
         ]),
     part("FlotillaSimulator", in: "Services/simulate/Simulator", ["FlotillaSimulation", arguments]),
     program("FlotillaSimulateCommand", in: "Services/simulate/Main", ["FlotillaSimulator", arguments]),
@@ -304,7 +311,8 @@ let testTargets: [Target] = [
         "FlotillaEmbeddedTests",
         [
             "FlotillaEmbedded", "FlotillaClient", "FlotillaMachines", "FlotillaNode", "FlotillaTestNode",
-            "FlotillaCoding", "FlotillaWire", "Hall", nioCore, logging, lifecycle, signals, metrics, hummingbird,
+            "FlotillaCoding", "FlotillaStorage", "FlotillaWire", "Hall", nioCore, logging, lifecycle, signals, metrics,
+            hummingbird,
         ]),
     tests("FlotillaMemoryTests", ["FlotillaMemory"]),
     tests("FlotillaWireTests", ["FlotillaWire", "CFlotilla", nioCore]),
@@ -394,6 +402,9 @@ let testTargets: [Target] = [
         ]),
     // An application with an embedded node, for `make bench`.
     program("EmbeddedHost", in: "Benchmarks/Sources/Embedded", inlinedModules + ["FlotillaEmbeddedKit", nioCore]),
+    // A producer and a worker of a queue, for `make bench`.
+    program(
+        "QueueLoad", in: "Benchmarks/Sources/QueueLoad", inlinedModules + ["Flotilla", "FlotillaMachines", nioCore]),
     // An application with an embedded node, for the soak test.
     program("TenantHost", in: "Tests/Programs/TenantHost", ["Flotilla", "FlotillaEmbedded", "FlotillaKernel"]),
     // A program that holds locks or works on a queue, for the soak test.
@@ -403,7 +414,7 @@ let testTargets: [Target] = [
         "TrapNode", in: "Tests/Programs/TrapNode",
         [
             "FlotillaNode", "FlotillaKernel", "FlotillaMachine", "FlotillaMachines", "FlotillaWire", lifecycle, logging,
-            signals, nioCore,
+            signals, nioCore, "FlotillaCoding",
         ]),
     // Test traits that schedule and skip tests, the sizes of randomized tests, and system calls that are not portable.
     part("TestSupport", in: "Tests/TestSupport", []),
@@ -421,10 +432,16 @@ func benchmark(_ name: String, in folder: String, _ dependencies: [Target.Depend
 let benchmarks: [Target] = [
     part("Halls", in: "Benchmarks/Sources/Halls", ["FlotillaCoding", nioCore]),
     part("ThreeNodes", in: "Benchmarks/Sources/ThreeNodes", ["Halls", "FlotillaClient", "FlotillaNode", logging]),
-    benchmark("pieces", in: "Pieces", ["Halls", "FlotillaKernel", "FlotillaMachines", nioCore]),
+    benchmark(
+        "pieces", in: "Pieces",
+        [
+            "Halls", "FlotillaConsensus", "FlotillaKernel", "FlotillaMachine", "FlotillaMachines", "FlotillaStorage",
+            "FlotillaWire", nioCore,
+        ]),
     benchmark("codecs", in: "Codecs", ["ThreeNodes"]),
     benchmark("creation", in: "Creation", ["ThreeNodes", "Flotilla"]),
     benchmark("neighbours", in: "Neighbours", ["ThreeNodes", "Flotilla", nioPosix]),
+    benchmark("queues", in: "Queues", ["FlotillaMachine", "FlotillaMachines", "FlotillaWire", nioCore]),
     benchmark("states", in: "States", ["ThreeNodes", "Flotilla", hashTrees]),
     benchmark("trees", in: "Trees", ["ThreeNodes", "Flotilla", nioPosix]),
     benchmark("workers", in: "Workers", ["ThreeNodes", "Flotilla", nioPosix]),

@@ -21,7 +21,7 @@ processes = importlib.import_module("processes")
 
 SOURCES = Path(processes.ROOT, "Benchmarks/ra")
 BUILD = Path(processes.ROOT, ".build/ra")
-# The broker's package has Ra among its plugins. The broker itself is never started.
+# The broker's package has Ra among its plugins.
 PACKAGES = ["rabbitmq-server=4.2.5", "erlang=27"]
 LIBRARIES = ["ra", "aten", "gen_batch_server", "seshat"]
 # As RabbitMQ runs Ra: idle schedulers don't spin, which would count as processor time, and much may wait to be sent.

@@ -128,7 +128,16 @@ enum Programs {
         let mails = try await client.create("mails", of: Queue.self, lease: .seconds(10))
         try await mails.enqueue(json: Mail(address: "anna@example.com"))
         try await mails.enqueue(json: Mail(address: "ben@example.com"), key: "order-17", delay: .seconds(60))
+        try await mails.enqueue("welcome", group: "customer-17", attributes: ["language": "en"])
         try await mails.changeLimits(deliveriesMax: 5)
+        try await mails.changeOptions(maximumAge: .seconds(86_400), deduplicationWindow: .seconds(300))
+    }
+
+    static func take(from mails: ClusterClient<Queue>, send: (Mail) async throws -> Void) async throws {
+        for mail in try await mails.take(10, for: .seconds(30), waiting: .seconds(20)) {
+            try await send(mail.json(Mail.self))
+            try await mails.remove(mail.receipt)
+        }
     }
 
     static func work(on mails: ClusterClient<Queue>, send: (Mail) async -> Bool) async throws {

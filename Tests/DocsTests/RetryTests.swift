@@ -1,7 +1,8 @@
 import FlotillaTestKit
 import Foundation
-import TestSupport
 import Testing
+
+@testable import TestSupport
 
 /// The two ways in which docs/build/client.md repeats a command after an unknown outcome.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct RetryTests {

@@ -1,12 +1,13 @@
 import FlotillaTestKit
 import Foundation
-import TestSupport
 import Testing
+
+@testable import TestSupport
 
 /// The tests that docs/build/testing.md shows, and the upgrade of docs/build/changing-state-machines.md.
 @Suite(.timeLimit(.minutes(1)), .realTime) struct TestingPageTests {
     @Test func `a name stays taken when the leader dies`() throws {
-        let names = try TestCluster(of: Usernames.self, strict: true)
+        let names = try TestCluster(of: Usernames.self)
         #expect(try names.process(.claim(name: "anna")))
         names.stop(try names.leader)
         #expect(try !names.process(.claim(name: "anna")))
@@ -75,7 +76,7 @@ import Testing
         }
 
         @Test func `new code reads the old snapshot and log`() throws {
-            let old = try TestCluster(of: OldUsernames.self, strict: true)
+            let old = try TestCluster(of: OldUsernames.self)
             try old.process(.claim(name: "anna"))
             try old.takeSnapshot()
             try old.process(.claim(name: "ben"))

@@ -1,3 +1,4 @@
+import Flotilla
 import FlotillaClient
 import FlotillaMachine
 import FlotillaMachines
@@ -11,6 +12,7 @@ import Testing
 struct FaultyTenantTests {
     /// Has the message types of `Faulty`.
     private struct Numbers: StateMachine {
+        static let registryName = "Faulty"
         init(configuration: MachineConfiguration) {}
         mutating func apply(_ command: Int64, at context: ApplyContext, effects: inout Effects) -> Int64 { command }
         func answer(_ query: Int64, at context: QueryContext) -> Int64 { query }
@@ -129,7 +131,7 @@ struct FaultyTenantTests {
     @Test func `a command that traps twice beside three busy workers halts only its own member`() async throws {
         try await withTenants(1, flags: ["--machine-threads", "4"]) { tenants in
             let (client, names) = (tenants.client, try tenants.fleet.names)
-            let trapper = client.cluster(try ClusterName("trapper"), of: Counter.self)
+            let trapper = try client.cluster("trapper", machine: "trapper", of: Counter.self)
             _ = try await client.startCluster(trapper.name, machine: "trapper", nodes: names)
             try await trapper.process(Counter.Command(amount: 1))
             for name in try (1...3).map({ try ClusterName("busy\($0)") }) {
@@ -153,7 +155,7 @@ struct FaultyTenantTests {
 
     @Test func `a trap in a query on a worker thread fails only that query`() async throws {
         try await withTenants(1, flags: ["--machine-threads", "1"]) { tenants in
-            let picky = tenants.client.cluster(try ClusterName("picky"), of: Numbers.self)
+            let picky = try tenants.client.cluster("picky", machine: "Picky", of: Numbers.self)
             _ = try await tenants.client.startCluster(picky.name, machine: "Picky", nodes: tenants.fleet.names)
             async let (before, after) = (picky.query(1), picky.query(12))
             let error = await #expect(throws: FlotillaError.self) { try await picky.query(13) }

@@ -2,15 +2,15 @@ import Foundation
 import TestSupport
 import Testing
 
-/// Each command works with the permission that docs/reference/security.md names for it, and needs no other.
+/// Each command works with the permission that docs/operate/security.md names for it, and needs no other.
 @Suite(.serialized, .withoutCertificates("its fleets have certificates of their own"), .realProcesses)
 struct LeastRightsTests {
-    /// For each command in the table of `docs/reference/security.md`, the name of the client that has exactly the
+    /// For each command in the table of `docs/operate/security.md`, the name of the client that has exactly the
     /// documented permission, such as `read` or `admin-all`.
     private let clients: [String: String]
 
     init() throws {
-        let file = Binaries.repository.appending(path: "docs/reference/security.md")
+        let file = Binaries.repository.appending(path: "docs/operate/security.md")
         let page = try String(contentsOf: file, encoding: .utf8)
         let rows = page.matches(of: /\n\| `(\w+)` on (the cluster|`\*`) \| (.*) \|/)
         clients = Dictionary(
@@ -31,6 +31,8 @@ struct LeastRightsTests {
         delete a --cluster orders
         bench --seconds 0.1 --warm-up 0 --in-flight 1 --cluster orders
         snapshot orders
+        state --cluster orders
+        log --cluster orders
         cluster delete orders
         cluster delete orders-none => 1
         get a --cluster orders-none => 1
@@ -54,7 +56,15 @@ struct LeastRightsTests {
         queue peek --cluster orders-q
         queue status --cluster orders-q
         queue settle 1 --cluster orders-q
+        queue consume --count 1 --cluster orders-q
         queue consume --settle --cluster orders-q
+        queue enqueue c --cluster orders-q
+        queue take --cluster orders-q
+        queue hide 3:1 --for 60 --cluster orders-q
+        queue remove 3 --cluster orders-q
+        queue enqueue d --cluster orders-q
+        queue work --until-empty --cluster orders-q -- true
+        queue options --cluster orders-q
         queue dead --cluster orders-q
         queue revive 9 --cluster orders-q => 1
         queue drop 9 --cluster orders-q => 1
@@ -67,6 +77,7 @@ struct LeastRightsTests {
         cluster start orders --members n1
         trigger-election n1 --cluster orders
         cluster resize orders --size 1
+        cluster unfreeze orders
         cluster forget orders => 1
         member add orders@n3
         member move orders@n3 N2

@@ -26,10 +26,7 @@ import Testing
             #expect(keyed.output == "4\n" && again.output == "4\n" && again.error.contains("already enqueued"))
             let taken = try await queue("queue", "consume", "--count", "2")
             #expect(taken.output == "1\tone\n2\ttwo\n", "\(taken.error)")
-            // The command's session ended when it exited, so its unsettled messages must return to the queue.
-            _ = try await eventually("they are given back") { () -> Bool? in
-                try await queue("queue", "status").output.hasPrefix("ready\t4\nheld\t0\n") ? true : nil
-            }
+            #expect(try await queue("queue", "status").output.hasPrefix("ready\t4\nheld\t0\n"))
             #expect(try await queue("queue", "settle", "2").status == 0)
             let rest = try await queue("queue", "consume", "--count", "3", "--settle")
             #expect(rest.output == "1\tone\n3\tthree\n4\tfour\n", "\(rest.error)")

@@ -1,3 +1,4 @@
+import Flotilla
 import FlotillaClient
 import FlotillaMachine
 import FlotillaMachines
@@ -11,6 +12,7 @@ import Testing
 struct TrapTests {
     /// A client-side stand-in with the same message types as the node's `Picky` state machine.
     private struct Numbers: StateMachine {
+        static let registryName = "Picky"
         init(configuration: MachineConfiguration) {}
         mutating func apply(_ command: Int64, at context: ApplyContext, effects: inout Effects) -> Int64 { command }
         func answer(_ query: Int64, at context: QueryContext) -> Int64 { query }
@@ -41,8 +43,9 @@ struct TrapTests {
     }
 
     /// Only on Linux can a node read the message of a trap from the Swift runtime.
-    @Test(.requiresLinux) func `a node that is deadlocked after a trap exits and logs the reason`() async throws {
-        try await withPicky { node, picky in
+    @Test(.requiresLinux, arguments: ["0", "2"])
+    func `a node that is deadlocked after a trap exits and logs the reason`(threads: String) async throws {
+        try await withPicky(["--machine-threads", threads]) { node, picky in
             for (query, reason) in [(13, "Division by zero"), (14, "no such zone")] as [(Int64, String)] {
                 await #expect(throws: FlotillaError.self) { try await picky.query(query) }
                 _ = try await eventually("the reason is logged") {
@@ -91,7 +94,7 @@ struct TrapTests {
             let good = try ClusterName("good")
             _ = try await client.startCluster(trap, machine: "trapper", nodes: cluster.names)
             _ = try await client.startCluster(good, machine: "counter", nodes: cluster.names)
-            let trapper = client.cluster(trap, of: Counter.self)
+            let trapper = try client.cluster("trap", machine: "trapper", of: Counter.self)
             let counter = client.cluster(good, of: Counter.self)
             #expect(try await trapper.process(Counter.Command(amount: 1)).reply == 1)
             #expect(try await counter.process(Counter.Command(amount: 5)).reply == 5)
@@ -105,6 +108,11 @@ struct TrapTests {
             #expect(try await counter.query(Nothing(), timeout: .seconds(15)) == 5)
             let server = try #require(try await overview())
             #expect(server.state == "halted" && server.note.contains("--retry-apply"), "\(server.note)")
+            let command = try #require(server.note.firstMatch(of: /`flotilla (log [^`]*)`/), "\(server.note)").1
+            let shown = try await flotilla(
+                command.split(separator: " ").map(String.init), endpoints: cluster.endpointList)
+            #expect(
+                shown.output.split(separator: "\n").count == 1 && shown.output.contains(#""$hex":"0d00"#), "\(shown)")
             await #expect { try await trapper.query(Nothing(), consistency: .local, timeout: .seconds(5)) } throws: {
                 ($0 as? FlotillaError)?.code == .halted
             }

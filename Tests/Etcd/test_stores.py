@@ -44,6 +44,7 @@ class StoreTests(unittest.TestCase):
                 client.put(f"k{number}", "x" * 100_000)
             for _ in range(12):
                 connection.call("KV/Range", {1: b"k", 2: b"l"})
+            until("responses wait for this client", lambda: client.metric("flotilla_etcd_buffer_bytes") > 9_000_000)
             self.assertEqual([len(decode(next(connection.messages)[1])[2]) for _ in range(12)], [50] * 12)
             for _ in range(12):
                 connection.call("Watch/Watch", {1: encode({1: b"k", 2: b"l", 6: True})})

@@ -106,7 +106,8 @@ class LostFleetTests(unittest.TestCase):
         self.lose_all()
         self.assertEqual(results(self.archive.restore("--dry-run")),
                          dict.fromkeys(shapes, "checked") | {"gone": "left out"})
-        printed = fleet.shell(commands("Restoring a whole fleet").replace("10.0.0.1:7401", fleet.endpoints))
+        documented = commands("Restoring a whole fleet", "backup.md")
+        printed = fleet.shell(documented.replace("10.0.0.1:7401", fleet.endpoints))
         self.assertIn("gone: left out: it was deleted at", printed)
         self.assertIn("3 restored, 0 restored earlier, 1 left out, 0 failed", printed)
         self.assertEqual(self.shapes(), shapes)
@@ -150,7 +151,7 @@ class LostFleetTests(unittest.TestCase):
         self.assertEqual((self.shapes(), for_all(read)), before)
         self.assertEqual(len({row["leader"].split("@")[1] for row in fleet.json("cluster list")}), 3)
 
-    def test_a_second_run_raises_trees_and_does_without_a_lost_node(self):
+    def test_a_second_run_does_without_a_lost_node(self):
         self.begin(zones="aaaa")
         fleet = self.fleet
         for name in ("learner", "stuck"):

@@ -28,15 +28,16 @@ class RestoreCapacityTests(unittest.TestCase):
     def clusters(self):
         return sorted(line.split("\t")[0] for line in self.fleet.flotilla("cluster list").splitlines())
 
-    def test_a_copy_is_refused_but_a_replacement_uses_the_space_of_the_original(self):
+    def test_a_copy_is_refused_and_a_replacement_uses_the_space_of_the_original_only_on_request(self):
         self.begin("a")
         for options in ["--dry-run", ""]:
             self.assertRegex(self.restore(f"--cluster copy --members n1 {options}", 1),
                              r"n1 lacks at least \d+ MiB of memory")
         self.fleet.flotilla("put /key later --cluster shop")
-        self.assertIn("estimates", self.restore("--cluster shop --members n1 --replace --dry-run"))
+        self.assertRegex(self.restore("--cluster shop --replace", 1), r"n1 lacks at least \d+ MiB.*--delete-first")
+        self.assertIn("estimates", self.restore("--cluster shop --replace --delete-first --dry-run"))
         self.assertFalse(self.fleet.has_key("shop"))
-        self.restore("--cluster shop --members n1 --replace")
+        self.restore("--cluster shop --replace --delete-first")
         self.assertTrue(self.fleet.has_key("shop"))
         self.assertEqual(self.clusters(), ["shop"])
 

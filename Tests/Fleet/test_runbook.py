@@ -1,4 +1,4 @@
-"""The procedures of docs/operate/disasters.md, by the commands on that page."""
+"""The procedures of docs/operate/disasters.md and backup.md, by the commands on those pages."""
 
 import re
 import shutil
@@ -11,9 +11,9 @@ from nodes import Nodes
 ALL = ["n1", "n2", "n3"]
 
 
-def commands(heading):
+def commands(heading, page="disasters.md"):
     """The first block of commands below a heading."""
-    text = (ROOT / "docs/operate/disasters.md").read_text().split(f"# {heading}\n")[1]
+    text = (ROOT / "docs/operate" / page).read_text().split(f"# {heading}\n")[1]
     return re.search(r"```sh\n(.*?)```", text, re.DOTALL)[1]
 
 
@@ -83,7 +83,7 @@ class RunbookTests(unittest.TestCase):
         until("kv is archived", lambda: "kv" in fleet.shell("flotilla-archiver list --database archive.sqlite || true"))
         moment = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
         fleet.flotilla("put /key mistake")
-        script = re.sub(r"\S+Z\b", moment, commands("Recovering lost data")).replace("10.0.0.1:7401", fleet.endpoints)
+        script = re.sub(r"\S+Z\b", moment, commands("Restoring a cluster", "backup.md"))
         # The restore is refused until the archive covers the moment.
         self.assertIn("/key\tkv\n", until("it is restored", lambda: fleet.shell(f"({script}) || true")))
 

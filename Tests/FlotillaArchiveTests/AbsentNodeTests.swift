@@ -17,8 +17,8 @@ import Testing
         let plan = try RestorePlan(shelf.database, snapshot: nil, of: "kv", to: .snapshot)
         let restoration = Restoration(
             client: client, source: ArchivedSource(database: shelf.database, plan: plan),
-            name: try ClusterName("back"), nodes: nodes.map(\.name), report: { _ in })
-        let failure = await #expect(throws: FlotillaError.self) { _ = try await restoration.run() }
+            name: try ClusterName("back"), report: { _ in })
+        let failure = await #expect(throws: FlotillaError.self) { _ = try await restoration.run(on: nodes.map(\.name)) }
         #expect(failure?.message.contains("node n1 does not know node n2") == true)
         let isAsked = nodes[0].received.contains {
             if case .request(.archive(.restoreServer)) = $0 { true } else { false }
@@ -37,8 +37,10 @@ import Testing
         let plan = try RestorePlan(shelf.database, snapshot: nil, of: "kv", to: .snapshot)
         let restoration = Restoration(
             client: client, source: ArchivedSource(database: shelf.database, plan: plan),
-            name: try ClusterName("back"), nodes: [node.name, try NodeName("n2")], report: { _ in })
-        let failure = await #expect(throws: FlotillaError.self) { _ = try await restoration.run() }
+            name: try ClusterName("back"), report: { _ in })
+        let failure = await #expect(throws: FlotillaError.self) {
+            _ = try await restoration.run(on: [node.name, try NodeName("n2")])
+        }
         #expect(failure?.code == .unreachable && failure?.message.contains("node n2 does not respond") == true)
         let isAsked = node.received.contains {
             if case .request(.archive(.restoreServer)) = $0 { true } else { false }

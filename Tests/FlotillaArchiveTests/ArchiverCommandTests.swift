@@ -77,7 +77,8 @@ import Testing
         ["list"], ["run"], ["run", "--database", "x.db", "--interval", "0"],
         ["run", "--database", "x.db", "--level", "10"], ["run", "--database", "x.db", "--endpoints", "nowhere"],
         ["run", "--database", "x.db", "--clusters", "a@b"], ["run", "--database", "x.db", "--listen", "x"],
-        ["prune", "--database", "x.db", "--keep", "-1"], ["nonsense"], ["run", "--database", ""],
+        ["prune", "--database", "x.db"], ["prune", "--database", "x.db", "--keep", "-1"], ["nonsense"],
+        ["run", "--database", ""],
         ["run", "--database", "x.db", "--clusters", " , "],
         ["run", "--database", "x.db", "--copy-command", " "],
         [
@@ -89,7 +90,7 @@ import Testing
         ["restore", "--database", "x.db", "--all", "--to-index", "5"],
         ["restore", "--database", "x.db", "--all", "--clusters", ","],
         ["restore", "--database", "x.db", "--all", "--copies", "x"],
-        ["restore", "--database", "x.db", "--from", "c", "--cluster", "d"],
+        ["restore", "--database", "x.db", "--from", "c", "--cluster", "d", "--delete-first"],
         ["restore", "--database", "x.db", "--from", "c", "--members", "n1"],
         ["restore", "--database", "x.db", "--cluster", "c", "--members", "n1"],
         ["restore", "--database", "x.db", "--snapshot", "1", "--cluster", "c", "--members", "n1,n1"],
@@ -109,7 +110,7 @@ import Testing
     @Test func `list, verify and prune do not create a missing archive`() async throws {
         let shelf = try Shelf()
         let missing = shelf.directory.appending(path: "missing.db").path(percentEncoded: false)
-        for command in [["list"], ["verify"], ["prune"]] {
+        for command in [["list"], ["verify"], ["prune", "--keep", "1"]] {
             let ran = await run(command + ["--database", missing])
             #expect(ran.status == 1 && ran.errors.contains("there is no archive"))
         }

@@ -79,8 +79,8 @@ import Testing
         let plan = try RestorePlan(shelf.database, snapshot: nil, of: "kv", to: .index(30))
         let restoration = Restoration(
             client: client, source: ArchivedSource(database: shelf.database, plan: plan),
-            name: try ClusterName("back"), nodes: [node.name], report: { _ in })
-        await #expect(throws: ArchiveError.self) { _ = try await restoration.run() }
+            name: try ClusterName("back"), report: { _ in })
+        await #expect(throws: ArchiveError.self) { _ = try await restoration.run(on: [node.name]) }
         let isAsked = node.received.contains {
             if case .request(.archive(.restoreServer)) = $0 { true } else { false }
         }

@@ -22,7 +22,7 @@ import Testing
         let nodes = [try await TestNode.start("n1"), try await TestNode.start("n2")]
         let cluster = try TestCluster("back", on: [nodes[0]])
         let leads = cluster.leads(KeyValue())
-        let peer = NodeOverview.Peer(name: nodes[1].name, address: nodes[1].address, isUp: true, values: [])
+        let peers = nodes.map { NodeOverview.Peer(name: $0.name, address: $0.address, isUp: true, values: []) }
         for node in nodes {
             let own = Hello.Node(id: node.id, name: node.name, incarnation: Incarnation(1), address: node.address)
             node.follow { received in
@@ -31,7 +31,11 @@ import Testing
                 switch request {
                 case .fleet(.listServers): return [.respond(.fleet(.servers(ServerPage(servers: []))))]
                 case .overview:
-                    return [.respond(.nodeOverview(NodeOverview(node: own, values: [], peers: [peer], servers: [])))]
+                    return [
+                        .respond(
+                            .nodeOverview(
+                                NodeOverview(node: own, values: [], peers: peers, servers: [], release: .current)))
+                    ]
                 case .archive(.restorePart(_, _, .file, _)):
                     return [.respond(.archive(.restored(next: .entries(after: .zero))))]
                 case .archive(.restorePart): return [.respond(.archive(.restored(next: nil)))]
@@ -44,9 +48,9 @@ import Testing
         let plan = try RestorePlan(shelf.database, snapshot: nil, of: "kv", to: .latest)
         let restoration = Restoration(
             client: client, source: ArchivedSource(database: shelf.database, plan: plan), name: cluster.name,
-            nodes: nodes.map(\.name), report: { _ in })
+            report: { _ in })
         let result: Result<Restoration.Outcome, any Error>
-        do { result = .success(try await restoration.run()) } catch { result = .failure(error) }
+        do { result = .success(try await restoration.run(on: nodes.map(\.name))) } catch { result = .failure(error) }
         await client.shutdown()
         for node in nodes { await node.stop() }
         return result
@@ -61,75 +65,46 @@ import Testing
             case .archive(.restorePart(_, _, .file, _)): files.add(1, ordering: .relaxed)
             case .archive(.restorePart) where files.load(ordering: .relaxed) == 1:
                 return .archive(.restored(next: .file(offset: 0)))
-            case .changeMembers: return refusal
+            case .archive(.decideRestore): return refusal
             default: break
             }
             return nil
         }
         let failure = #expect(throws: RestoreFailure.self) { try result.get() }
-        #expect(failure?.advice.contains("It has all data") == true)
+        #expect((failure?.cause as? FlotillaError)?.code == .refused)
         #expect(files.load(ordering: .relaxed) == 2)
     }
 
-    @Test func `a restore that fails before the first member is complete reports that nothing remains`() async throws {
+    @Test func `a restore that fails during the upload reports that nothing remains`() async throws {
         let result = try await restore { if case .archive(.restoreEntries) = $0 { refusal } else { nil } }
         let failure = try #require(#expect(throws: RestoreFailure.self) { try result.get() })
         #expect("\(failure)".contains("the node says no. Nothing is left of the restore"))
     }
 
-    @Test func `a restore that can't delete its first member prints the command to delete it`() async throws {
+    @Test func `a restore that can't delete its staged member leaves that to the node`() async throws {
         let hasFailed = Atomic(false)
         let result = try await restore { request in
             if case .archive(.restoreEntries) = request { hasFailed.store(true, ordering: .relaxed) }
             return hasFailed.load(ordering: .relaxed) ? refusal : nil
         }
         let failure = #expect(throws: RestoreFailure.self) { try result.get() }
-        #expect(failure?.advice.contains("run `flotilla server delete back@n1`, and restore again") == true)
+        #expect(failure?.advice.contains("Node n1 deletes what it has received") == true)
     }
 
-    @Test func `a restore that can't add a member keeps the cluster and prints the next command`() async throws {
-        let result = try await restore { if case .changeMembers = $0 { refusal } else { nil } }
-        let failure = try #require(#expect(throws: RestoreFailure.self) { try result.get() })
-        #expect(
-            failure.advice.contains("restored cluster back was kept")
-                && failure.advice.contains("`flotilla member add back@n2`"))
-    }
-
-    @Test func `a restore waits for the memory that a replaced cluster frees`() async throws {
-        let attempts = Atomic(0)
-        let shortage = FlotillaError(.refused, "node n2 has too little memory for the member (memory-max-bytes)")
-        _ = try await restore { request in
-            guard case .changeMembers = request else { return nil }
-            return attempts.add(1, ordering: .relaxed).oldValue == 0 ? .error(shortage) : refusal
+    @Test func `a decision is repeated while its outcome is unknown, and the staged member is then kept`() async throws
+    {
+        let decisions = Atomic(0)
+        let deletions = Atomic(0)
+        let result = try await restore { request in
+            if case .fleet(.controlServer) = request { deletions.add(1, ordering: .relaxed) }
+            guard case .archive(.decideRestore) = request else { return nil }
+            return decisions.add(1, ordering: .relaxed).oldValue == 0
+                ? .error(FlotillaError(.timeout, "it waits")) : refusal
         }
-        #expect(attempts.load(ordering: .relaxed) == 2)
-    }
-
-    @Test func `a first member that another restore has completed is not deleted`() async throws {
-        let node = try await TestNode.start("n1")
-        let cluster = try TestCluster("back", on: [node])
-        func server(_ role: MemberRole) -> ServerSummary {
-            let member = Member(
-                id: cluster.server(node), uid: cluster.uid(node), nodeID: node.id, address: node.address, role: role)
-            return ServerSummary(
-                name: cluster.name, node: node.name, cluster: cluster.id, uid: member.uid, machine: "kv",
-                state: .running, configuration: ClusterConfiguration(members: [member]))
-        }
-        let (leads, page) = (cluster.leads(KeyValue()), ServerPage(servers: [server(.voter)]))
-        node.follow { received in
-            switch received {
-            case .request(.fleet(.inspectCluster)): [.respond(.fleet(.servers(page)))]
-            case .request(.fleet(.controlServer)), .request(.controlServer): [.respond(.done)]
-            default: leads(received)
-            }
-        }
-        let client = try await FlotillaClient.connect(to: [node.address])
-        let error = await #expect(throws: FlotillaError.self) {
-            try await Replacement.delete(unfinished: server(.nonVoter), client: client, report: { _ in })
-        }
-        #expect(error?.message == "another restore has finished back@n1 meanwhile")
-        await client.shutdown()
-        await node.stop()
+        let failure = #expect(throws: RestoreFailure.self) { try result.get() }
+        #expect(failure?.advice.contains("Node n1 finishes or cancels this restore by itself") == true)
+        #expect(decisions.load(ordering: .relaxed) == 2)
+        #expect(deletions.load(ordering: .relaxed) == 0)
     }
 
     @Test func `a failed restore exits with the status of its cause`() {

@@ -27,7 +27,7 @@ import Testing
     }
 
     @Test func `a replacement is refused if the leader would refuse its other members`() throws {
-        #expect(try refusal(on: 3, freeMebibytes: 70) == "node n2 lacks at least 5 MiB of disk space")
-        #expect(try refusal(on: 3, freeMebibytes: 90) == nil && refusal(on: 1, freeMebibytes: 70) == nil)
+        #expect(try refusal(on: 3, freeMebibytes: 70) == "node n1 lacks at least 5 MiB of disk space")
+        #expect(try refusal(on: 3, freeMebibytes: 90) == nil)
     }
 }

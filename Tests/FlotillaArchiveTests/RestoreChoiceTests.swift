@@ -124,13 +124,11 @@ import Testing
     }
 
     @Test func `a second run resumes the restore that the first run began`() throws {
-        var holder = RestoreChoice.Holder(id: restored)
+        let holder = RestoreChoice.Holder(id: restored)
         let finish = RestoreChoice.finish(old, holder: restored)
         #expect(try choice(archived(old), holder: holder) == finish)
         #expect(try choice(archived(old), archived(restored, from: 60), holder: holder) == finish)
         #expect(try choice(archived(old), archived(restored, from: 60), holder: holder, at: 20) == finish)
-        holder.isUnfinished = true
-        #expect(try choice(archived(old), holder: holder) == .restore(old, remains: restored))
     }
 
     @Test func `a run for a different time does not accept the result of an earlier run`() throws {

@@ -23,7 +23,7 @@ import Testing
                 id: try ServerID("\(name)@\(node)"), uid: ServerUID(high: 1, low: UInt64(position)), nodeID: .none,
                 address: address)
         }
-        return RestoreSite(nodes: nodes, zones: places, hasFloors: true).voters(
+        return RestoreSite(nodes: nodes, zones: places, storesIntent: true).voters(
             of: try ClusterName(name), as: ClusterConfiguration(members: members),
             present: try present.map { try NodeName($0) }
         ).map(\.description)
@@ -33,6 +33,28 @@ import Testing
         #expect(try voters(formerlyOn: ["n4", "n2"], zones: "aaaaa").sorted() == ["n2", "n4"])
         #expect(try voters(formerlyOn: ["n1", "gone"], zones: "aaab").sorted() == ["n1", "n4"])
         #expect(try voters(formerlyOn: ["a", "b", "c"], zones: "aa").sorted() == ["n1", "n2"])
+    }
+
+    @Test(arguments: [true, false])
+    func `only a pinned replacement keeps the place of a voter whose node is down`(isManaged: Bool) throws {
+        let (name, address) = (try ClusterName("c"), NodeAddress(host: "host", port: 1))
+        let members = try (1...4).map { number in
+            Member(
+                id: try ServerID("c@n\(number)"), uid: ServerUID(high: 1, low: number),
+                nodeID: NodeID(high: 2, low: number),
+                address: address)
+        }
+        let up = members.dropFirst().map {
+            Hello.Node(id: $0.nodeID, name: $0.id.node, incarnation: Incarnation(1), address: address)
+        }
+        let site = RestoreSite(
+            nodes: Dictionary(uniqueKeysWithValues: up.map { ($0.name, $0) }), zones: [:], storesIntent: true)
+        var old = ClusterConfiguration(members: Array(members.prefix(3)))
+        old.intent = Intent(voters: 3, isManaged: isManaged)
+        let new = try site.configuration(of: site.placement(of: name, replacing: old), with: members[1])
+        #expect(
+            new.members.map(\.id.node.description).sorted() == (isManaged ? ["n2", "n3", "n4"] : ["n1", "n2", "n3"]))
+        #expect(new.voters == [members[1]] && new.intent == old.intent)
     }
 
     @Test func `existing members are kept and count towards the cluster's size`() throws {

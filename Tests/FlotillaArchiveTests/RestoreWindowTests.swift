@@ -30,6 +30,11 @@ import Testing
         #expect(ages(gapAt: 605).contains(605))
     }
 
+    @Test func `keep-days alone keeps that many days`() {
+        #expect(ages(days: 1.5).first == 2_180)
+        #expect(ages(days: 30).first == 2_900)
+    }
+
     @Test func `keep and keep-days limit the restore window`() {
         #expect(ages(keep: 10).first == 45)
         #expect(ages(days: 0.25).first == 380)

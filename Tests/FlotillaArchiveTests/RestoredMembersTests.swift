@@ -11,7 +11,7 @@ import Testing
 @Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct RestoredMembersTests {
     /// The restored cluster has voters on n1 and n2, and needs a third voter on n3. An operator is concurrently moving
     /// the member on n2 to the node with the index `target`.
-    @Test(arguments: [(2, ["n1", "n3", "n2"]), (3, ["n1", "n2", "n3"])])
+    @Test(arguments: [(2, ["n1", "n2", "n3"]), (3, ["n1", "n2", "n4"])])
     func `the two members of a move count as one voter`(target: Int, expected: [String]) async throws {
         var nodes: [TestNode] = []
         for name in ["n1", "n2", "n3", "n4"] { nodes.append(try await TestNode.start(name)) }
@@ -41,12 +41,26 @@ import Testing
             }
         }
         let client = try await FlotillaClient.connect(to: [nodes[0].address])
-        let members = RestoredMembers(client: client, name: cluster.name, step: { _ in }, report: { _ in })
-        let voters = try await members.add(on: nodes.prefix(3).map(\.name), after: 2)
+        let members = RestoredMembers(
+            client: client, name: cluster.name, cluster: cluster.id, step: { _ in }, report: { _ in })
+        let voters = try await members.complete(on: nodes.prefix(3).map(\.name))
         let size = state.withLock { $0.configuration.size }
         #expect(size == 3)
         #expect(voters.map(\.description) == expected)
         await client.shutdown()
         for node in nodes { await node.stop() }
+    }
+
+    @Test func `a restore fails if another cluster has taken its name`() async throws {
+        let node = try await TestNode.start("n1")
+        let cluster = try TestCluster("back", on: [node])
+        node.follow(cluster.leads(KeyValue()))
+        let client = try await FlotillaClient.connect(to: [node.address])
+        let members = RestoredMembers(
+            client: client, name: cluster.name, cluster: ClusterID(high: 9, low: 9), step: { _ in }, report: { _ in })
+        let failure = await #expect(throws: RestoreFailure.self) { try await members.complete(on: [node.name]) }
+        #expect((failure?.cause as? FlotillaError)?.code == .deleted)
+        await client.shutdown()
+        await node.stop()
     }
 }

@@ -22,10 +22,9 @@ import Testing
         #expect(try check.warning?.contains("tips") == true && check.warning(about: "they differ") == nil)
     }
 
-    @Test(arguments: [("kv", 0), ("Till", nil)] as [(String, UInt64?)])
-    func `a state mismatch that may mean data loss fails the restore`(machine: String, unknownFields: UInt64?) {
+    @Test func `a mismatch fails the restore if the state machine does not report its fields`() {
         let error = #expect(throws: ArchiveError.self) {
-            try check(machine, unknownFields: unknownFields).warning(about: "they differ")
+            try check("Till", unknownFields: nil).warning(about: "they differ")
         }
         #expect(error?.code == .different)
     }

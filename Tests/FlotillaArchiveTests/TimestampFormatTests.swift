@@ -1,3 +1,4 @@
+import FlotillaCommandLine
 import Testing
 
 @testable import FlotillaArchive

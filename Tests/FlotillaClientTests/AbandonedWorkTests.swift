@@ -42,7 +42,7 @@ import Testing
             [$0.leads(Adder())]
         } _: { bench in
             let name = try ClusterName("missing")
-            let missing = bench.client.cluster(name, of: Adder.self)
+            let missing = bench.client.cluster(name, running: nil, of: Adder.self)
             #expect(await code { _ = try await missing.query(Nothing()) } == .unknownCluster)
             try await bench.clientHas { core, _ in !core.cluster(name).wantsLeader && !core.cluster(name).isLocating }
         }
@@ -50,7 +50,7 @@ import Testing
 
     @Test func `calls that wait for a leader or a session throw when their task is cancelled`() async throws {
         try await withoutLeader { bench in
-            let (adder, queue) = (bench.adder, bench.client.cluster(bench.cluster.name, of: Queue.self))
+            let (adder, queue) = (bench.adder, bench.client.cluster(bench.cluster.name, running: nil, of: Queue.self))
             let calls: [@Sendable () async throws -> Void] = [
                 { _ = try await adder.members() },
                 { try await adder.waitUntilApplied(AppliedEntry(index: 1)) },
@@ -76,7 +76,7 @@ import Testing
             try pipeline.submit(5)
             try pipeline.submit(2, correlation: 1)
             #expect(await sums.first { _ in true } == [7])
-            try bench.client.cluster(ClusterName("missing"), of: Adder.self).pipeline { _ in }.submit(1)
+            try bench.client.cluster(ClusterName("missing"), running: nil, of: Adder.self).pipeline { _ in }.submit(1)
             try await bench.clientHas { core, _ in core.counters.unnotifiedFailures == 1 }
         }
     }

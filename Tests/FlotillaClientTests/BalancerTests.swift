@@ -28,7 +28,8 @@ import Testing
             return [.bytes(welcome)]
         }
         let client = try await FlotillaClient.connect(to: [balancer.address])
-        let result = try? await client.cluster(cluster.name, of: Adder.self).process(5, timeout: .seconds(20))
+        let result = try? await client.cluster(cluster.name, running: nil, of: Adder.self).process(
+            5, timeout: .seconds(20))
         #expect(result?.reply == 5 && dials.value > leader)
         await client.shutdown()
         for node in [balancer] + (areRefused ? [] : nodes) { await node.stop() }

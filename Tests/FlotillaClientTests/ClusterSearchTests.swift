@@ -94,7 +94,7 @@ import Testing
             cluster.nodes.map { _ in cluster.leads(Adder()) }
         } _: { bench throws in
             await bench.nodes[1].stop()
-            let unknown = bench.client.cluster(try ClusterName("unknown"), of: Adder.self)
+            let unknown = bench.client.cluster(try ClusterName("unknown"), running: nil, of: Adder.self)
             let error = await #expect(throws: FlotillaError.self) { try await unknown.members(timeout: .seconds(2)) }
             #expect(error?.code == .unknownCluster && error?.message.contains("\(bench.nodes[1].address)") == true)
         }

@@ -90,7 +90,7 @@ struct CommandTests {
         try await Bench.with { cluster in
             [cluster.leads(Blob())]
         } _: { bench in
-            let blobs = bench.client.cluster(bench.cluster.name, of: Blob.self)
+            let blobs = bench.client.cluster(bench.cluster.name, running: nil, of: Blob.self)
             let long = Blob.Bytes(buffer: ByteBuffer(repeating: 1, count: Limits.commandBytesMax))
             #expect(await code { _ = try await blobs.process(long) } == .tooLarge)
             #expect(bench.nodes[0].commands.isEmpty)
@@ -102,7 +102,7 @@ struct CommandTests {
         try await Bench.with { cluster in
             [cluster.leads(Blob())]
         } _: { bench in
-            let blobs = bench.client.cluster(bench.cluster.name, of: Blob.self)
+            let blobs = bench.client.cluster(bench.cluster.name, running: nil, of: Blob.self)
             for size in [100_000, 1 << 20, 5 << 20] {
                 let bytes = Blob.Bytes(buffer: ByteBuffer(repeating: UInt8(size & 0x7f) | 1, count: size))
                 let value = try await blobs.process(bytes).reply
@@ -116,7 +116,7 @@ struct CommandTests {
         try await Bench.with(nodes: 2) { cluster in
             cluster.nodes.map { cluster.leads(Adder(), on: $0) }
         } _: { bench in
-            let other = bench.client.cluster(try ClusterName("other"), of: Adder.self)
+            let other = bench.client.cluster(try ClusterName("other"), running: nil, of: Adder.self)
             #expect(await code { _ = try await other.process(1, timeout: .seconds(60)) } == .unknownCluster)
         }
     }

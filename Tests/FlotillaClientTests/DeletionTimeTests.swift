@@ -20,7 +20,7 @@ import Testing
         let leads = cluster.leads(Adder())
         second.follow(leads)
         let client = try await FlotillaClient.connect(to: [first.address, second.address])
-        #expect(try await client.cluster(cluster.name, of: Adder.self).process(1).reply == 1)
+        #expect(try await client.cluster(cluster.name, running: nil, of: Adder.self).process(1).reply == 1)
         await second.stop()
         async let deletion = code { try await client.deleteCluster(cluster.name) }
         try await Task.sleep(for: .milliseconds(500))
@@ -64,7 +64,7 @@ import Testing
             }
         }
         let client = try await FlotillaClient.connect(to: [first.address, second.address])
-        #expect(try await client.cluster(cluster.name, of: Adder.self).process(1).reply == 1)
+        #expect(try await client.cluster(cluster.name, running: nil, of: Adder.self).process(1).reply == 1)
         #expect(try await client.nodes().count == 2)
         #expect(await code { try await client.deleteCluster(cluster.name, timeout: .seconds(1)) } == nil)
         await client.shutdown()

@@ -80,7 +80,7 @@ struct MessageTests {
         try await Bench.with {
             [$0.leads(Teller())]
         } _: { bench in
-            let teller = bench.client.cluster(bench.cluster.name, of: Teller.self)
+            let teller = bench.client.cluster(bench.cluster.name, running: nil, of: Teller.self)
             let (session, messages) = try await teller.messages()
             let (_, others) = try await teller.messages()
             #expect(session == SessionID(1))
@@ -119,7 +119,8 @@ struct MessageTests {
                 }
             ]
         } _: { bench in
-            let (_, messages) = try await bench.client.cluster(bench.cluster.name, of: Teller.self).messages()
+            let (_, messages) = try await bench.client.cluster(bench.cluster.name, running: nil, of: Teller.self)
+                .messages()
             await send(unread, in: bench)
             isGone.change { $0 = true }
             await bench.nodes[0].dropConnections()
@@ -144,7 +145,7 @@ struct MessageTests {
                 }
             }
         } _: { bench in
-            let teller = bench.client.cluster(bench.cluster.name, of: Teller.self)
+            let teller = bench.client.cluster(bench.cluster.name, running: nil, of: Teller.self)
             let (_, messages) = try await teller.messages()
             leads.change { $0 = 1 }
             await bench.nodes[0].broadcast(frame(.deposed, from: bench.nodes[0], in: bench))
@@ -166,7 +167,7 @@ struct MessageTests {
         try await Bench.with {
             [$0.leads(Teller())]
         } _: { bench in
-            let teller = bench.client.cluster(bench.cluster.name, of: Teller.self)
+            let teller = bench.client.cluster(bench.cluster.name, running: nil, of: Teller.self)
             _ = try await teller.process(1)
             await bench.nodes[0].dropConnections()
             _ = try await teller.process(1)
@@ -193,7 +194,7 @@ struct MessageTests {
                 }
             ]
         } _: { bench in
-            let teller = bench.client.cluster(bench.cluster.name, of: Teller.self)
+            let teller = bench.client.cluster(bench.cluster.name, running: nil, of: Teller.self)
             let (session, messages) = try await teller.messages()
             #expect(session == SessionID(1))
             await send(unread, in: bench)
@@ -209,7 +210,8 @@ struct MessageTests {
         try await Bench.with {
             [$0.leads(Teller())]
         } _: { bench in
-            let (_, messages) = try await bench.client.cluster(bench.cluster.name, of: Teller.self).messages()
+            let (_, messages) = try await bench.client.cluster(bench.cluster.name, running: nil, of: Teller.self)
+                .messages()
             await send(8_194, in: bench)
             #expect(await bench.client.counters().droppedMessages == 2)
             await bench.client.shutdown()
@@ -221,7 +223,7 @@ struct MessageTests {
         try await Bench.with({ $0.exactlyOnce = false }) {
             [$0.leads(Teller())]
         } _: { bench in
-            let teller = bench.client.cluster(bench.cluster.name, of: Teller.self)
+            let teller = bench.client.cluster(bench.cluster.name, running: nil, of: Teller.self)
             #expect(await code { _ = try await teller.messages() } == .invalidArgument)
         }
     }
@@ -230,7 +232,7 @@ struct MessageTests {
         try await Bench.with {
             [$0.leads(Teller())]
         } _: { bench in
-            let teller = bench.client.cluster(bench.cluster.name, of: Teller.self)
+            let teller = bench.client.cluster(bench.cluster.name, running: nil, of: Teller.self)
             let leaders = try await teller.askAux(41)
             let named = try await teller.askAux(42, on: bench.nodes[0].name)
             #expect(leaders == 41 && named == 42)
@@ -250,7 +252,7 @@ struct MessageTests {
                 }
             ]
         } _: { bench in
-            let teller = bench.client.cluster(bench.cluster.name, of: Teller.self)
+            let teller = bench.client.cluster(bench.cluster.name, running: nil, of: Teller.self)
             #expect(await code { _ = try await teller.askAux(41) } == .replyGone)
         }
     }
@@ -260,7 +262,7 @@ struct MessageTests {
             let leads = cluster.leads(Teller())
             return [{ received in if case .request(.auxCommand) = received { [] } else { leads(received) } }]
         } _: { bench in
-            let teller = bench.client.cluster(bench.cluster.name, of: Teller.self)
+            let teller = bench.client.cluster(bench.cluster.name, running: nil, of: Teller.self)
             // Open the session first, so that the leader is known and the deadline passes after the command was sent.
             try await teller.openSession()
             let (node, timeout) = (bench.nodes[0].name, Duration.milliseconds(300))

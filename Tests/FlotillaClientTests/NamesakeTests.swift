@@ -56,7 +56,7 @@ import Testing
     @Test func `a client that finds two clusters with one name fails with an error that lists both`() async throws {
         try await withPair(areSingle: true) { pair in
             let client = try await pair.client(of: [0, 1])
-            let adder = client.cluster(pair.clusters[0].name, of: Adder.self)
+            let adder = client.cluster(pair.clusters[0].name, running: nil, of: Adder.self)
             let error = await #expect(throws: FlotillaError.self) { try await adder.process(1) }
             #expect(error?.code == .ambiguousName)
             #expect(pair.clusters.allSatisfy { error?.message.contains("\($0.id)") == true })
@@ -70,7 +70,7 @@ import Testing
         try await withPair(areSingle: false) { pair in
             let meant = pair.clusters[number]
             let client = try await pair.client(of: [0, 1]) { $0.clusterIDs[meant.name] = meant.id }
-            let adder = client.cluster(meant.name, of: Adder.self)
+            let adder = client.cluster(meant.name, running: nil, of: Adder.self)
             #expect(try await adder.process(1).reply == 1)
             #expect(try await adder.location().cluster == meant.id)
             #expect(pair.commands(at: number) == 1 && pair.commands(at: 1 - number) == 0)
@@ -84,7 +84,7 @@ import Testing
             let client = try await pair.client(of: [1])
             let name = pair.clusters[1].name
             #expect(
-                await code { _ = try await client.cluster(name, of: Adder.self).process(1) }
+                await code { _ = try await client.cluster(name, running: nil, of: Adder.self).process(1) }
                     == (areSingle ? nil : .ambiguousName))
             #expect(await code { try await client.deleteCluster(name) } == .ambiguousName)
             #expect(
@@ -97,7 +97,7 @@ import Testing
     @Test func `a client with a home node uses the cluster on that node`() async throws {
         try await withPair(areSingle: false) { pair in
             let client = try await pair.client(of: [1]) { $0.home = pair.nodes[1].name }
-            #expect(try await client.cluster(pair.clusters[1].name, of: Adder.self).process(1).reply == 1)
+            #expect(try await client.cluster(pair.clusters[1].name, running: nil, of: Adder.self).process(1).reply == 1)
             await client.shutdown()
         }
     }
@@ -116,7 +116,8 @@ import Testing
                 core.nodesLastListed[node.name] = .now()
                 complete(.success(()))
             }
-            #expect(try await client.cluster(name, of: Adder.self).location().cluster == pair.clusters[0].id)
+            #expect(
+                try await client.cluster(name, running: nil, of: Adder.self).location().cluster == pair.clusters[0].id)
             await client.shutdown()
         }
     }
@@ -141,7 +142,8 @@ import Testing
             }
             #expect(try await hear(0) == pair.clusters[0].id)
             #expect(try await hear(1) == pair.clusters[0].id)
-            #expect(try await client.cluster(name, of: Adder.self).location().cluster == pair.clusters[0].id)
+            #expect(
+                try await client.cluster(name, running: nil, of: Adder.self).location().cluster == pair.clusters[0].id)
             pair.hasFirst.change { $0 = false }
             _ = try await hear(0, .failure(FlotillaError(.unknownCluster, "none here")))
             #expect(try await hear(1) == pair.clusters[1].id)

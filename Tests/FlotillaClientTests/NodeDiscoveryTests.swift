@@ -51,11 +51,11 @@ import Testing
     @Test func `the client finds a cluster on a node that is not an endpoint`() async throws {
         try await withFleet { first, _, cluster in
             try await withClient(of: first) { client in
-                let reply = try await client.cluster(cluster.name, of: Adder.self).process(5).reply
+                let reply = try await client.cluster(cluster.name, running: nil, of: Adder.self).process(5).reply
                 #expect(reply == 5)
             }
             try await withClient(of: first) { client in
-                let located = try await client.cluster(cluster.name, of: Adder.self).location()
+                let located = try await client.cluster(cluster.name, running: nil, of: Adder.self).location()
                 let list = try await client.clusterList()
                 let overview = try await client.overview(of: NodeName("n2"))
                 #expect(located.machine == "kv" && list.clusters.map(\.name) == [cluster.name])
@@ -69,7 +69,7 @@ import Testing
             await second.stop()
             try await withClient(of: first) { client in
                 let error = await #expect(throws: FlotillaError.self) {
-                    try await client.cluster(ClusterName("nothing"), of: Adder.self).process(1)
+                    try await client.cluster(ClusterName("nothing"), running: nil, of: Adder.self).process(1)
                 }
                 #expect(error?.code == .unknownCluster)
                 let message = error?.message ?? ""
@@ -100,7 +100,7 @@ import Testing
             try await withClient(of: first) { client in
                 #expect(
 
-                    await code { _ = try await client.cluster(cluster.name, of: Adder.self).process(1) }
+                    await code { _ = try await client.cluster(cluster.name, running: nil, of: Adder.self).process(1) }
                         == .unknownCluster)
             }
         }
@@ -112,7 +112,7 @@ import Testing
             let elsewhere = try NodeAddress("n2.invalid:7401")
             first.follow(Self.stranger(knowing: [NodePage.Node(name: second.name, address: elsewhere)]))
             let client = try await FlotillaClient.connect(to: [first.address, second.address])
-            #expect(try await client.cluster(cluster.name, of: Adder.self).process(1).reply == 1)
+            #expect(try await client.cluster(cluster.name, running: nil, of: Adder.self).process(1).reply == 1)
             let list = try await client.clusterList()
             #expect(list.silent == [] && list.nodes.count == 2)
             await client.shutdown()
@@ -133,7 +133,7 @@ import Testing
         }
         try await withClient(of: node, timeout: .milliseconds(500)) { client in
             let error = await #expect(throws: FlotillaError.self) {
-                try await client.cluster(ClusterName("kv"), of: Adder.self).process(1)
+                try await client.cluster(ClusterName("kv"), running: nil, of: Adder.self).process(1)
             }
             let message = error?.message ?? ""
             #expect(message.contains("127.0.0.1:1") && message.contains("--advertise"), "\(message)")

@@ -19,7 +19,7 @@ import Testing
         // Use a long backoff, so that the `location` call below starts before the client has reconnected.
         configuration.minimumBackOff = .milliseconds(800)
         let client = try await FlotillaClient.connect(to: [node.address], configuration: configuration)
-        let adder = client.cluster(cluster.name, of: Adder.self)
+        let adder = client.cluster(cluster.name, running: nil, of: Adder.self)
         // Pipelines are assigned to the connections round-robin, so two of these four pipelines use the second
         // connection.
         var pipelines: [Pipeline<Adder>] = []

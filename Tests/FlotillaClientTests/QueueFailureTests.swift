@@ -28,7 +28,7 @@ private final class ResumingThread: TaskExecutor {
                 }
             ]
         } _: { bench in
-            let jobs = bench.client.cluster(bench.cluster.name, of: Queue.self)
+            let jobs = bench.client.cluster(bench.cluster.name, running: nil, of: Queue.self)
             // Shut the client down after 10 seconds, so that a hanging `consume` call returns and the test fails.
             let limit = Task {
                 try await Task.sleep(for: .seconds(10))

@@ -70,7 +70,7 @@ import Testing
         try await Bench.with(Self.isSoonGivenUp) { cluster in
             [queue(of: cluster) { $0 == Self.unsubscribe }]
         } _: { bench in
-            let jobs = bench.client.cluster(bench.cluster.name, of: Queue.self)
+            let jobs = bench.client.cluster(bench.cluster.name, running: nil, of: Queue.self)
             let first = try await jobs.consume(prefetch: 10)
             #expect(await code { try await first.stop() } == .outcomeUnknown)
             // Retry `consume` until it succeeds, like a worker that restarts after an error.
@@ -86,7 +86,7 @@ import Testing
         try await Bench.with { cluster in
             [cluster.leads(Queue())]
         } _: { bench in
-            let jobs = bench.client.cluster(bench.cluster.name, of: Queue.self)
+            let jobs = bench.client.cluster(bench.cluster.name, running: nil, of: Queue.self)
             let before = try await jobs.process(.resume).index
             try await jobs.consume(prefetch: 10).stop()
             let after = try await jobs.process(.resume).index
@@ -101,7 +101,7 @@ import Testing
         try await Bench.with(Self.isSoonGivenUp) { cluster in
             [queue(of: cluster) { $0 == Self.subscribe }]
         } _: { bench in
-            let jobs = bench.client.cluster(bench.cluster.name, of: Queue.self)
+            let jobs = bench.client.cluster(bench.cluster.name, running: nil, of: Queue.self)
             #expect(await code { _ = try await jobs.consume(prefetch: 10) } == .outcomeUnknown)
             // Wait until the client has removed the subscription, and has no more commands to send for it.
             let client = bench.client
@@ -120,7 +120,7 @@ import Testing
         try await Bench.with(Self.isSoonGivenUp) { cluster in
             [queue(of: cluster) { $0 == Self.subscribe && !first.countDown() && losses.countDown() }]
         } _: { bench in
-            let jobs = bench.client.cluster(bench.cluster.name, of: Queue.self)
+            let jobs = bench.client.cluster(bench.cluster.name, running: nil, of: Queue.self)
             let worker = try await jobs.consume(prefetch: 10)
             let known = bench.client.queueSubscriptions.withLock { $0[jobs.name] }
             let shared = try #require(known)
@@ -138,7 +138,7 @@ import Testing
         try await Bench.with(Self.isSoonGivenUp) { cluster in
             [queue(of: cluster) { $0 == Self.giveBack && losses.countDown() }]
         } _: { bench in
-            let jobs = bench.client.cluster(bench.cluster.name, of: Queue.self)
+            let jobs = bench.client.cluster(bench.cluster.name, running: nil, of: Queue.self)
             let first = try await jobs.consume(prefetch: 10)
             let second = try await jobs.consume(prefetch: 10)
             _ = try await jobs.process(.enqueue(ByteBuffer(string: "job")))
@@ -169,7 +169,8 @@ import Testing
                 }
             ]
         } _: { bench in
-            let worker = try await bench.client.cluster(bench.cluster.name, of: Queue.self).consume(prefetch: 1)
+            let worker = try await bench.client.cluster(bench.cluster.name, running: nil, of: Queue.self).consume(
+                prefetch: 1)
             await bench.nodes[0].broadcast(deliveries(1, in: bench))
             #expect(try await next(worker)?.id == 1)
             #expect(await code { _ = try await worker.giveBack([1], after: .seconds(1)) } == .unsupported)
@@ -183,7 +184,7 @@ import Testing
             [queue(of: cluster) { $0 == Self.giveBack && losses.countDown() }]
         } _: { bench in
             let node = bench.nodes[0]
-            let jobs = bench.client.cluster(bench.cluster.name, of: Queue.self)
+            let jobs = bench.client.cluster(bench.cluster.name, running: nil, of: Queue.self)
             let first = try await jobs.consume(prefetch: 10)
             let second = try await jobs.consume(prefetch: 10)
             let third = try await jobs.consume(prefetch: 10)

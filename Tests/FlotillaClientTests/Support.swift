@@ -39,7 +39,8 @@ struct Bench {
         let client = try await FlotillaClient.connect(
             to: nodes.prefix(endpoints ?? count).map(\.address), configuration: configuration)
         let bench = Bench(
-            nodes: nodes, cluster: cluster, client: client, adder: client.cluster(cluster.name, of: Adder.self))
+            nodes: nodes, cluster: cluster, client: client,
+            adder: client.cluster(cluster.name, running: nil, of: Adder.self))
         do { try await body(bench) } catch {
             await bench.stop()
             throw error

@@ -29,7 +29,9 @@ import Testing
             }
             first.follow(Self.stranger(knowing: [first, second]))
             let client = try await FlotillaClient.connect(to: [first.address])
-            #expect(await code { _ = try await client.cluster(cluster.name, of: Adder.self).process(1) } == nil)
+            #expect(
+                await code { _ = try await client.cluster(cluster.name, running: nil, of: Adder.self).process(1) }
+                    == nil)
             await client.shutdown()
             await first.stop()
             await second.stop()
@@ -42,7 +44,9 @@ import Testing
         var configuration = ClientConfiguration()
         configuration.timeout = .seconds(8)
         let client = try await FlotillaClient.connect(to: [first.address], configuration: configuration)
-        let error = await code { _ = try await client.cluster(ClusterName("nothing"), of: Adder.self).process(1) }
+        let error = await code {
+            _ = try await client.cluster(ClusterName("nothing"), running: nil, of: Adder.self).process(1)
+        }
         #expect(error == .unknownCluster)
         await client.shutdown()
         await first.stop()
@@ -56,7 +60,8 @@ import Testing
         second.follow { received in if case .hello = received { [.bytes(ByteBuffer())] } else { [] } }
         let client = try await FlotillaClient.connect(to: [first.address])
         let error = await code {
-            _ = try await client.cluster(ClusterName("nothing"), of: Adder.self).process(1, timeout: .seconds(1))
+            _ = try await client.cluster(ClusterName("nothing"), running: nil, of: Adder.self).process(
+                1, timeout: .seconds(1))
         }
         #expect(error == .unknownCluster)
         await client.shutdown()

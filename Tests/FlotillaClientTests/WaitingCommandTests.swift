@@ -29,7 +29,7 @@ import Testing
             // The node never replies to large commands.
             return [{ received in received.commands.contains { $0.body.readableBytes > 500 } ? [] : leads(received) }]
         } _: { bench in
-            let blobs = bench.client.cluster(bench.cluster.name, of: Blob.self)
+            let blobs = bench.client.cluster(bench.cluster.name, running: nil, of: Blob.self)
             let long = Blob.Bytes(buffer: ByteBuffer(repeating: 1, count: 600))
             let short = Blob.Bytes(buffer: ByteBuffer(repeating: 2, count: 10))
             let open = Task { try await blobs.process(long, timeout: .seconds(50)) }

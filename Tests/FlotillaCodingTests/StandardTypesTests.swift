@@ -45,7 +45,7 @@ import Testing
 
     @Test func `a doubly optional null in a command from an earlier release still decodes as nil`() throws {
         var reader = WireReader(ByteBuffer(bytes: mark + bytes(inHexadecimal: "a1 686e69636b6e616d65 f6")))
-        reader.isOfUncheckedEntry = true
+        reader.rules = .unchecked
         #expect(try Patch(strictlyFrom: &reader) == Patch(nickname: nil))
     }
 

@@ -5,6 +5,14 @@ import Logging
 import TestSupport
 import Testing
 
+/// An earlier release of `Careless`. A node would not create a cluster of `Careless` itself.
+private struct Careful: CodableMachine {
+    static let registryName = "Careless"
+    init(configuration: MachineConfiguration) {}
+    func apply(_ nameBytes: Int, at context: ApplyContext, effects: inout Effects) -> Bool { true }
+    func answer(_ query: Int, at context: QueryContext) -> Int { query }
+}
+
 private struct Careless: CodableMachine {
     static let versions = 0...1
     var deadlines: [UUID: LeaderTime] = [:]
@@ -22,6 +30,13 @@ private struct Careless: CodableMachine {
         let directory = NSTemporaryDirectory() + UUID().uuidString
         // Ignore a failure to clean up, because a leftover temporary directory does not affect the result.
         defer { try? FileManager.default.removeItem(atPath: directory) }
+        let earlier = try StoreService(in: directory, of: Careful.self)
+        try await withThrowingTaskGroup { group in
+            group.addTask { try await earlier.run() }
+            try await earlier.waitForLeader()
+            _ = try await earlier.client.create("other", of: Careful.self)
+            group.cancelAll()
+        }
         let log = LoggedLines()
         let logger = Logger(label: "node") { _ in LoggedLinesHandler(lines: log, logLevel: .error) }
         let store = try StoreService(in: directory, of: Careless.self, logger: logger)

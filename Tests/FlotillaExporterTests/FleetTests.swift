@@ -359,6 +359,20 @@ extension Fleet {
         #expect(metrics.contains(#"flotilla_queue_depth{node="n1",cluster="jobs"} 5"#))
     }
 
+    @Test func `a queue shows the age of its oldest ready message, and how full it is`() throws {
+        let fleet = try fleet([
+            "jobs": [
+                "queue_messages_ready": 9, "queue_messages_max": 10, "queue_bytes": 1, "queue_bytes_max": 99,
+                "queue_oldest_ready_nanoseconds": 7_000_000_000, "queue_unattended_nanoseconds": 2_000_000_000,
+            ]
+        ])
+        #expect(FleetView(fleet).clusters.map(\.oldestReadySeconds) == [7])
+        let metrics = FleetMetrics(fleet: fleet, details: DetailFilter(pattern: nil, limit: 0)).text(.prometheus)
+        for (name, value) in [("oldest_ready_seconds", "7"), ("unattended_seconds", "2"), ("used_ratio", "0.9")] {
+            #expect(metrics.contains(#"flotilla_queue_\#(name){node="n1",cluster="jobs"} \#(value)"#))
+        }
+    }
+
     @Test func `a node shows the fuller of its disks`() throws {
         var node = try Sample.node("n1", [])
         #expect(FleetView(Fleet(nodes: [node])).nodes[0].diskBytes == nil)

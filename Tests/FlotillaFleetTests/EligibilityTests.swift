@@ -69,11 +69,7 @@ import Testing
     }
 
     @Test func `a restore leaves the reserve alone, and the space of a replaced member counts as free`() {
-        #expect([92, 102].map { shortfall($0, .restore(exempt: .zero)) } == [nil, 10])
-        #expect([142, 143].map { shortfall($0, .restore(exempt: .zero), counted: 50) } == [nil, 1])
-        #expect(
-            [500, 501].map { shortfall($0, .restore(exempt: MemberSize(memoryBytes: 500, diskBytes: 0))) } == [
-                nil, 409,
-            ])
+        #expect([92, 102].map { shortfall($0, .restore) } == [nil, 10])
+        #expect([142, 143].map { shortfall($0, .restore, counted: 50) } == [nil, 1])
     }
 }

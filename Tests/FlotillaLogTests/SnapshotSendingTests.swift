@@ -96,6 +96,21 @@ import Testing
         #expect(jobs == ["examine 1...10", "read 10 after entry 0"])
     }
 
+    @Test(arguments: [false, true], [false, true])
+    func `a transfer waits for a repair unless a repair has failed and a newer snapshot exists`(
+        hasFailed: Bool, hasNewer: Bool
+    ) throws {
+        receiveRequest(for: 10)
+        try finish("read 10 at 0")
+        #expect(confirmChunks() == [true])
+        if hasNewer { try takeSnapshot(appending: 10) }
+        if hasFailed { log.repairBacklog.markLost(5) }
+        _ = host.messages.drain()
+        receiveRequest(for: 10, at: .entries(after: 0))
+        try fail("read 10 after entry 0", with: .corrupt(segment: 1, of: server.uid))
+        #expect(host.messages.drain() == (hasFailed && hasNewer ? ["gone"] : []))
+    }
+
     @Test func `a failed chunk read that no repair can help reports the snapshot as gone`() throws {
         receiveRequest(for: 10, at: .entries(after: 0))
         try fail("read 10 after entry 0", with: .invalidData)

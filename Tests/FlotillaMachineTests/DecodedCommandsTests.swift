@@ -24,7 +24,8 @@ struct DecodedCommandsTests {
             kind: .command, bodyLength: UInt32(length ?? body.readableBytes), index: LogIndex(index), term: term,
             time: 0,
             bodyChecksum: body.withUnsafeReadableBytes { Checksum.crc32c($0) })
-        try server.machine.check(ByteBuffer(integer: kept, endianness: .little), at: 0, keepingFor: header)
+        try server.machine.check(
+            ByteBuffer(integer: kept, endianness: .little), at: 0, isBelowLevel4: false, keepingFor: header)
     }
 
     private func apply(_ numbers: Int64..., mark: UInt16 = mark) throws -> [Int64?] {

@@ -65,7 +65,7 @@ import Testing
     @Test func `many due messages become ready in ordered batches, and the maximum delay never ends`() throws {
         var rig = try rig()
         rig.run(later("", .max))
-        let many = Queue.dueAtOnce * 2 + 5
+        let many = Queue.changesAtOnce * 2 + 5
         for _ in 0..<many {
             rig.run(later("", 100))
             rig.enqueue("")
@@ -73,7 +73,7 @@ import Testing
         let before = rig.index
         rig.pass(.milliseconds(100))
         #expect(rig.index.rawValue - before.rawValue == 3, "one event for each part")
-        #expect(Array(rig.queue.ready) == Array(2...UInt64(many * 2 + 1)))
-        #expect(rig.queue.delayed.map(\.id) == [1])
+        #expect(rig.queue.messages.ready.members() == Array(2...UInt64(many * 2 + 1)))
+        #expect(rig.queue.messages.delayed.members() == [1])
     }
 }

@@ -47,7 +47,7 @@ import Testing
         rig.run(.leave(working: 0), by: 1)
         #expect(rig.got(2).last == "1:poisonx2")
         rig.tell(.down(SessionID(2), .ended))
-        #expect(rig.queue.entries.all.mapValues { $0.deliveries - $0.forgiven } == [1: 0, 2: 1])
+        #expect(rig.queue.messages.all.mapValues { $0.deliveries - $0.forgiven } == [1: 0, 2: 1])
         // A new leader must resend a consumer's messages in their original order of delivery.
         rig.run(.consume(prefetch: 1, working: 1), by: 3)
         rig.run(.consume(prefetch: 2, working: 1), by: 4)

@@ -61,7 +61,7 @@ import Testing
         rig.run(.subscribe(prefetch: 40), by: 7)
         rig.run(.giveBack([1]), by: 7)
         #expect(try rig.retry((1...40).reversed(), by: 7) == .done(count: 40))
-        #expect(rig.queue.delayed.map(\.id) == Array(2...41) + [1])
+        #expect(rig.queue.messages.deadlines.members().map(\.id) == Array(2...41) + [1])
     }
 
     @Test(arguments: [0, 1, 2] as [MachineVersion])
@@ -95,7 +95,7 @@ import Testing
         for _ in 2...100 { rig.enqueue("mail") }
         rig.run(.consume(prefetch: 4, working: 1), by: 7)
         for second in 0...2 * seconds {
-            while let id = rig.queue.consumers[0].held.first {
+            while let id = rig.queue.messages.held.first {
                 if second < seconds { try rig.retry([id], by: 7) } else { rig.run(.settle([id]), by: 7) }
             }
             rig.pass(.seconds(1))

@@ -17,6 +17,17 @@ import Testing
         var time = LeaderTime(nanosecondsSince1970: 1)
         /// The time at which the queue's timer fires, or `nil` if no timer is set.
         var timer: LeaderTime?
+        /// The names of the timers that were set for a duration.
+        var pauses: [String] = []
+        /// The commands that compaction has kept.
+        var log: [LogIndex: ByteBuffer] = [:]
+
+        /// Creates a queue of the newest version.
+        static func newest(_ change: (inout Queue.Settings) -> Void = { _ in }) throws -> Rig {
+            var rig = try Rig(change)
+            rig.tell(.versionChanged(from: 0, to: Queue.versions.upperBound))
+            return rig
+        }
 
         init(_ change: (inout Queue.Settings) -> Void = { _ in }) throws {
             var settings = Queue.Settings()
@@ -29,6 +40,7 @@ import Testing
         @discardableResult
         mutating func run(_ command: Queue.Command, by session: UInt64? = nil) -> Queue.Reply {
             index = index.next
+            log[index] = encoded(command)
             let context = ApplyContext(
                 index: index, term: 1, time: time, machineVersion: queue.version,
                 session: session.map { SessionID($0) })
@@ -51,7 +63,8 @@ import Testing
         mutating func tell(_ event: MachineEvent) {
             index = index.next
             var effects = Effects()
-            let context = ApplyContext(index: index, term: 1, time: time, machineVersion: queue.version)
+            let version = if case .versionChanged(_, let next) = event { next } else { queue.version }
+            let context = ApplyContext(index: index, term: 1, time: time, machineVersion: version)
             queue.handle(event, at: context, effects: &effects)
             recordEffects(effects)
         }
@@ -81,6 +94,11 @@ import Testing
                 case .demonitor(.session(let session)): watched.remove(session)
                 case .timer(_, .at(let due)): timer = due
                 case .timer(_, .never): timer = nil
+                case .timer(let name, .after): pauses.append(name)
+                case .readLog(let reading):
+                    var further = Effects()
+                    reading.then(commands(at: reading.indexes), &further)
+                    recordEffects(further)
                 default: Issue.record("\(effect)")
                 }
             }
@@ -102,9 +120,60 @@ import Testing
             return status
         }
 
-        func page(_ query: Queue.Query) -> [UInt64] {
-            let answer = queue.answer(query, at: QueryContext(index: index, term: 1, machineVersion: 0))
-            if case .messages(let messages) = answer { return messages.map(\.id) } else { return [] }
+        func page(_ query: Queue.Query) -> [UInt64] { messages(query)?.map(\.id) ?? [] }
+
+        /// Returns the messages of a query as a client decodes them, or `nil` if the query must be repeated.
+        func messages(_ query: Queue.Query) -> [Queue.Delivery]? {
+            let answer: Queue.Answer? =
+                switch queue.lookUp(query, at: QueryContext(index: index, term: 1, machineVersion: queue.version)) {
+                case .answer(let answer): answer
+                case .read(let indexes, let then): then(commands(at: indexes))
+                }
+            guard let answer, case .messages(let messages)? = try? Queue.Answer(wholePiece: encoded(answer)) else {
+                return nil
+            }
+            return messages
+        }
+
+        private func commands(at indexes: [LogIndex]) -> ReadEntries {
+            ReadEntries(of: indexes, payloads: indexes.map { log[$0] })
+        }
+
+        /// Replaces the queue with its restored snapshot, and discards the commands that the snapshot does not need.
+        mutating func restart() throws {
+            let snapshot = try #require(queue.snapshot())
+            let (live, stored, version) = (
+                snapshot.liveIndexes(), try FlotillaMachinesTests.pieces(of: snapshot), queue.version
+            )
+            log = log.filter { live.contains($0.key) }
+            queue = try Queue(
+                configuration: MachineConfiguration(cluster: try ClusterName("q"), settings: encoded(queue.settings)))
+            for piece in stored { try queue.restore(piece) }
+            try queue.finishRestore()
+            #expect(try FlotillaMachinesTests.pieces(of: queue.snapshot()) == stored)
+            queue.version = version
+        }
+
+        /// Adds a message for each text, in one command.
+        @discardableResult
+        mutating func add(
+            _ texts: String..., group: String? = nil, key: String? = nil, delay: UInt64 = 0
+        ) -> Queue.Reply {
+            let key = key.map { ByteBuffer(string: $0) }
+            return run(
+                .add(
+                    texts.map {
+                        Queue.Submission(ByteBuffer(string: $0), key: key, group: group, delayMilliseconds: delay)
+                    }))
+        }
+
+        /// Takes messages, and returns each as its ID and delivery count, such as `1x2`.
+        @discardableResult
+        mutating func take(_ count: UInt32 = 10, for milliseconds: UInt64 = 1_000) -> [String] {
+            guard case .taken(let receipts, time) = run(.take(count: count, milliseconds: milliseconds)) else {
+                return ["?"]
+            }
+            return receipts.map { "\($0.id)x\($0.count)" }
         }
     }
 
@@ -212,7 +281,7 @@ import Testing
         }
     }
 
-    @Test(arguments: seeds(quick: 4, full: 10), [0, 1, 3] as [MachineVersion])
+    @Test(arguments: seeds(quick: 4, full: 10), [0, 1, 3, 4] as [MachineVersion])
     func `random commands and restores keep each message in exactly one state`(
         seed: UInt64, version: MachineVersion
     ) throws {
@@ -231,9 +300,14 @@ import Testing
                 case 1: rig.run(.consume(prefetch: 4, working: .random(in: 0...3, using: &draws)), by: session)
                 case 2: rig.run(.leave(working: .random(in: 0...3, using: &draws)), by: session)
                 case 3 where version >= 3:
-                    let held = rig.queue.consumers.compactMap(\.held.first)
+                    let held = rig.queue.consumers.all.compactMap { rig.queue.messages.held(by: $0.session).first?.id }
                     let fixed = UInt64.random(in: 0...99, using: &draws)
                     try rig.retry(held + some, after: Bool.random(using: &draws) ? nil : fixed, by: session)
+                case 4 where version >= 4: rig.take(3, for: .random(in: 0...9, using: &draws))
+                case 5...6 where version >= 4:
+                    let delay: UInt64 = step % 7 == 0 ? 5 : 0
+                    rig.add(String(repeating: "x", count: step % 100), "y", group: "g\(session)", delay: delay)
+                case 7 where version >= 4: rig.run(.remove(some.map { Queue.Removal(id: $0) }))
                 default: break
                 }
             }
@@ -246,51 +320,35 @@ import Testing
             case 13: rig.run(.revive(some))
             case 14: rig.lead()
             default:
-                let before = Set(rig.queue.entries.all.keys)
+                let before = Set(rig.queue.messages.all.keys)
                 rig.run(.settle(some), by: session)
-                settled.formUnion(before.subtracting(rig.queue.entries.all.keys))
+                settled.formUnion(before.subtracting(rig.queue.messages.all.keys))
             }
             check(rig.queue, settled, step)
-            if step % 100 == 99 {
-                rig.queue = try restored(rig.queue)
-                rig.queue.version = version
-            }
+            if step % 100 == 99 { try rig.restart() }
         }
-        #expect(!settled.isEmpty && !rig.queue.entries.isEmpty)
+        #expect(!settled.isEmpty && rig.queue.messages.count > 0 && rig.pauses.isEmpty)
     }
 
     private func check(_ queue: Queue, _ settled: Set<UInt64>, _ step: Int) {
-        let held = queue.consumers.flatMap(\.held)
-        let all = held + queue.ready + queue.dead + queue.delayed.map(\.id)
-        #expect(queue.delayed.elementsEqual(queue.delayed.sorted()) && queue.delayed.count == queue.dueTimes.count)
-        let (distinct, entries) = (Set(all), queue.entries.all)
-        #expect(distinct.count == all.count && distinct == Set(entries.keys), "step \(step)")
-        #expect(Array(queue.ready) == queue.ready.sorted() && Array(queue.dead) == queue.dead.sorted())
-        #expect(queue.consumers.allSatisfy { $0.held.count <= 5 })
-        #expect(
-            queue.consumers.allSatisfy { consumer in
-                consumer.held.allSatisfy { queue.entries[$0]?.holder == consumer.session }
-            })
-        #expect(queue.bytes == entries.values.reduce(0) { $0 + $1.body.count })
+        let (messages, consumers, entries) = (queue.messages, queue.consumers.all, queue.messages.all)
+        let all = [messages.held, messages.ready, messages.blocked, messages.dead, messages.delayed].flatMap {
+            $0.members()
+        }
+        #expect(all.sorted() == entries.keys.sorted(), "step \(step)")
+        #expect(messages.deadlines.count == entries.values.count { $0.due != nil })
+        #expect(consumers.allSatisfy { $0.heldCount <= 5 && $0.heldCount == messages.held(by: $0.session).count })
+        #expect(consumers.reduce(0) { $0 + $1.heldCount } == entries.values.count { $0.holder != nil })
+        #expect(messages.bytes == entries.values.reduce(0) { $0 + $1.body.size })
         #expect(settled.isDisjoint(with: all), "what was settled never comes back")
-        let isIdle = queue.consumers.allSatisfy { $0.held.count >= $0.prefetch }
-        #expect(queue.ready.isEmpty || isIdle, "nothing waits while somebody could take it, step \(step)")
-    }
-
-    private func restored(_ queue: Queue) throws -> Queue {
-        let snapshot = try #require(queue.snapshot())
-        var pieces: [ByteBuffer] = []
-        while let piece = try snapshot.next() { pieces.append(piece) }
-        var settings = ByteBuffer()
-        queue.settings.encode(into: &settings)
-        var copy = try Queue(configuration: MachineConfiguration(cluster: try ClusterName("q"), settings: settings))
-        for piece in pieces { try copy.restore(piece) }
-        try copy.finishRestore()
-        var again: [ByteBuffer] = []
-        let second = try #require(copy.snapshot())
-        while let piece = try second.next() { again.append(piece) }
-        #expect(again == pieces)
-        return copy
+        let isIdle = consumers.allSatisfy { $0.heldCount >= $0.prefetch }
+        #expect(messages.ready.isEmpty || isIdle, "nothing waits while somebody could take it, step \(step)")
+        let (ready, held) = (Set(messages.ready.members()), Set(messages.held.members()))
+        let grouped = entries.filter { $0.value.group != nil && $0.value.state != .dead }
+        for ids in Dictionary(grouping: grouped.keys, by: { grouped[$0]?.group?.text }).values.map({ $0.sorted() }) {
+            let mayDeliver = held.isDisjoint(with: ids) && grouped[ids[0]]?.due == nil
+            #expect(ids.filter(ready.contains) == (mayDeliver ? [ids[0]] : []), "step \(step)")
+        }
     }
 
     @Test func `truncated, repeated or inconsistent snapshot chunks are rejected`() throws {
@@ -359,7 +417,7 @@ import Testing
         // The delivery count saturates at its maximum, and the message is still redelivered.
         for _ in 0..<3 {
             #expect(rig.run(.giveBack([1]), by: 7) == .done(count: 1))
-            #expect(rig.queue.entries[1]?.deliveries == .max - 1 && rig.queue.entries[1]?.holder != nil)
+            #expect(rig.queue.messages[1]?.deliveries == .max - 1 && rig.queue.messages[1]?.holder != nil)
         }
     }
 
@@ -372,25 +430,41 @@ import Testing
 
     @Test func `all queue commands, replies, queries and answers round-trip`() throws {
         let ids: [UInt64] = [1, 5]
+        let (body, receipt) = (ByteBuffer(string: "a"), Queue.Receipt(id: 1, count: 2))
         let commands: [Queue.Command] = [
             .enqueue(ByteBuffer(string: "a")), .enqueue(ByteBuffer(), key: ByteBuffer(string: "k")),
             .subscribe(prefetch: 3), .unsubscribe, .settle(ids), .giveBack(ids), .reject(ids), .resume, .revive(ids),
             .drop([]), .enqueueLater(ByteBuffer(string: "a"), key: ByteBuffer(string: "k"), milliseconds: 5),
             .consume(prefetch: 3, working: 2), .leave(working: 0),
             .changeLimits(Queue.LimitChanges(deliveriesMax: 5, bytesMax: 7)), .retry(ids),
-            .retryLater(ids, milliseconds: 9),
+            .retryLater(ids, milliseconds: 9), .take(count: 2, milliseconds: 3), .purge([.ready, .dead], through: 4),
+            .add([
+                Queue.Submission(body),
+                Queue.Submission(body, key: body, group: "g", attributes: ["n": ""], delayMilliseconds: 2),
+            ]),
+            .hide([Queue.Hiding(receipt, milliseconds: 3)]),
+            .remove([Queue.Removal(id: 1), Queue.Removal(id: 2, count: 0)]),
+            .changeOptions(
+                Queue.OptionChanges(maximumAgeMilliseconds: 0, labels: ["a": "b", "c": nil], ifRevision: 2)),
         ]
         for command in commands { #expect(try roundTrip(command) == command) }
-        for reply in [.enqueued(id: 4, isNew: true), .done(count: 2), .full, .noSession] as [Queue.Reply] {
-            #expect(try roundTrip(reply) == reply)
-        }
-        for query in [.status, .ready(after: 3, limit: 4), .dead(after: 0, limit: 1)] as [Queue.Query] {
-            #expect(try roundTrip(query) == query)
-        }
+        let replies: [Queue.Reply] = [
+            .enqueued(id: 4, isNew: true), .done(count: 2), .full, .noSession,
+            .added([Queue.Added(id: 1, isNew: false)]),
+            .taken([receipt], at: LeaderTime(nanosecondsSince1970: 5)), .outcomes([.done, .outdated, .gone]),
+            .purged(count: 1, continuation: nil), .purged(count: 2, continuation: 3),
+        ]
+        for reply in replies { #expect(try roundTrip(reply) == reply) }
+        let queries: [Queue.Query] = [
+            .status, .ready(after: 3, limit: 4), .dead(after: 0, limit: 1), .delayed(after: 1, limit: 2),
+            .held(after: 2, limit: 3), .messages(ids), .options, .availability(orDead: true),
+        ]
+        for query in queries { #expect(try roundTrip(query) == query) }
         let answers: [Queue.Answer] = [
             .status(
                 Queue.Status(ready: 1, held: 2, dead: 3, consumers: 4, bytes: 5, delayed: 6, limits: Queue.Settings())),
-            .messages([Queue.Delivery(id: 1, count: 2, body: ByteBuffer(string: "a"))]),
+            .messages([Queue.Delivery(id: 1, count: 2, body: body)]), .options(Queue.Options()),
+            .availability(ready: 1, dead: 2),
         ]
         for answer in answers { #expect(try roundTrip(answer) == answer) }
         for tag in [0, 10, 255] as [UInt8] {
@@ -418,7 +492,7 @@ import Testing
     }
 }
 
-extension Queue.Entries {
+extension Queue.Messages {
     var all: [UInt64: Queue.Entry] {
         var all: [UInt64: Queue.Entry] = [:]
         visit(from: 0) { id, entry in

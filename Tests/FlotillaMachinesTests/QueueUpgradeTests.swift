@@ -11,6 +11,7 @@ import Testing
     private struct FirstQueue: StateMachine {
         typealias Message = Queue.Deliveries
         static var hasComparableSnapshots: Bool { true }
+        static var cachedFields: Set<String> { Queue.cachedFields }
         private var queue: Queue
         init(configuration: MachineConfiguration) throws { queue = try Queue(configuration: configuration) }
         static func readCommand(

@@ -100,7 +100,7 @@ import Testing
         #expect(rig.queue.settings == wanted)
         // Restore into a queue with the default settings, which must supply the limits that were never changed.
         let copy: Queue = try restored(pieces(of: rig.queue.snapshot()))
-        wanted.deliveriesMax = 20
+        (wanted.deliveriesMax, wanted.bytesMax) = (20, 256 << 20)
         #expect(copy.settings == wanted)
         #expect(copy.overview.contains(NamedValue("queue_messages_max", 2)))
         for (messages, bytes) in [(1 << 40, 1), (1, 1 << 50)] {

@@ -67,7 +67,7 @@ import Testing
         let node = try await EmbeddedNode.start("n1", in: path, machines: machines)
         let client = try await FlotillaClient.connect(to: [node.address])
         _ = try await client.startCluster(try ClusterName("held"), machine: "held", nodes: [node.name])
-        let cluster = client.cluster(try ClusterName("held"), of: Held.self)
+        let cluster = client.cluster(try ClusterName("held"), running: "held", of: Held.self)
         #expect(try await cluster.process(3).reply == 3)
         let snapshot = Task { try await cluster.takeSnapshot() }
         // Wait on a dedicated thread, so that the semaphore does not block a thread of the cooperative pool.
@@ -91,7 +91,7 @@ import Testing
         #expect(try await !isLocked())
         let again = try await EmbeddedNode.start("n1", in: path, machines: machines)
         let next = try await FlotillaClient.connect(to: [again.address])
-        #expect(try await next.cluster(try ClusterName("held"), of: Held.self).process(4).reply == 7)
+        #expect(try await next.cluster(try ClusterName("held"), running: "held", of: Held.self).process(4).reply == 7)
         await next.shutdown()
         again.askToStop()
         try await again.ended()

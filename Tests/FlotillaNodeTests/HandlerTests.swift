@@ -44,7 +44,7 @@ private struct Crier: StateMachine {
         let client = try await FlotillaClient.connect(to: [node.address])
         let name = try ClusterName("crier")
         _ = try await client.startCluster(name, machine: "crier", nodes: [node.name])
-        let crier = client.cluster(name, of: Crier.self)
+        let crier = client.cluster(name, running: "crier", of: Crier.self)
         let (_, messages) = try await crier.messages()
         for number in 1...21 as ClosedRange<Int64> { _ = try await crier.process(number) }
         var taken = calls.makeAsyncIterator()

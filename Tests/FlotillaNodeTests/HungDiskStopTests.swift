@@ -124,7 +124,7 @@ import Testing
         let client = try await FlotillaClient.connect(to: [address])
         let name = try ClusterName("sum")
         _ = try await client.startCluster(name, machine: "sum", nodes: [node.configuration.name])
-        let cluster = client.cluster(name, of: Sum.self)
+        let cluster = client.cluster(name, running: "sum", of: Sum.self)
         _ = try await cluster.process(1)
         try await cluster.takeSnapshot()
         let member = try #require(try await cluster.members().configuration.members.first)

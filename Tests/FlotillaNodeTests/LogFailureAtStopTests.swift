@@ -47,7 +47,7 @@ import Testing
         _ = try await client.startCluster(name, machine: "sum", nodes: [node.configuration.name])
         // Apply a command so that the shutdown has something to write. The node records its applied index once a
         // second, and when it stops.
-        _ = try await client.cluster(name, of: Sum.self).process(1)
+        _ = try await client.cluster(name, running: "sum", of: Sum.self).process(1)
         try refuseWrites()
         running.cancel()
         await #expect(throws: StorageError.self) { try await running.value }

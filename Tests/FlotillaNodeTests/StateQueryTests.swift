@@ -50,7 +50,7 @@ private struct Other: StateMachine {
             let client = try await FlotillaClient.connect(to: [running.address])
             _ = try await client.startCluster(name, machine: "tally", nodes: [running.name])
             for number in 1...20 as ClosedRange<Int64> {
-                let result = try await client.cluster(name, of: Tally.self).process(1)
+                let result = try await client.cluster(name, running: "tally", of: Tally.self).process(1)
                 for consistency in QueryConsistency.allCases {
                     let (sum, index) = try await node.query(name, of: Tally.self, consistency: consistency) {
                         ($0.sum, $1.index)
@@ -63,11 +63,15 @@ private struct Other: StateMachine {
             }
             #expect(await code { try await node.query(name, of: Other.self) { _, _ in } } == .invalidArgument)
             let nobody = try ClusterName("nobody")
-            #expect(await code { try await node.query(nobody, of: Tally.self) { _, _ in } } == .unknownCluster)
+            #expect(
+                await code { try await node.query(nobody, of: Tally.self) { _, _ in } }
+                    == .unknownCluster)
             await client.shutdown()
             running.askToStop()
             try await running.ended()
-            #expect(await code { try await node.query(name, of: Tally.self) { _, _ in } } == .shuttingDown)
+            #expect(
+                await code { try await node.query(name, of: Tally.self) { _, _ in } } == .shuttingDown
+            )
         }
     }
 

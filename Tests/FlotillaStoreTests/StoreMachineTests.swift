@@ -38,11 +38,13 @@ private struct Bell: StateMachine {
             id: try ClusterName("tower"), machines: machines, handlers: ["ring": { heard.yield($0.argument) }],
             machine: "bell", settings: ByteBuffer(integer: Int64(40), endianness: .little), timeout: .seconds(20),
             logger: logger)
-        let bell = node.store.client.cluster(node.store.id, of: Bell.self)
+        let bell = node.store.client.cluster(node.store.id, running: "bell", of: Bell.self)
         #expect(try await bell.process(2).reply == 42)
         var taken = rings.makeAsyncIterator()
         #expect(await taken.next() == ByteBuffer(integer: Int64(42), endianness: .little))
-        #expect(try await node.node.query(node.store.id, of: Bell.self) { machine, _ in machine.sum } == 42)
+        #expect(
+            try await node.node.query(node.store.id, of: Bell.self) { machine, _ in machine.sum } == 42
+        )
         try await node.stop()
     }
 }

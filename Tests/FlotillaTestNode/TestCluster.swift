@@ -90,8 +90,10 @@ package struct TestCluster: Sendable {
     }
 
     /// Returns a script that makes a node act as the cluster's leader. The default is the first node.
-    package func leads(_ machine: some StateMachine, on node: TestNode? = nil) -> TestNode.Script {
-        let leader = TestLeader(machine, of: self, on: node ?? nodes[0])
+    package func leads(
+        _ machine: some StateMachine, on node: TestNode? = nil, version: MachineVersion = 0
+    ) -> TestNode.Script {
+        let leader = TestLeader(machine, of: self, on: node ?? nodes[0], version: version)
         return { leader.react(to: $0) }
     }
 
@@ -130,9 +132,11 @@ package final class TestLeader<Machine: StateMachine>: Sendable {
     private let state: Mutex<State>
     private let cluster: TestCluster
     private let node: TestNode
+    private let version: MachineVersion
 
     /// Creates a leader of `cluster` on `node`, with `machine` as its initial state.
-    package init(_ machine: Machine, of cluster: TestCluster, on node: TestNode) {
+    package init(_ machine: Machine, of cluster: TestCluster, on node: TestNode, version: MachineVersion = 0) {
+        self.version = version
         state = Mutex(State(machine: machine))
         self.cluster = cluster
         self.node = node
@@ -164,7 +168,7 @@ package final class TestLeader<Machine: StateMachine>: Sendable {
             var reader = WireReader(item.payload)
             var effects = Effects()
             let context = ApplyContext(
-                index: state.index, term: 1, time: LeaderTime(nanosecondsSince1970: 0), machineVersion: 0,
+                index: state.index, term: 1, time: LeaderTime(nanosecondsSince1970: 0), machineVersion: version,
                 session: item.session.map { SessionID($0.id) })
             if let command = try? Machine.Command(from: &reader) {
                 (try? state.machine.apply(command, at: context, effects: &effects))?.encode(into: &reply)

@@ -39,10 +39,18 @@ private struct Till: CodableMachine {
 
     @Test func `a strict cluster names a nested property that snapshots omit`() throws {
         let message = try #require(try failure(selling: 500, strict: true))
-        #expect(message.contains(#"days["monday"].sales"#) && message.contains(#"Set<String> = ["sales"]"#))
+        #expect(message.contains("`days.sales`") && message.contains(#"Set<String> = ["sales"]"#))
     }
 
-    @Test func `a declared cache is accepted, and a cluster that is not strict does not throw`() throws {
-        #expect(try failure(selling: 5, strict: true) == nil && failure(selling: 500, strict: false) == nil)
+    @Test func `a declared cache is accepted, and a cluster is strict by default`() throws {
+        #expect(try failure(selling: 5, strict: true) == nil)
+        let till = try TestCluster(of: Till.self)
+        #expect(throws: FlotillaError.self) { for _ in 0..<2 { try till.process(500) } }
+    }
+
+    @Test func `a cluster that is not strict applies commands, and fails snapshots as a node does`() throws {
+        let till = try TestCluster(of: Till.self, strict: false)
+        for _ in 0..<2 { try till.process(500) }
+        #expect(try failure(selling: 500, strict: false)?.contains("`days.sales`") == true)
     }
 }

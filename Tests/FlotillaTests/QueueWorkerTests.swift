@@ -79,6 +79,46 @@ import Testing
         }
     }
 
+    @Test func `a job that ignores its time limit does not strand the next job`() async throws {
+        try await withNode("queue") { _, client in
+            let (queue, notes) = (try client.queue("queue"), Notes())
+            for text in ["hangs", "next"] { try await queue.enqueue(text) }
+            let worker = Task {
+                try await queue.work(timeLimit: .milliseconds(100)) { job in
+                    notes.add(job.string)
+                    try await Task { try await eventually("the job may finish") { notes.all.contains("finish") } }.value
+                }
+            }
+            defer { worker.cancel() }
+            try await eventually("the job was given back") {
+                try await queue.readyMessages().contains { $0.deliveries == 1 }
+            }
+            #expect(try await status(of: queue).held == 0 && notes.all == ["hangs"])
+            notes.add("finish")
+            try await eventually("the worker has its place again") { notes.all.contains("next") }
+        }
+    }
+
+    @Test func `concurrent jobs are settled in few commands, and each group stays in order`() async throws {
+        try await withNode("queue") { _, client in
+            let (queue, notes) = (try client.queue("queue"), Notes())
+            let padding = String(repeating: ".", count: 100)
+            for round in 0..<4 {
+                try await queue.enqueue(
+                    all: (0..<250).map { Queue.Submission(ByteBuffer(string: "\(round)\(padding)"), group: "\($0)") })
+            }
+            let before = try await queue.ask(.status).index
+            let worker = Task {
+                try await queue.work(concurrency: 500) { notes.add("\($0.group ?? "")/\($0.string.prefix(1))") }
+            }
+            defer { worker.cancel() }
+            try await eventually("all jobs are settled") { try await status(of: queue).bytes == 0 }
+            #expect(try await queue.ask(.status).index - before < 500)
+            let groups = Dictionary(grouping: notes.all) { $0.dropLast() }
+            #expect(groups.count == 250 && groups.values.allSatisfy { $0.map(\.last) == ["0", "1", "2", "3"] })
+        }
+    }
+
     @Test func `a worker rejects invalid limits`() async throws {
         try await withNode("queue") { _, client in
             let queue = try client.queue("queue")

@@ -11,7 +11,7 @@ import Testing
             let keys = try client.keyValue("counter")
             let refused = await failure { try await keys.put("greeting", "hello") }
             #expect(refused?.code == .invalidArgument)
-            #expect(refused?.message == "cluster counter has the state machine 'counter', and this is for 'kv'")
+            #expect(refused?.message == "cluster counter has the state machine 'counter', but the handle is for 'kv'")
             #expect(try await client.counter("counter").value() == 0)
             // The check also applies once the cluster is already located, and to other state machines.
             #expect(await failure { _ = try await keys.get("greeting") }?.code == .invalidArgument)

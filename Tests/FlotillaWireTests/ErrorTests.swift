@@ -57,8 +57,16 @@ struct ErrorTests {
         }
         // A single grapheme cluster that exceeds the limit is omitted entirely, which leaves an empty string.
         var buffer = ByteBuffer()
-        buffer.writeText("e" + String(repeating: "\u{301}", count: 600))
+        buffer.writeTruncatedText("e" + String(repeating: "\u{301}", count: 600))
         #expect(buffer == ByteBuffer(bytes: [0, 0]))
+    }
+
+    @Test(arguments: [256, 70_000]) func `a text beyond its limit is never read back shortened`(count: Int) {
+        var buffer = ByteBuffer()
+        let text = String(repeating: "x", count: count)
+        #expect(throws: WireError.self) { try EncodingFailures.rejecting { buffer.writeText(text) } }
+        var reader = WireReader(buffer)
+        #expect(throws: WireError.self) { try reader.string(limit: count == 256 ? 255 : 65_535) }
     }
 
     @Test("The description of an error contains its code and its message")

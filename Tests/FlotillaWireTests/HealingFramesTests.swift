@@ -72,7 +72,8 @@ struct HealingFramesTests {
         report.catalogue = id
         let messages: [HealingMessage] = [
             .report(report), .chosenLeader(uid, Term(3)), .strays([Stray(cluster: id, server: uid, term: Term(1))]),
-            .obsolete([uid]), .treeNames(UsedTreeNames(name, usedBy: id)),
+            .replaceCluster(id, Term(2), isWanted: true, attempt: 7), .clusterKept(attempt: 7), .obsolete([uid]),
+            .treeNames(UsedTreeNames(name, usedBy: id)),
             .starved(
                 StarvationReport(
                     member: Stray(cluster: id, server: uid, term: Term(1), history: HistoryID(rawValue: 4)),
@@ -125,9 +126,14 @@ struct HealingFramesTests {
         var restore = ArchiveRequest.RestoreServer(
             cluster: id, name: try ClusterName("c"), uid: uid, machine: "kv", machineConfiguration: ByteBuffer(),
             timeoutMilliseconds: 1)
-        restore.exemptSize = size
+        restore.mayUseReserve = true
         try check(restore)
         let member = Member(id: try ServerID("c@n1"), uid: uid, nodeID: node, address: NodeAddress(host: "h", port: 1))
+        try check(
+            RestoreDecision(
+                replaced: .init(cluster: id, term: Term(2), pauseMilliseconds: 3), lastIndex: 4,
+                members: ClusterConfiguration(members: [member]),
+                isFrozen: true))
         var joining = PeerMessage.StartServer.Joining(member: member, term: Term(1))
         (joining.size, joining.mayUseReserve, joining.isOptional) = (size, false, true)
         try check(

@@ -19,6 +19,8 @@ struct ReleasedFramesTests {
             let parts = line.split(separator: " ")
             // These samples have a flag that nodes of release 0.6 set only for unsupported nodes, or never.
             if ["replacement-granted", "cluster-search-proposal"].contains(parts[0]) { continue }
+            // Nodes reject the restores of an archiver of release 0.6, which deletes a cluster before it replaces it.
+            if parts[0] == "restore-server" { continue }
             let sample = try #require(Sample.all.first { $0.name == parts[0] }, "the sample \(parts[0])")
             let frame = try #require(bytes(inHexadecimal: parts[1]))
             #expect(try Message.decode(frame: ByteBuffer(bytes: frame)) == sample.message, "\(sample.name)")

@@ -73,5 +73,18 @@ extension Sample {
             .request(
                 .archive(
                     .restoreEntries(uid(1), ByteBuffer(string: "entries"), timeoutMilliseconds: 3_000)))),
+        Sample(
+            "decide-restore", "delete the old cluster in term 6, and hold its name", correlation: 58,
+            .request(
+                .archive(
+                    .decideRestore(
+                        uid(1),
+                        RestoreDecision(
+                            replaced: .init(cluster: cluster, term: Term(6), pauseMilliseconds: 10_000),
+                            lastIndex: .zero, members: nil),
+                        timeoutMilliseconds: 3_000)))),
+        Sample(
+            "unfreeze", "make a frozen copy an ordinary cluster", correlation: 59,
+            .request(.archive(.unfreeze(uid(1), timeoutMilliseconds: 3_000)))),
     ]
 }

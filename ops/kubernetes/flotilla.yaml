@@ -49,7 +49,7 @@ metadata:
   labels: {app.kubernetes.io/name: flotilla, app.kubernetes.io/component: node}
 data:
   access: |
-    # Client permissions (docs/reference/security.md). Nodes reject a client that matches no line.
+    # Client permissions (docs/operate/security.md). Nodes reject a client that matches no line.
     client/exporter  observe  *
     client/archiver  archive  *
     client/etcd      admin    etcd*

@@ -230,6 +230,26 @@ groups:
           description: >-
             For 5 minutes, the tree has used more than 90% of max-bytes. A full tree rejects puts. Delete keys, compact
             the history or increase the limit.
+      - alert: FlotillaQueueFilling
+        expr: max without (node) (flotilla_queue_used_ratio) > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          runbook: docs/runbook.md#flotillaqueuefilling
+          summary: "The queue {{ $labels.cluster }} uses {{ $value | humanizePercentage }} of its limits"
+          description: >-
+            For 5 minutes, the queue has used more than 80% of messages-max or bytes-max. A full queue rejects new
+            messages. Add workers, delete dead letters or increase the limit.
+      - alert: FlotillaQueueUnattended
+        expr: max without (node) (flotilla_queue_unattended_seconds) > 1800
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          runbook: docs/runbook.md#flotillaqueueunattended
+          summary: "The queue {{ $labels.cluster }} has delivered no message for {{ $value | humanizeDuration }}"
+          description: >-
+            For 35 minutes, the queue has had ready messages, and no worker has received any. Start a worker, or check
+            whether the workers are stuck.
       - alert: FlotillaTriggerBehind
         expr: max without (node) (flotilla_tree_compacted_triggers) > 0
         for: 5m
@@ -484,6 +504,18 @@ groups:
           description: >-
             Within the last hour, the archiver reported a new gap. You cannot restore to a point inside a gap.
             `flotilla-archiver verify` lists all gaps.
+      - alert: FlotillaRestoreWindowShort
+        expr: >-
+          increase(flotilla_archiver_window_shortenings_total[1h]) > 0
+          or (flotilla_archiver_window_shortenings_total > 0
+          unless last_over_time(flotilla_archiver_window_shortenings_total[1d] offset 1h))
+        labels: {severity: warning}
+        annotations:
+          runbook: docs/runbook.md#flotillarestorewindowshort
+          summary: "The archive keeps less history than keep-days asks for"
+          description: >-
+            Within the last hour, the archiver deleted backups early, because the archive used more than half of the
+            available disk space. Enlarge the disk, or lower keep-days.
       - alert: FlotillaArchiveClusterMissing
         expr: flotilla_archiver_missing_clusters > 0
         for: 10m

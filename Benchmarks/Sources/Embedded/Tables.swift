@@ -36,12 +36,12 @@ struct HandWrittenTable: Table, WireCodable {
 
         init(from reader: inout WireReader) throws(WireError) {
             key = try reader.integer(as: Int64.self)
-            value = try reader.string()
+            value = try reader.string(limit: 1_024)
         }
 
         func encode(into buffer: inout ByteBuffer) {
             buffer.writeLittle(key)
-            buffer.writeText(value)
+            buffer.writeText(value, limit: 1_024)
         }
     }
 

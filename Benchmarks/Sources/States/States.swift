@@ -53,12 +53,13 @@ import ThreeNodes
                 }
                 return longest
             }
-            _ = try await accounts.takeSnapshot(timeout: .seconds(60))
+            let snapshot = try await ContinuousClock().measure {
+                _ = try await accounts.takeSnapshot(timeout: .seconds(60))
+            }
             writer.cancel()
             let longest = try await writer.value
-            print(
-                "\(storage) during a snapshot: longest apply \(milliseconds(longest.apply)), longest command \(milliseconds(longest.command))"
-            )
+            print("\(storage): writing and checking a snapshot takes \(milliseconds(snapshot))")
+            print("  longest apply \(milliseconds(longest.apply)), longest command \(milliseconds(longest.command))")
             var states: Set<ByteBuffer> = []
             for node in nodes.nodes {
                 var bytes = ByteBuffer()

@@ -78,7 +78,7 @@ package struct ThreeNodes: Sendable {
     ) async throws -> ClusterClient<Machine> {
         let name = try ClusterName(name ?? machine)
         _ = try await client.startCluster(name, machine: machine, nodes: try Self.names(), timeout: .seconds(20))
-        return client.cluster(name, of: type)
+        return client.cluster(name, running: machine, of: type)
     }
 
     private func end() async throws {

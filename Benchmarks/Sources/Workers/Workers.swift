@@ -99,7 +99,7 @@ import ThreeNodes
 
     /// Measures the event loop's share of one node's processor time.
     static func measureShare(on nodes: ThreeNodes) async throws {
-        let slow = nodes.client.cluster(try ClusterName("slow"), of: SlowMachine.self)
+        let slow = nodes.client.cluster(try ClusterName("slow"), running: "slow", of: SlowMachine.self)
         _ = try await nodes.client.startCluster(slow.name, machine: "slow", nodes: [try NodeName("n1")])
         try await slow.openSession()
         for sessions in [0, 9_999] {

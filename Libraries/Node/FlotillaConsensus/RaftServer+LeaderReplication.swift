@@ -52,11 +52,16 @@ extension RaftServer {
         actions.append(.sendSnapshot(to: peers[position].uid))
     }
 
+    @inline(__always)
+    private func maySendEntries(from next: LogIndex) -> Bool {
+        next > logTerms.baseIndex && (next.previous > .zero || !startsMembersFromSnapshot)
+    }
+
     private mutating func sendProbe(
         to position: Int, log: some LogExtents, links: some FollowerLinks, now: Instant, actions: inout Actions
     ) {
         let next = peers[position].progress.next
-        guard next > logTerms.baseIndex else { return offerSnapshot(to: position, actions: &actions) }
+        guard maySendEntries(from: next) else { return offerSnapshot(to: position, actions: &actions) }
         guard peers[position].progress.mayProbe(hasEntries: next <= lastIndex) else { return }
         if peers[position].progress.probeCarriesEntries, next <= lastIndex {
             let allowance = links.allowance(for: peers[position].uid, isProbe: true)
@@ -100,7 +105,7 @@ extension RaftServer {
         to position: Int, atMost allowance: Int, log: some LogExtents, now: Instant, actions: inout Actions
     ) -> Int? {
         let next = peers[position].progress.next
-        guard next > logTerms.baseIndex else {
+        guard maySendEntries(from: next) else {
             offerSnapshot(to: position, actions: &actions)
             return nil
         }

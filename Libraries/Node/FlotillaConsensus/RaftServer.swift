@@ -106,6 +106,9 @@ package struct RaftServer: Sendable {
     /// Whether this member waits for the caller to call `passGate` after it wins a pre-vote and before it requests
     /// votes.
     package var isGated = false
+    /// Whether this member, as leader, sends a snapshot to a member with an empty log although it still has all entries.
+    /// The caller must have a snapshot.
+    package var startsMembersFromSnapshot = false
 
     /// On a follower: whether a message from the leader has arrived since the connection to the leader was established.
     var isLeaderHeard = false

@@ -8,9 +8,8 @@ extension Eligibility {
         case reserve
         /// Only so much that large clusters on the node can still grow.
         case ordinary
-        /// Like `ordinary`, but a small cluster may use the reserve, as its writes may. Memory and disk space are not
-        /// checked up to the size `exempt`.
-        case restore(exempt: MemberSize)
+        /// Like `ordinary`, but a small cluster may use the reserve, as its writes may.
+        case restore
         /// At most 80% of the space for data, so that a move that is only an improvement leaves space for growth.
         case optional
     }
@@ -24,30 +23,21 @@ extension Eligibility {
 
         package func error(on node: NodeName) -> FlotillaError {
             let mebibytes = (bytes + (1 << 20) - 1) >> 20
-            return FlotillaError(.noRoom, "node \(node) lacks at least \(mebibytes) MiB of \(Self.name(of: resource))")
-        }
-
-        /// Returns the lacking resource if `error` reports a shortfall, and otherwise `nil`.
-        package static func resource(of error: FlotillaError) -> Resource? {
-            [.memory, .disk].first { error.code == .noRoom && error.message.contains("MiB of \(name(of: $0))") }
-        }
-
-        private static func name(of resource: Resource) -> String {
-            resource == .memory ? "memory (memory-max-bytes)" : "disk space"
+            let name = resource == .memory ? "memory (memory-max-bytes)" : "disk space"
+            return FlotillaError(.noRoom, "node \(node) lacks at least \(mebibytes) MiB of \(name)")
         }
     }
 
     /// Returns the capacity that a node lacks for the member, or `nil` if the member fits.
     package func shortfall(on node: Node) -> Shortfall? {
         guard let size else { return nil }
-        let exempt: MemberSize? = if case .restore(let exempt) = share { exempt } else { nil }
-        if let memory = node.freeCapacity.memory, size.memoryBytes > exempt?.memoryBytes ?? -1 {
+        if let memory = node.freeCapacity.memory, size.memoryBytes > 0 || share != .restore {
             // Even an empty member needs some memory.
             let needed = max(1, size.memoryBytes + node.reserved.memoryBytes) - counted.memoryBytes
             let lacking = needed - availableBytes(in: memory, for: size.memoryBytes)
             if lacking > 0 { return Shortfall(resource: .memory, bytes: lacking) }
         }
-        guard let disk = node.freeCapacity.disk, size.diskBytes > exempt?.diskBytes ?? (share == .reserve ? 0 : -1)
+        guard let disk = node.freeCapacity.disk, size.diskBytes > 0 || share == .ordinary || share == .optional
         else {
             return nil
         }

@@ -6,8 +6,6 @@ package struct Handover {
     package enum Reason: Equatable {
         /// The leader must transfer leadership because it cannot apply committed entries.
         case cannotServe
-        /// The state of the leader's state machine has diverged from that of a majority.
-        case differs
         /// Writes to the leader's disk take longer than `limit`.
         case slowDisk(limit: Duration)
         case noRoom
@@ -70,7 +68,7 @@ package struct Handover {
         let (hasFailed, pause) = (last.term == term, now - last.lastAt)
         switch reason {
         case .cannotServe: return !hasFailed || pause >= .seconds(last.isExhausted && last.asked.count == 1 ? 10 : 1)
-        case .differs, .moving: return !hasFailed
+        case .moving: return !hasFailed
         case .slowDisk(let limit): return pause >= (hasFailed ? limit : limit * 10)
         case .noRoom: return pause >= .seconds(hasFailed ? 5 : 60)
         case .unwilling: return pause >= .seconds(5)

@@ -21,7 +21,8 @@ extension Kernel {
     {
         func isWanted(_ id: ServerID) -> Bool { last.map { id > $0 } ?? true }
         var rest: [(id: ServerID, show: () -> NodeOverview.Server)] = []
-        for server in servers where !server.isCatalogue && isWanted(server.creation.id) {
+        for server in servers
+        where !server.isCatalogue && isWanted(server.creation.id) && !server.isHidden && !server.isFrozen {
             rest.append((server.creation.id, { self.overview(of: server, detail) }))
         }
         for server in servers.lost where !server.isCatalogue {
@@ -51,6 +52,9 @@ extension Kernel {
             dataDirectory: configuration.dataDirectory, zone: configuration.zone, release: .current)
         result.freeCapacity = capacity.estimator.free
         result.detail = detail
+        if last == nil {
+            result.restores = restoredServers.filter { $0.isHidden || $0.isFrozen }.map { overview(of: $0, detail) }
+        }
         return result
     }
 
@@ -128,10 +132,12 @@ extension Kernel {
         shown.membership = ReportedMembership(
             cluster: server.creation.clusterID, seats: members.seatList { $0 == server.uid || server.core.isUp($0) },
             appliesEntries: !server.cannotServe, isEnding: server.core.committedEnd != nil)
+        let machineValues = server.machineValues(wallClock: wallClock)
         if detail == .health {
-            shown.reduceToHealth(adding: server.machineValues)
+            shown.values.append(NamedValue("differences_total", server.counters.differences))
+            shown.reduceToHealth(adding: machineValues)
         } else {
-            shown.values += server.counters.values + slowness(of: server) + server.machineValues
+            shown.values += server.counters.values + slowness(of: server) + longestLease(of: server) + machineValues
         }
         return shown
     }
@@ -151,6 +157,13 @@ extension Kernel {
             ?? []
     }
 
+    /// Returns how long the clients of a leader may keep their locks after its cluster is deleted.
+    private func longestLease(of server: HostedServer) -> [NamedValue] {
+        guard server.core.role == .leader, server.creation.machine == "locks" else { return [] }
+        let leases = server.machine.sessions.ids.map { lease(of: $0, in: server) }
+        return leases.max().map { [NamedValue("longest_lease_nanoseconds", $0.wholeNanoseconds)] } ?? []
+    }
+
     private func slowness(of server: HostedServer) -> [NamedValue] {
         [
             server.pace.slowAverage(at: now).map { NamedValue("slow_machine_nanoseconds", $0) },
@@ -161,9 +174,14 @@ extension Kernel {
     /// Returns a description of the problems of `server` and the known problems of its cluster, or an empty string if
     /// there are none.
     private func note(on server: HostedServer) -> String {
-        if let trouble = server.failure?.description ?? knownDifference(of: server)?.description { return trouble }
-        if isWaitingForRestore(server), case let fields = server.lostFields, !fields.isEmpty {
-            return "unknown fields: \(fields.joined(separator: ", "))"
+        if let trouble = server.failure?.description ?? knownDifference(of: server)?.description
+            ?? server.distrust?.reason
+        {
+            return trouble
+        }
+        if server.isHidden || server.isFrozen {
+            let fields = server.staging?.attempt == nil ? server.machine.lostFields?.descriptions ?? [] : []
+            return fields.isEmpty ? stateOfRestore(server) : "has unknown fields: \(fields.joined(separator: ", "))"
         }
         let members =
             shortage(of: server).map { "short: \($0)" } ?? obstacleToHealing(of: server).map { "blocked: \($0)" }
@@ -174,6 +192,7 @@ extension Kernel {
 
     private func state(of server: HostedServer) -> String {
         if server.isStopped { return "stopped" }
+        if server.isHidden || server.isFrozen { return server.isFrozen ? "frozen" : "staged" }
         if server.failure != nil { return "halted" }
         guard server.core.role == .follower else { return "\(server.core.role)" }
         if server.core.isRemoved { return "removed" }
@@ -202,7 +221,7 @@ extension Kernel {
             NamedValue("short", isShort(server) ? 1 : 0),
             NamedValue("open_moves", server.hasOpenMove ? 1 : 0),
             NamedValue("format_level", UInt64(server.core.configuration.formatLevel.rawValue)),
-            NamedValue("members_differ", knownDifference(of: server) == nil ? 0 : 1),
+            NamedValue("members_differ", knownDifference(of: server) == nil && server.distrust == nil ? 0 : 1),
             NamedValue("last_term", server.core.logTerms.lastTerm.rawValue),
             NamedValue("first_index", server.core.logTerms.baseIndex.next.rawValue),
             NamedValue("snapshot_index", server.log.floor?.index.rawValue ?? 0),

@@ -7,6 +7,10 @@ extension Kernel {
     /// each member in the write-ahead log.
     package func stop() {
         isStopping = true
+        // Release 0.6 would not hide these members after a rollback.
+        for server in stagedServers where server.staging?.attempt == nil {
+            abandonRestore(of: server, because: FlotillaError(.shuttingDown, "node \(identity.name) is stopping"))
+        }
         // Visit all members, because `unrecordedServers` does not yet include the members that applied entries in this
         // turn.
         for server in servers {

@@ -58,6 +58,7 @@ import NIOCore
 /// - `Workers`: lending the state machines of applications to worker threads
 /// - `Comparison`: detecting divergence between the members of a cluster
 /// - `Storage`, `Snapshots`, `Archives`: background jobs, reads from segments, snapshot scheduling and backups
+/// - `Restores`: staged members, the replacement of clusters, and frozen copies
 ///
 /// The rules for nodes, healing and histories are in `FlotillaFleet`. The kernel supplies the inputs of those rules and
 /// acts on their decisions. `FlotillaLog` owns the members' files, and performs flushing, compaction, repair and
@@ -81,8 +82,6 @@ package final class Kernel {
         package var abandonedJobs: [UInt64] = []
         /// Jobs for worker threads. The owner runs each job on its own thread, and then calls `machineJobEnded`.
         package var machineJobs: [MachineJob] = []
-        /// The jobs that have exceeded `machineCallLimit`, and whose threads should get the lowest priority.
-        package var overdueMachineJobs: [MachineJob] = []
         /// The calls to application handlers that state machines have requested, in order.
         package var calls: [HandlerCall] = []
         /// The deleted members whose deletion records the write-ahead log no longer needs to retain.
@@ -272,7 +271,9 @@ package final class Kernel {
 
     /// The highest version of each state machine that clusters are approved to run.
     var approvals: ApprovalBook
-    var treeNames: TreeNameBook
+    var treeNames: SavedValue<UsedTreeNames>
+    /// The members that must not serve, also after a restart.
+    var distrusted: SavedValue<[ServerUID: Distrust]>
     /// A counter that increases when a node comes up or announces its state machine versions, or when a version is
     /// approved. A leader checks for a possible version upgrade only after the counter has changed.
     var versionNews = 1
@@ -329,6 +330,11 @@ package final class Kernel {
     /// A placeholder ID that is used as the leader's ID while a member receives entries from an archive. No real member
     /// has this ID.
     let restoreSource: ServerUID
+    /// The staged members and frozen copies. Each has `staging` set.
+    var restoredServers: [HostedServer] = []
+    /// Whether any of `restoredServers` may have a step to take.
+    var hasOpenRestores = false
+    var restoreDecisions: SavedValue<[ServerUID: RestoreDecision]>
 
     /// Creates a kernel, and recovers every member that was found on disk.
     ///
@@ -365,7 +371,9 @@ package final class Kernel {
         registry.register(hidden: Catalogue.self)
         self.registry = registry
         approvals = ApprovalBook(recovered, isManual: configuration.machineUpgrade == .manual, registry)
-        treeNames = TreeNameBook(recovered.treeNames)
+        treeNames = SavedValue(recovered.treeNames ?? UsedTreeNames())
+        distrusted = SavedValue(recovered.distrusted ?? [:])
+        restoreDecisions = SavedValue(recovered.restores ?? [:])
         random = SplitMix64(seed: seed)
         var own = SplitMix64(seed: ~seed)
         recentSnapshots = RecentSnapshots(start: own.next())
@@ -399,6 +407,7 @@ package final class Kernel {
         for server in recovered.servers { addToGate(server.creation) }
         for server in inOrderOfRecovery(recovered.servers) { recover(server) }
         recoverDeletions(of: recovered)
+        dropFinishedDecisions()
         counters.serversRecovered = UInt64(recovered.servers.count { !$0.creation.clusterName.isCatalogue })
         logs.logFilesClosed(recovered.closedFiles)
         // Remove the files of deleted members that remain because the node exited before it could remove them.

@@ -232,6 +232,8 @@ public struct KernelConfiguration: Sendable {
     /// The longest time for which one call into your code may run. The default is 5 minutes.
     ///
     /// If a call on a worker thread reaches the limit, the member is halted, or restarted if the call was a query.
+    /// After four such queries, the member rejects all queries until the process restarts. The process exits with status
+    /// 70 when `machineThreads` + 16 threads are stuck.
     ///
     /// If a call blocks the event loop for this long, the node logs the member and exits the process with status 70,
     /// unless the node hosts only one cluster. After the restart, the member is halted, unless the call was a query.
@@ -248,8 +250,8 @@ public struct KernelConfiguration: Sendable {
     public var comparedStateInterval = 262_144
     /// The policy that determines which members stop applying commands when they diverge from the majority.
     ///
-    /// The default is ``HaltDiffering/shipped``.
-    public var haltDiffering = HaltDiffering.shipped
+    /// The default is ``HaltDiffering/all``.
+    public var haltDiffering = HaltDiffering.all
 
     // MARK: Clusters and their members
 

@@ -40,6 +40,8 @@ package enum KernelEvent: Sendable, Equatable {
     case duplicateName(ServerID, ClusterID, other: ServerID, ClusterID, areSingle: Bool)
     /// A new cluster's first election is blocked, because another cluster may already have the same name.
     case firstElectionWaits(ServerID, reason: String)
+    /// A staged member was deleted. Its data is still in the backup.
+    case restoreAbandoned(ServerID, reason: String)
     case fleetAdopted(FleetID)
     /// Another node has connected to this empty node, which therefore joins that node's fleet.
     case fleetClaimed(by: Hello.Node)
@@ -116,7 +118,7 @@ package enum KernelEvent: Sendable, Equatable {
     /// crashing.
     case trapCaught(ServerID)
     /// A snapshot was restored without the listed fields, because the running code does not have those fields.
-    case lostFields(ServerID, [String])
+    case lostFields(ServerID, [String], keptAt: String)
     /// A normally fast state machine took `milliseconds` for one step while a background job held a copy of its state.
     /// The usual cause is copy-on-write.
     case copiedState(ServerID, milliseconds: UInt64)

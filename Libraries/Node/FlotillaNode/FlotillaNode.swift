@@ -86,11 +86,6 @@ public final class FlotillaNode: Service {
             await shutDown(group)
             throw error
         }
-        let runsOnlyOwnCode = configuration.ownsProcess && machines.names.allSatisfy(machines.isProven)
-        let watchdog =
-            runsOnlyOwnCode
-            ? nil : MachineWatchdog(storage.gate, limit: configuration.kernel.machineCallLimit, logger: logger)
-        defer { watchdog?.stop() }
         var failure: (any Error)?
         do { try await run(storage, security, on: group.next(), threads) } catch { failure = error }
         failure = await step(after: failure) {
@@ -152,10 +147,10 @@ public final class FlotillaNode: Service {
                 ended.fail(error)
             })
         let runner = HandlerRunner(handlers, logger: logger)
-        let workers = MachineThreads(
-            count: configuration.kernel.machineThreads, gate: storage.gate, isolatesTraps: configuration.handlesTraps,
-            logger: logger
-        ) { job in loop.execute { runtime.value?.machineJobEnded(job) } }
+        let workers = MachineRunner(
+            configuration, hasApplication: !configuration.ownsProcess || !machines.names.allSatisfy(machines.isProven),
+            gate: storage.gate, loop: loop, logger: logger
+        ) { job, hasEnded in loop.execute { runtime.value?.handle(job, hasEnded: hasEnded) } }
         var failure: (any Error)?
         var follower: Task<Void, Never>?
         do {
@@ -245,7 +240,7 @@ public final class FlotillaNode: Service {
 
     /// Creates the kernel and accepts connections.
     private func start(
-        _ storage: NodeStorage, _ files: SecurityFiles, wal: WALThread, threads: JobThreads, workers: MachineThreads,
+        _ storage: NodeStorage, _ files: SecurityFiles, wal: WALThread, threads: JobThreads, workers: MachineRunner,
         runner: HandlerRunner,
         listener: any Channel, runtime: NIOLoopBoundBox<NodeRuntime?>, ended: EventLoopPromise<Void>
     ) async throws -> NodeAddress {
@@ -284,7 +279,7 @@ public final class FlotillaNode: Service {
                 }
             }
             let created = NodeRuntime(
-                kernel: kernel, loop: loop, wal: wal, threads: threads, worker: worker, machineThreads: workers,
+                kernel: kernel, loop: loop, wal: wal, threads: threads, worker: worker, machines: workers,
                 runner: runner,
                 listening: listening, security: security, connectionLimit: limit, logger: logger,
                 failed: { ended.fail($0.naming(logOf: storage.settings.directory)) })

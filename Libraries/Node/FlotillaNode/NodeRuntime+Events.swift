@@ -62,6 +62,8 @@ extension NodeRuntime {
                 node \(node) says that the cluster of \(server) was deleted. After a shrink that may have been another history, \
                 so the server stays. If it is not needed: \(command: "flotilla server delete \(server)")
                 """)
+        case .restoreAbandoned(let server, let reason):
+            logger.notice("the restore of \(server) is cancelled: \(reason)")
         case .nodeMarked(let name, let id, let mark): logger.notice("node \(name) (\(id)) is \(mark)")
         case .forgottenByFleet:
             logger.critical(
@@ -148,11 +150,11 @@ extension NodeRuntime {
         case .machineHalted(let server, let reason):
             logger.error("the machine of \(server) has failed and applies nothing more: \(reason)")
         case .membersDiffer(let difference): logger.error("\(difference)")
-        case .lostFields(let server, let fields):
+        case .lostFields(let server, let fields, let path):
             logger.warning(
                 """
                 the snapshot of \(server) was restored without \(fields.joined(separator: ", ")), which this code does not have. The \
-                values are lost with the next snapshot. That is expected after you roll back a release that added the fields. \
+                snapshot with these values is kept in \(path). That is expected after you roll back a release that added the fields. \
                 Otherwise, run code that has the fields, or list them in `droppedFields`
                 """)
         case .copiedState(let server, let milliseconds):

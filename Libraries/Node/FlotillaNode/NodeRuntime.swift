@@ -24,8 +24,7 @@ final class NodeRuntime {
     private let wal: WALThread
     private let threads: JobThreads
     private let worker: StorageWorker
-    private let machineCode: MachineCodeThreads
-    private let machineThreads: MachineThreads
+    private let machines: MachineRunner
     private let runner: HandlerRunner
     private let failed: (StorageError) -> Void
     let logger: Logger
@@ -63,7 +62,7 @@ final class NodeRuntime {
     ///   - failed: Called with the storage error if the disk fails and the node must stop.
     init(
         kernel: Kernel, loop: any EventLoop, wal: WALThread, threads: JobThreads, worker: StorageWorker,
-        machineThreads: MachineThreads, runner: HandlerRunner, listening: NodeAddress, security: NodeSecurity?,
+        machines: MachineRunner, runner: HandlerRunner, listening: NodeAddress, security: NodeSecurity?,
         connectionLimit: ConnectionLimit,
         logger: Logger,
         failed: @escaping (StorageError) -> Void
@@ -75,8 +74,7 @@ final class NodeRuntime {
         self.wal = wal
         self.threads = threads
         self.worker = worker
-        machineCode = MachineCodeThreads(kernel.gate)
-        self.machineThreads = machineThreads
+        self.machines = machines
         self.runner = runner
         self.failed = failed
         self.listening = listening
@@ -110,14 +108,13 @@ final class NodeRuntime {
         }
     }
 
-    /// Makes the kernel run queries on a spare thread, where a trap does not end the process.
+    /// Makes the kernel run queries on another thread, where a trap does not end the process.
     func isolateTraps() {
-        let spare = SpareThread(for: loop, logger: logger)
         // `unowned` is safe because only the runtime calls the kernel.
         kernel.survives = { [unowned self] body, origin in
             var firstNotice: Instant?
             var isFinal = false
-            return spare.survives(body) {
+            return machines.survives(body) {
                 guard let origin, !isFinal else { return }
                 if let firstNotice {
                     guard Self.now - firstNotice >= SlowQueryNotice.finalAfter else { return }
@@ -192,15 +189,19 @@ final class NodeRuntime {
 
     private func jobEnded(_ outcome: StorageOutcome) {
         updateClock()
-        machineCode.end(outcome.number)
+        machines.storage.end(outcome.number)
         kernel.jobEnded(outcome)
         scheduleTurn()
     }
 
-    func machineJobEnded(_ job: MachineJob) {
+    /// Handles a job of a worker thread that has ended, or else is overdue.
+    func handle(_ job: MachineJob, hasEnded: Bool) {
         guard !isStopped else { return }
         updateClock()
-        kernel.machineJobEnded(job)
+        if hasEnded { kernel.machineJobEnded(job) } else { kernel.machineJobIsOverdue(job) }
+        if !hasEnded, kernel.areAllWorkersStuck {
+            MachineWatchdog.exit("all worker threads have been in calls for longer than machineCallLimit", logger)
+        }
         scheduleTurn()
     }
 
@@ -264,7 +265,7 @@ final class NodeRuntime {
         let hasRecords = !kernel.output.records.isEmpty
         if hasRecords { wal.submit(&kernel.output.records) }
         if !kernel.output.machineJobs.isEmpty {
-            for job in exchange(&kernel.output.machineJobs, with: []) { machineThreads.run(job) }
+            for job in exchange(&kernel.output.machineJobs, with: []) { machines.run(job) }
         }
         // If there are no new entries, flush the client connections first. The messages to other nodes are then mostly
         // commit notices, which are less urgent than replies to clients.
@@ -272,7 +273,7 @@ final class NodeRuntime {
         for job in kernel.output.jobs { start(job) }
         kernel.output.jobs = []
         if !kernel.output.abandonedJobs.isEmpty {
-            for job in exchange(&kernel.output.abandonedJobs, with: []) { machineCode.abandon(job) }
+            for job in exchange(&kernel.output.abandonedJobs, with: []) { machines.storage.abandon(job) }
         }
         for call in kernel.output.calls {
             if let reason = runner.run(call) { log(.effectDropped(call.server, reason: reason)) }
@@ -288,18 +289,12 @@ final class NodeRuntime {
         if !kernel.output.audits.isEmpty {
             for record in exchange(&kernel.output.audits, with: []) { logger.notice("\(record)") }
         }
-        if !kernel.output.overdueMachineJobs.isEmpty {
-            for job in exchange(&kernel.output.overdueMachineJobs, with: []) { machineThreads.demote(job) }
-            if kernel.areAllWorkersStuck {
-                MachineWatchdog.exit("all worker threads have been in calls for longer than machineCallLimit", logger)
-            }
-        }
     }
 
     private func start(_ job: StorageJob) {
         let bound = NIOLoopBound(self, eventLoop: loop)
         let loop = loop
-        let code = job.isOfApplication ? machineCode.begin(job) : InlineMachineCode()
+        let code = job.isOfApplication ? machines.storage.begin(job) : InlineMachineCode()
         threads.run(job, by: worker, code: code) { outcome in loop.execute { bound.value.jobEnded(outcome) } }
     }
 
@@ -368,7 +363,7 @@ final class NodeRuntime {
         kernel.sayGoodbye()
         performOutput()
         isStopped = true
-        machineCode.stop()
+        machines.storage.stop()
         resources?.stop()
         wakeUp?.cancel()
         for connection in connections.values { connection.close() }

@@ -68,6 +68,9 @@ extension Trace {
         case .noteRoster: mix(all: 23)
         case .markDirectory: mix(all: 24)
         case .noteTreeNames: mix(all: 25)
+        case .noteDistrusted: mix(all: 26)
+        case .noteRestores: mix(all: 27)
+        case .keepSnapshot(let file, _, _): mix(all: 27, file.index.rawValue)
         }
     }
 

@@ -416,6 +416,7 @@ package final class World {
         case .duplicateName: report.count("duplicate names")
         case .firstElectionWaits: report.count("first elections that wait")
         case .endRefused: report.count("ends of clusters that are refused")
+        case .restoreAbandoned: report.count("restores that are cancelled")
         case .censusBegun: report.count("censuses")
         case .censusFailed: report.count("censuses that fail")
         case .stepTaken: report.count("automatic changes of members")

@@ -38,7 +38,7 @@ extension ArchiveRequest {
         switch self {
         case .watch: .node
         case .readSnapshot(let server, _, _), .readLog(let server, _, _), .restorePart(let server, _, _, _),
-            .restoreEntries(let server, _, _):
+            .restoreEntries(let server, _, _), .decideRestore(let server, _, _), .unfreeze(let server, _):
             .server(server)
         case .restoreServer(let request): .cluster(request.name)
         }

@@ -38,7 +38,8 @@ extension FrameType {
         // deleted.
         case .takeSnapshot, .readEntry, .readSnapshot, .readLog, .watchSnapshots: .clients(.archive)
         case .startCluster, .transferLeadership, .triggerElection, .changeMembers, .deleteCluster, .controlServer,
-            .startSingleServer, .restoreServer, .restorePart, .restoreEntries, .meetNode, .forgetNode,
+            .startSingleServer, .restoreServer, .restorePart, .restoreEntries, .decideRestore, .unfreeze, .meetNode,
+            .forgetNode,
             .approveVersions, .rebuildNode, .markNode, .drainNode, .controlServerByUID, .approveFormatLevel:
             .clients(.admin)
 

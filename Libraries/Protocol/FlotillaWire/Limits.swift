@@ -56,6 +56,8 @@ public enum Limits {
     public static let machineConfigurationBytes = 1 << 10
     /// The maximum number of clusters in one page of a listing: 1,024.
     public static let clustersPerPage = 1_024
+    /// The maximum number of staged members and frozen copies on one node.
+    package static let restoresPerNode = 256
     /// The maximum number of nodes in one page of a listing: 1,024.
     public static let nodesPerPage = 1_024
     /// The maximum number of rows in a fleet's ``Roster``: 4,096.

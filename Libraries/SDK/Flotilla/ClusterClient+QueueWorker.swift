@@ -36,40 +36,77 @@ extension ClusterClient where Machine == Queue {
         guard timeLimit.map({ $0 > .zero }) ?? true else {
             throw FlotillaError(.invalidArgument, "the time limit of a job must be positive")
         }
+        var jobs: QueueJobs.Iterator? = jobs(prefetch: concurrency).makeAsyncIterator()
+        guard let first = try await jobs?.next() else { return }
         let worker = QueueWorker(
             queue: name, timeLimit: timeLimit, logger: client.configuration.logger, process: process)
+        async let settling: Void = worker.settleFinishedJobs(of: first.consumer)
         try await withThrowingTaskGroup(of: Void.self) { group in
-            var started = 0
-            for try await job in jobs(prefetch: concurrency) {
-                group.addTask { await worker.run(job) }
+            var (started, next) = (0, Optional(first))
+            while let job = next {
+                group.addTask { await worker.run(from: job) }
                 if started + 1 < concurrency { started += 1 } else { try await group.next() }
+                next = try await jobs?.next()
             }
+            // After a cancellation, this returns the messages to the queue without waiting for the running jobs.
+            jobs = nil
         }
+        worker.finished.finish()
+        await settling
     }
 }
 
 /// Runs the jobs of `work`, and reports their outcomes to the queue.
-private struct QueueWorker: Sendable {
+private final class QueueWorker: Sendable {
     private static let retryPause = Duration.milliseconds(500)
 
-    let queue: ClusterName
-    let timeLimit: Duration?
-    let logger: Logger
-    let process: @Sendable (QueueJob) async throws -> Void
+    /// The jobs that have succeeded and are not settled yet.
+    let finished = SettlementBatches()
+    private let queue: ClusterName
+    private let timeLimit: Duration?
+    private let logger: Logger
+    private let process: @Sendable (QueueJob) async throws -> Void
 
-    func run(_ job: QueueJob) async {
+    init(
+        queue: ClusterName, timeLimit: Duration?, logger: Logger,
+        process: @escaping @Sendable (QueueJob) async throws -> Void
+    ) {
+        (self.queue, self.timeLimit, self.logger, self.process) = (queue, timeLimit, logger, process)
+    }
+
+    /// Runs a job, and then any jobs that are waiting, which saves a task for each.
+    func run(from first: QueueJob) async {
+        var next = Optional(first)
+        while let job = next {
+            await run(job)
+            next = Task.isCancelled || !acceptsNewWork ? nil : job.successor()
+        }
+    }
+
+    func settleFinishedJobs(of consumer: QueueConsumer) async {
+        await finished.forEach { ids in
+            await self.persist(about: ids) { try await consumer.settle(ids) }
+        }
+    }
+
+    private func run(_ job: QueueJob) async {
         guard let timeLimit else { return await report(await failure(of: job), of: job) }
-        await withTaskGroup(of: String?.self) { group in
-            group.addTask { await failure(of: job) }
+        await withTaskGroup(of: (failure: String?, isLate: Bool).self) { group in
+            group.addTask { (await self.failure(of: job), false) }
             group.addTask {
                 // The sleep throws only if the job has ended first, and this result is then ignored.
                 try? await Task.sleep(for: timeLimit)
-                return "it has exceeded its time limit of \(timeLimit)"
+                return ("it has exceeded its time limit of \(timeLimit)", true)
             }
-            guard let failure = await group.next() else { return }
+            guard let (failure, isLate) = await group.next() else { return }
             group.cancelAll()
-            // Report the outcome without waiting for the closure, which may ignore its cancellation.
+            guard isLate, !Task.isCancelled else { return await report(failure, of: job) }
+            // The closure may ignore its cancellation. Report the outcome without waiting for it, and accept no job for
+            // its place until it returns.
+            await job.consumer.withholdPlace()
             await report(failure, of: job)
+            await group.waitForAll()
+            job.consumer.restorePlace()
         }
     }
 
@@ -79,17 +116,26 @@ private struct QueueWorker: Sendable {
         return nil
     }
 
-    /// Settles or gives back a job. Retries during an outage, because the job counts towards the prefetch limit until
-    /// the queue knows its outcome.
+    /// Settles or gives back a job, unless its closure has done so.
     private func report(_ failure: String?, of job: QueueJob) async {
         // A cancelled closure may have returned without doing its work.
         guard !Task.isCancelled else { return }
-        if let failure { logger.warning("job \(job.id) of queue \(queue) has failed: \(failure)") }
-        while !job.isFinished {
-            do { _ = try await failure == nil ? job.settle() : job.giveBack() } catch {
+        guard let failure else { return job.isFinished ? () : finished.add(job.id) }
+        logger.warning("job \(job.id) of queue \(queue) has failed: \(failure)")
+        await persist(about: [job.id]) { if !job.isFinished { try await job.giveBack() } }
+    }
+
+    /// Repeats a command during an outage, because its jobs count towards the prefetch limit until the queue knows their
+    /// outcomes.
+    private func persist(about ids: [UInt64], _ send: () async throws -> Void) async {
+        while true {
+            do { return try await send() } catch {
                 guard (error as? FlotillaError)?.isWorthWaiting == true, acceptsNewWork,
                     (try? await Task.sleep(for: Self.retryPause)) != nil
-                else { return logger.warning("job \(job.id) of queue \(queue) may be delivered again: \(error)") }
+                else {
+                    for id in ids { logger.warning("job \(id) of queue \(queue) may be delivered again: \(error)") }
+                    return
+                }
             }
         }
     }

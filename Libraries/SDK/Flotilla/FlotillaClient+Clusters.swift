@@ -32,7 +32,8 @@ extension FlotillaClient {
     ///
     /// - Parameters:
     ///   - name: The cluster's name.
-    ///   - machine: The registry name that the cluster's state machine must have, or `nil` to skip this check.
+    ///   - machine: The registry name that the cluster's state machine must have, or `nil` for the `registryName`
+    ///     of `type`. If the cluster runs another state machine, commands and queries throw `invalidArgument`.
     ///   - type: The type of the state machine.
     ///   - lease: How long the cluster keeps this client's session, locks and jobs without a keep-alive, from 1 second
     ///     to 1 hour. A session that is already open keeps its lease.
@@ -40,7 +41,8 @@ extension FlotillaClient {
     public func cluster<Machine: StateMachine>(
         _ name: String, machine: String? = nil, of type: Machine.Type = Machine.self, lease: Duration? = nil
     ) throws -> ClusterClient<Machine> {
-        let cluster: ClusterClient<Machine> = observedCluster(try ClusterName(name), running: machine)
+        let cluster: ClusterClient<Machine> = observedCluster(
+            try ClusterName(name), running: machine ?? type.registryName)
         try cluster.choose(lease: lease)
         return cluster
     }

@@ -35,6 +35,9 @@ extension FlotillaClient {
     ) async throws -> ClusterClient<Machine> {
         let machine = machine ?? Machine.registryName
         let cluster: ClusterClient<Machine> = try self.cluster(name, machine: machine, lease: lease)
+        var settings = settings
+        // A queue that stores no limits has lower ones.
+        if type == Queue.self, settings.readableBytes == 0 { Queue.Settings().encode(into: &settings) }
         let found = try await findOrStartCluster(
             cluster.name, machine: machine, settings: settings, on: try nodes.map { try NodeName($0) },
             size: Self.membersByDefault, timeout: timeout)

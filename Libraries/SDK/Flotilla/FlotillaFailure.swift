@@ -25,6 +25,10 @@ public protocol FlotillaFailure: Error {
 
 extension FlotillaError: FlotillaFailure {
     /// Whether the same call can succeed once the cluster has recovered. Check `fate` before you repeat a command.
+    ///
+    /// The retryable codes are `busy`, `clusterChangeNotPermitted`, `clusterNotFormed`, `halted`, `noLeader`, `noRoom`,
+    /// `notLeader`, `notUpToDate`, `outcomeUnknown`, `overwritten`, `sessionExpired`, `timeout`, `transferring`,
+    /// `unknownServer` and `unreachable`.
     public var isRetryable: Bool {
         switch code {
         case .notLeader, .noLeader, .transferring, .busy, .unknownServer, .clusterNotFormed, .overwritten,

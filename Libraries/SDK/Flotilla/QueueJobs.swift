@@ -1,6 +1,8 @@
 import FlotillaClient
+import FlotillaMachine
 import FlotillaMachines
 import FlotillaWire
+import Foundation
 import NIOCore
 import ServiceLifecycle
 import Synchronization
@@ -67,12 +69,22 @@ public struct QueueJobs: AsyncSequence, Sendable {
 /// A message that a worker holds until the worker settles it, gives it back or rejects it.
 public struct QueueJob: ByteContent, Sendable {
     /// The message's ID, which is the same for every delivery.
-    public let id: UInt64
+    public var id: UInt64 { delivery.id }
     /// The number of deliveries, including this delivery and any that a client only prefetched.
-    public let deliveries: Int
+    public var deliveries: Int { Int(delivery.count) }
     /// The message body.
-    public let content: ByteBuffer
-    private let consumer: QueueConsumer
+    public var content: ByteBuffer { delivery.body }
+    /// The name of the message's group, if it has one.
+    public var group: String? { delivery.group }
+    /// The named values that were enqueued with the body.
+    public var attributes: [String: String] { delivery.attributes }
+    /// When the message was enqueued, or `nil` if the queue ran a state machine version below 4 then.
+    public var enqueuedAt: Date? { delivery.enqueuedAt?.date }
+    /// When the message was first delivered, if the queue has recorded that.
+    public var firstDeliveredAt: Date? { delivery.firstDeliveredAt?.date }
+
+    let consumer: QueueConsumer
+    private let delivery: Queue.Delivery
     private let progress = Progress()
 
     private final class Progress: Sendable { let isFinished = Atomic(false) }
@@ -87,11 +99,11 @@ public struct QueueJob: ByteContent, Sendable {
     }
 
     init(_ delivery: Queue.Delivery, of consumer: QueueConsumer) {
-        id = delivery.id
-        deliveries = Int(delivery.count)
-        content = delivery.body
-        self.consumer = consumer
+        (self.delivery, self.consumer) = (delivery, consumer)
     }
+
+    /// Returns the consumer's next job if that needs no wait.
+    func successor() -> QueueJob? { consumer.nextIfPresent().map { QueueJob($0, of: consumer) } }
 
     /// Acknowledges the message and deletes it.
     ///

@@ -114,7 +114,8 @@ extension ClusterClient {
     /// Returns a copy of this handle that reports its commands and queries under the name `operation` in spans and
     /// metrics.
     func observed(as operation: String) -> Self {
-        guard var observer = observer as? Observer else { return self }
+        // A cast is slow even if the value is `nil`.
+        guard let known = observer, var observer = known as? Observer else { return self }
         observer.operation = operation
         var cluster = self
         cluster.observer = observer

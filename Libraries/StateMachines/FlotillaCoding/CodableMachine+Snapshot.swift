@@ -7,9 +7,9 @@ extension CodableMachine {
     /// Returns a snapshot that encodes a copy of the whole state when its first chunk is requested.
     ///
     /// The snapshot fails if the state cannot be encoded and decoded again, for example because the state is nested
-    /// more than 64 levels deep.
+    /// more than 64 levels deep. On a node, it also fails if a property that is not in `cachedFields` does not survive.
     public func snapshot() -> StateSnapshot? {
-        StateSnapshot(from: SnapshotProgress.state(self)) { progress throws in
+        var snapshot = StateSnapshot(from: SnapshotProgress.state(self)) { progress throws in
             if case .state(let state) = progress {
                 let bytes = try CodedValue.write(state) { [UInt8]($0) }
                 // The log is truncated after a snapshot, so an undecodable snapshot would lose the state.
@@ -21,6 +21,14 @@ extension CodableMachine {
             progress = .bytes(bytes, written: end)
             return ByteBuffer(bytes: bytes[written..<end])
         }
+        snapshot.whole = { [self] in
+            try CodedValue.write(self) { bytes in
+                stride(from: 0, to: bytes.count, by: StateSnapshot.pieceBytes).map {
+                    ByteBuffer(bytes: UnsafeRawBufferPointer(rebasing: bytes[$0...].prefix(StateSnapshot.pieceBytes)))
+                }
+            }
+        }
+        return snapshot
     }
 
     /// Replaces the state with the state in a snapshot that consists of a single chunk. See `restore(whole:)`.

@@ -28,7 +28,7 @@ import NIOCore
 /// Test each change with `TestCluster.upgrade(to:)`. The encoded state can be at most 64 levels deep.
 ///
 /// Swift ignores a declaration whose type differs from the protocol's, such as `static let versions = 0...1`, which is a
-/// range of `Int`. A node logs an error for such a declaration, and `TestCluster` throws.
+/// range of `Int`. A node refuses to create a cluster with such a declaration, and `TestCluster` throws.
 public protocol CodableMachine: WholeSnapshotMachine, MachineWithDeadlines, FlotillaCodable
 where Command: FlotillaCodable {
     /// Returns the first version of the state machine that supports a command.

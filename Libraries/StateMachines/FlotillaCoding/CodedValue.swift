@@ -18,7 +18,7 @@ enum CodedValue {
         try ThreadSpares.use { spares in
             let writer = spares.takeWriter()
             writer.bytes.append(.tag, tag)
-            do { try writer.append(value, depth: 0) } catch {
+            do { try writer.append(value, depth: 0, at: .top) } catch {
                 spares.keep(consume writer)
                 throw error
             }
@@ -58,10 +58,10 @@ enum CodedValue {
         from reader: inout WireReader, strictly: Bool
     ) throws(WireError) -> Value {
         var length = 0
-        let isOld = reader.isOfUncheckedEntry
+        let rules = reader.rules
         let unknown = reader.unknownFields
         let value = try reader.withUnreadBytes { (bytes) throws(WireError) in
-            try read(Value.self, from: bytes, strictly: strictly, unknown, takesNullForAbsent: isOld, length: &length)
+            try read(Value.self, from: bytes, strictly: strictly, unknown, by: rules, length: &length)
         }
         try reader.skip(length)
         return value
@@ -94,14 +94,17 @@ enum CodedValue {
     @inline(__always)
     private static func read<Value: Codable>(
         _ type: Value.Type, from bytes: UnsafeRawBufferPointer, strictly: Bool, _ unknown: WireReader.UnknownFields,
-        takesNullForAbsent: Bool, length: inout Int
+        by rules: DecodingRules, length: inout Int
     ) throws(WireError) -> Value {
         let source = try open(
-            bytes, for: type, countsUnread: strictly || unknown != .skipped, takesNullForAbsent: takesNullForAbsent)
+            bytes, for: type, countsUnread: strictly || unknown != .skipped, by: rules)
         length = mark.count + source.bytes.count
         defer { source.close() }
         do {
             let value = try source.value(type, at: 0)
+            if rules == .both, source.hasAppliedRules {
+                try requireSameBelowLevel4(value, in: bytes, strictly: strictly)
+            }
             guard source.unread > 0 else { return value }
             if strictly { throw refusal(ofCommand: value, in: source) }
             try handleUnread(in: source, of: value, unknown)
@@ -109,9 +112,20 @@ enum CodedValue {
         } catch { throw source.explain(error, reading: type) }
     }
 
+    @inline(never)
+    private static func requireSameBelowLevel4<Value: Codable>(
+        _ value: Value, in bytes: UnsafeRawBufferPointer, strictly: Bool
+    ) throws(WireError) {
+        var length = 0
+        let old = try read(Value.self, from: bytes, strictly: strictly, .skipped, by: .belowLevel4, length: &length)
+        guard ValueDifference.first(between: value, and: old) == nil else {
+            throw WireError(.version, "\(Value.self) has another value below format level 4")
+        }
+    }
+
     @inline(__always)
     private static func open(
-        _ bytes: UnsafeRawBufferPointer, for type: any Any.Type, countsUnread: Bool, takesNullForAbsent: Bool = false
+        _ bytes: UnsafeRawBufferPointer, for type: any Any.Type, countsUnread: Bool, by rules: DecodingRules = .current
     ) throws(WireError) -> ValueSource {
         guard bytes.count >= mark.count, bytes[0] == 0xd9, bytes.number(at: 1, size: 2) == tag else {
             throw WireError(.malformed, "\(type) can't be read: another codec than Codable wrote the bytes")
@@ -121,8 +135,7 @@ enum CodedValue {
         var check = ItemCheck(rest)
         let end = try check.end(of: 0)
         return ValueSource(
-            UnsafeRawBufferPointer(rebasing: rest[..<end]), unread: countsUnread ? check.partCount : nil,
-            takesNullForAbsent: takesNullForAbsent)
+            UnsafeRawBufferPointer(rebasing: rest[..<end]), unread: countsUnread ? check.partCount : nil, rules: rules)
     }
 
     @inline(never)
@@ -160,7 +173,9 @@ enum CodedValue {
         guard unknown == .refused || lost != nil else { return }
         let parts = unknownParts(in: source, of: value, except: lost?.dropped ?? [])
         if unknown == .refused, !parts.isEmpty { throw ValueSource.explain(parts, of: Value.self) }
-        for part in parts { lost?.add(part.name, description: part.description) }
+        guard let lost, !parts.isEmpty else { return }
+        for part in parts { lost.add(part.name, description: part.description) }
+        lost.add(uncoded: source.uncodedProperties(of: Value.self).intersection(parts.map(\.name)))
     }
 
     /// Returns the fields and elements in `source` that the type of `value` neither decodes nor encodes, except for the
@@ -169,7 +184,7 @@ enum CodedValue {
         in source: ValueSource, of value: some Codable, except dropped: Set<String>
     ) -> [ValueSource.UnreadPart] {
         guard !source.unreadParts(except: dropped).isEmpty else { return [] }
-        return source.unreadParts(except: dropped.union(namesOnlyWritten(by: value)))
+        return source.unreadParts(except: dropped.union(LostFields.ignoring { namesOnlyWritten(by: value) }))
     }
 
     /// Returns the names of the fields that `Value` encodes but never decodes, such as constants. These fields are not

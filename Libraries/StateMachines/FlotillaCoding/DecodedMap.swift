@@ -1,3 +1,5 @@
+import FlotillaMachine
+
 /// The CBOR map that a keyed decoding container decodes, with the byte offsets of its fields for looking them up by
 /// name. A reused container moves from one map to the next.
 final class DecodedMap {
@@ -10,7 +12,7 @@ final class DecodedMap {
         init(in source: ValueSource, at start: Int) throws {
             var position = start
             let (kind, number) = try source.head(&position)
-            guard kind == .map else { throw source.mismatch(expected: "fields", at: start) }
+            guard kind == .map else { throw source.mismatch([String: Any].self, .map, at: start) }
             (self.start, firstField, count) = (start, position, Int(number))
         }
     }
@@ -69,6 +71,14 @@ final class DecodedMap {
         }
     }
 
+    /// Records that a type has looked for an absent field, if a snapshot is being restored.
+    @inline(never)
+    func noteAbsence(of name: String, keyedBy keys: any Any.Type) {
+        guard source.countsUnread, let lost = LostFields.current else { return }
+        let names = places.values.lazy.map { [source] in String(decoding: source.name(at: $0), as: UTF8.self) }
+        lost.add(absent: name, among: names, keyedBy: keys)
+    }
+
     /// Returns the keys of the map in encoded order, omitting names that are not a valid `Key`. `Key` must be the same
     /// type in every call.
     func keys<Key: CodingKey>() -> [Key] {
@@ -119,7 +129,7 @@ extension ValueSource {
     func name(at place: Int) -> UnsafeBufferPointer<UInt8> {
         // Return an empty name if the encoded bytes are no longer available, which happens if a `Decodable` type keeps
         // its decoding container and uses it after decoding has finished.
-        (try? content(of: .text, at: place)) ?? UnsafeBufferPointer(start: nil, count: 0)
+        (place < bytes.count ? try? content(of: .text, at: place) : nil) ?? UnsafeBufferPointer(start: nil, count: 0)
     }
 }
 

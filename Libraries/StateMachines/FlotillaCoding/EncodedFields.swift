@@ -9,7 +9,7 @@ struct EncodedFields {
         try CodedValue.withSource(of: bytes, for: Self.self) { source in
             var start = 0
             let (kind, count) = try source.head(&start)
-            guard kind == .map else { throw source.mismatch(expected: "fields", at: 0) }
+            guard kind == .map else { throw source.mismatch(Self.self, .map, at: 0) }
             for _ in 0..<count {
                 let end = try source.end(of: try source.end(of: start))
                 fields.append((try source.text(at: start), bytes[offset + start..<offset + end]))

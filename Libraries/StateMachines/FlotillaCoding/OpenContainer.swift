@@ -22,21 +22,34 @@ struct OpenContainer {
         }
     }
 
+    /// Where a value belongs in the enclosing container.
+    struct Slot {
+        static var top: Slot { Slot(outer: none, position: 0) }
+
+        /// The index of the enclosing container.
+        var outer: Int
+        /// In a map, the offset of the field's name in `ValueWriter.bytes`. In a list, the index of the element.
+        var position: Int
+    }
+
     /// The sentinel index that means "no element" or "no container".
     static let none = -1
 
     /// The type that is being encoded, or `Void` for a nested container.
     var type: any Any.Type
+    var slot: Slot
     var kind = Kind.nothing
     /// The number of values in a list, or the number of fields in a map.
     var count = 0
     var first = none
     var last = none
+    /// The index of the map's table in `ValueWriter.nestedPlaces`.
+    var nestedPlaces = none
     /// Whether the list contains only raw bytes from `encode(contentsOf:)`, and is therefore written as a CBOR byte
     /// string.
     var isOfBytes = false
 
-    init(type: any Any.Type) { self.type = type }
+    init(type: any Any.Type, at slot: Slot) { (self.type, self.slot) = (type, slot) }
 }
 
 /// A node in the linked list of a container's contents. Covers one field, one list value, or several adjacent list

@@ -60,7 +60,8 @@ struct StateDecoder<State: CodableMachine> {
         throw WireError(
             .malformed,
             "\(State.self) does not know \(unknown.description), and the snapshot lacks \(missing). "
-                + "Keep a renamed field's old name in CodingKeys, or list a removed field in `droppedFields`")
+                + "Keep a renamed field's old name in CodingKeys, or list the field in `droppedFields` to discard its data"
+        )
     }
 
     private mutating func addInitialValues(for missing: MissingField) throws(WireError) {

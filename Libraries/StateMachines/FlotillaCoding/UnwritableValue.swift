@@ -6,44 +6,33 @@ struct UnwritableValue: Error, CustomStringConvertible {
 
     var reason: String
     /// The field names and list indexes that lead to the value, outermost first.
-    var path: [String] = []
+    var path: [PathKey] = []
 
     var description: String {
         guard !path.isEmpty else { return reason }
-        let names = path.prefix(Self.shownNamesMax).map {
-            String(decoding: $0.utf8.prefix(ValueSource.nameBytesMax), as: UTF8.self)
-        }
+        let names = path.prefix(Self.shownNamesMax).map(\.shortName)
         let place = names.joined(separator: ".") + (path.count > names.count ? "…" : "")
         return "the value at \(place) can't be encoded: \(reason)"
     }
 }
 
-/// The path is collected while the error propagates, so that successful encoding does not have to track a path.
+/// Paths are computed on demand, because tracking them would take longer than encoding the value.
 extension ValueWriter {
-    /// Adds a field or a list element of the container at `place` to the path of an `UnwritableValue`.
-    ///
-    /// - Parameter key: the key of the field, or `nil` for the next element of a list.
-    @inline(never)
-    func addingPlace(to error: any Error, key: (any CodingKey)?, in place: Int) -> any Error {
-        guard var unwritable = error as? UnwritableValue else { return error }
-        unwritable.path = path(toNested: place) + [key?.stringValue ?? "\(containers[place].count)"] + unwritable.path
-        return unwritable
+    func codingPath(of place: Int) -> [any CodingKey] {
+        place < containers.count ? path(to: containers[place].slot) : []
     }
 
-    /// Returns the names that lead from a value to one of its nested containers, such as the name of an enum case.
-    private func path(toNested place: Int) -> [String] {
-        guard containers[place].type == Void.self else { return [] }
-        for outer in (0..<place).reversed() {
-            let container = containers[outer]
-            guard container.last != OpenContainer.none, elements[container.last].inner == place else { continue }
-            let name = container.kind == .map ? name(of: elements[container.last]) : "\(container.count - 1)"
-            return path(toNested: outer) + [name]
+    func unwritable(_ reason: String, at slot: OpenContainer.Slot) -> UnwritableValue {
+        UnwritableValue(reason: reason, path: path(to: slot))
+    }
+
+    private func path(to slot: OpenContainer.Slot) -> [PathKey] {
+        guard slot.outer != OpenContainer.none else { return [] }
+        let outer = path(to: containers[slot.outer].slot)
+        return switch containers[slot.outer].kind {
+        case .map: outer + [.field(String(decoding: name(at: slot.position), as: UTF8.self))]
+        case .list, .set, .pairs: outer + [.element(slot.position)]
+        case .nothing, .value: outer
         }
-        return []
-    }
-
-    private func name(of field: Element) -> String {
-        let encoded = UnsafeRawBufferPointer(bytes[field.start..<field.end])
-        return String(decoding: ValueSource(encoded, unread: nil, takesNullForAbsent: false).name(at: 0), as: UTF8.self)
     }
 }

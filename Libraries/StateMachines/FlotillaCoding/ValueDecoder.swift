@@ -1,12 +1,12 @@
+import FlotillaWire
+
 /// The `Decoder` that is passed to a type's `init(from:)` to decode one CBOR value.
 struct ValueDecoder: Decoder {
     let source: ValueSource
     /// The byte offset of the value in `source`.
     let start: Int
 
-    /// Always empty. Instead of tracking a path, the decoder attaches an `ErrorPlace` to an error as the error
-    /// propagates.
-    var codingPath: [any CodingKey] { [] }
+    var codingPath: [any CodingKey] { source.codingPath(to: start) }
     var userInfo: [CodingUserInfoKey: Any] { [:] }
 
     func container<Key: CodingKey>(keyedBy type: Key.Type) throws -> KeyedDecodingContainer<Key> {
@@ -27,10 +27,10 @@ struct FieldsDecoder<Key: CodingKey>: KeyedDecodingContainerProtocol {
     @inline(never)
     static func container(of map: DecodedMap) -> KeyedDecodingContainer<Key> { KeyedDecodingContainer(Self(map: map)) }
 
-    var codingPath: [any CodingKey] { [] }
+    var codingPath: [any CodingKey] { map.withSource { $0.codingPath(to: map.start) } }
     var allKeys: [Key] { map.keys() }
 
-    func contains(_ key: Key) -> Bool { map.value(of: key.stringValue) != nil }
+    func contains(_ key: Key) -> Bool { find(key) != nil }
 
     func decodeNil(forKey key: Key) throws -> Bool { try map.withSource { $0.isNull(at: try place(of: key)) } }
 
@@ -41,11 +41,11 @@ struct FieldsDecoder<Key: CodingKey>: KeyedDecodingContainerProtocol {
     }
 
     /// Decodes an optional field. For a field of type `T??`, an absent field is decoded as `nil` and a null as
-    /// `.some(nil)`, unless `takesNullForAbsent` is set.
+    /// `.some(nil)`, except by `DecodingRules.unchecked`.
     func decodeIfPresent<Value: Decodable>(_ type: Value.Type, forKey key: Key) throws -> Value? {
-        guard let place = map.value(of: key.stringValue) else { return nil }
+        guard let place = find(key) else { return nil }
         return try map.withSource { source in
-            if source.isNull(at: place), source.takesNullForAbsent || !(type is any AnyOptional.Type) { return nil }
+            if source.isNull(at: place), source.rules == .unchecked || !(type is any AnyOptional.Type) { return nil }
             return try source.value(type, at: place)
         }
     }
@@ -63,7 +63,9 @@ struct FieldsDecoder<Key: CodingKey>: KeyedDecodingContainerProtocol {
 
     func superDecoder() throws -> any Decoder {
         try map.withSource { source in
-            guard let place = map.value(of: "super") else { throw source.mismatch("no field 'super'") }
+            guard let place = map.value(of: "super") else {
+                throw source.error("no field 'super'", at: map.start) { .keyNotFound(PathKey.field("super"), $0) }
+            }
             return ValueDecoder(source: source, start: place)
         }
     }
@@ -72,8 +74,15 @@ struct FieldsDecoder<Key: CodingKey>: KeyedDecodingContainerProtocol {
         try map.withSource { ValueDecoder(source: $0, start: try place(of: key)) }
     }
 
+    @inline(__always)
+    private func find(_ key: Key) -> Int? {
+        if let place = map.value(of: key.stringValue) { return place }
+        map.noteAbsence(of: key.stringValue, keyedBy: Key.self)
+        return nil
+    }
+
     private func place(of key: Key) throws -> Int {
-        guard let place = map.value(of: key.stringValue) else { throw missing(key) }
+        guard let place = find(key) else { throw missing(key) }
         return place
     }
 
@@ -81,7 +90,7 @@ struct FieldsDecoder<Key: CodingKey>: KeyedDecodingContainerProtocol {
     private func missing(_ key: Key) -> any Error {
         let place = ErrorPlace(position: map.start)
         return DecodingError.keyNotFound(
-            key, .init(codingPath: [], debugDescription: "no such field", underlyingError: place))
+            key, .init(codingPath: codingPath, debugDescription: "no such field", underlyingError: place))
     }
 }
 
@@ -93,7 +102,7 @@ struct SingleValueDecoder: SingleValueDecodingContainer {
     let source: ValueSource
     let start: Int
 
-    var codingPath: [any CodingKey] { [] }
+    var codingPath: [any CodingKey] { source.codingPath(to: start) }
     func decodeNil() -> Bool { source.isNull(at: start) }
     func decode<Value: Decodable>(_ type: Value.Type) throws -> Value { try source.value(type, at: start) }
 }

@@ -6,8 +6,7 @@ struct ValueEncoder: Encoder {
     /// The number of containers that enclose the value.
     let depth: Int
 
-    /// Always empty, because tracking the path would take longer than encoding the value.
-    var codingPath: [any CodingKey] { [] }
+    var codingPath: [any CodingKey] { writer.codingPath(of: place) }
     var userInfo: [CodingUserInfoKey: Any] { [:] }
 
     func container<Key: CodingKey>(keyedBy type: Key.Type) -> KeyedEncodingContainer<Key> {
@@ -33,15 +32,13 @@ struct FieldsEncoder<Key: CodingKey>: KeyedEncodingContainerProtocol {
     @inline(never)
     static func container(of map: EncodedMap) -> KeyedEncodingContainer<Key> { KeyedEncodingContainer(Self(map: map)) }
 
-    var codingPath: [any CodingKey] { [] }
+    var codingPath: [any CodingKey] { map.withWriter { $0.codingPath(of: map.place) } }
 
     @inline(__always)
     mutating func encode<Value: Encodable>(_ value: Value, forKey key: Key) throws {
         try map.withWriter { writer in
             let start = writer.append(name: key.stringValue)
-            do { try writer.append(value, depth: map.depth) } catch {
-                throw writer.addingPlace(to: error, key: key, in: map.place)
-            }
+            try writer.append(value, depth: map.depth, at: OpenContainer.Slot(outer: map.place, position: start))
             writer.close(from: start, in: map.place)
         }
     }
@@ -56,10 +53,10 @@ struct FieldsEncoder<Key: CodingKey>: KeyedEncodingContainerProtocol {
 
     mutating func nestedContainer<Inner: CodingKey>(
         keyedBy type: Inner.Type, forKey key: Key
-    ) -> KeyedEncodingContainer<Inner> { inner(key.stringValue).container(keyedBy: type) }
+    ) -> KeyedEncodingContainer<Inner> { nested(.map, key).container(keyedBy: type) }
 
     mutating func nestedUnkeyedContainer(forKey key: Key) -> any UnkeyedEncodingContainer {
-        inner(key.stringValue).unkeyedContainer()
+        nested(.list, key).unkeyedContainer()
     }
 
     mutating func superEncoder() -> any Encoder { inner("super") }
@@ -67,6 +64,12 @@ struct FieldsEncoder<Key: CodingKey>: KeyedEncodingContainerProtocol {
     mutating func superEncoder(forKey key: Key) -> any Encoder { inner(key.stringValue) }
 
     @inline(__always)
+    private func nested(_ kind: OpenContainer.Kind, _ key: Key) -> ValueEncoder {
+        map.withWriter {
+            ValueEncoder(writer: $0, place: $0.place(of: kind, named: key.stringValue, in: map.place), depth: map.depth)
+        }
+    }
+
     private func inner(_ name: String) -> ValueEncoder {
         map.withWriter { writer in
             let place = writer.makePlace(from: writer.append(name: name), in: map.place)
@@ -82,12 +85,12 @@ struct ListEncoder: UnkeyedEncodingContainer {
     /// The nesting depth of the list's elements.
     let depth: Int
 
-    var codingPath: [any CodingKey] { [] }
+    var codingPath: [any CodingKey] { writer.codingPath(of: place) }
     var count: Int { writer.containers[place].count }
 
     mutating func encode<Value: Encodable>(_ value: Value) throws {
         let start = writer.bytes.count
-        do { try writer.append(value, depth: depth) } catch { throw writer.addingPlace(to: error, key: nil, in: place) }
+        try writer.append(value, depth: depth, at: OpenContainer.Slot(outer: place, position: count))
         writer.close(from: start, in: place)
     }
 
@@ -122,11 +125,11 @@ struct SingleValueEncoder: SingleValueEncodingContainer {
     let place: Int
     let depth: Int
 
-    var codingPath: [any CodingKey] { [] }
+    var codingPath: [any CodingKey] { writer.codingPath(of: place) }
 
     mutating func encode<Value: Encodable>(_ value: Value) throws {
         let start = writer.bytes.count
-        try writer.append(value, depth: depth)
+        try writer.append(value, depth: depth, at: OpenContainer.Slot(outer: place, position: 0))
         writer.closeValue(from: start, in: place)
     }
 

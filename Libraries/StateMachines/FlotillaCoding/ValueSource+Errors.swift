@@ -5,9 +5,6 @@ extension ValueSource {
     /// The maximum number of unknown fields that an error message lists.
     private static let unknownNamedMax = 3
     private static let unreadPartsMax = 64
-    /// The maximum length in bytes of a field name in an error message. Dictionary keys are field names too, and can
-    /// have any length.
-    static let nameBytesMax = 48
 
     /// Converts an error that was thrown while decoding `type` into a `WireError` that names the location and the
     /// cause.
@@ -19,7 +16,8 @@ extension ValueSource {
         guard let error = error as? DecodingError, let context = error.context,
             let place = context.underlyingError as? ErrorPlace
         else { return WireError(.malformed, "\(type) can't be read: \(error)") }
-        let path = path(to: place.position)
+        var trail = PathTrail()
+        let path = trail.parts(to: place.position, in: self).map { $0.key(in: self).shortName }
         let owner = place.type ?? type
         var reason = context.debugDescription
         switch error {
@@ -28,7 +26,7 @@ extension ValueSource {
             if let adviceIfMissing { reason += ". \(adviceIfMissing)" }
         // The synthesised `init(from:)` of an enum throws this error if the encoding names an unknown case.
         case .typeMismatch where reason.hasPrefix("Invalid number of keys"):
-            let names = parts(at: place.position).prefix(2).map(\.name)
+            let names = parts(at: place.position).prefix(2).map { $0.key(in: self).shortName }
             if names.count == 1 { reason = "\(owner) has no case '\(names[0])'" }
         default: break
         }
@@ -51,25 +49,34 @@ extension ValueSource {
         return found
     }
 
+    /// Decodes the value again, and returns the names of the unread fields whose types have a stored property of that name.
+    @inline(never)
+    func uncodedProperties(of type: (some Decodable).Type) -> Set<String> {
+        uncoded = []
+        // The first decoding has succeeded.
+        _ = try? value(type, at: 0)
+        return uncoded.take() ?? []
+    }
+
+    @inline(never)
+    func readNotingProperties<Value: Decodable>(at start: Int) throws -> Value {
+        let value = try Value(from: ValueDecoder(source: self, start: start))
+        for part in parts(at: start) where part.isField && !isMarked(part.start) {
+            let name = part.key(in: self).shortName
+            // A property wrapper stores its value under a name with an underscore.
+            if Mirror(reflecting: value).children.contains(where: { $0.label == name || $0.label == "_\(name)" }) {
+                uncoded?.insert(name)
+            }
+        }
+        return value
+    }
+
     /// Returns the error for an encoding with fields or list elements that `type` did not decode.
     @inline(never)
     static func explain(_ found: [UnreadPart], of type: any Any.Type) -> WireError {
         let named = found.prefix(unknownNamedMax).map(\.description).joined(separator: ", ")
         return WireError(
             .malformed, "\(type) does not know \(named)\(found.count > Self.unknownNamedMax ? " and more" : "")")
-    }
-
-    /// Returns the error for a CBOR item at offset `start` that is not of the expected kind.
-    @inline(never)
-    func mismatch(expected: String, at start: Int) -> any Error {
-        guard start < bytes.count else { return mismatch("nothing is left") }
-        let found =
-            switch ItemKind(of: bytes[start]) {
-            case .simple where bytes[start] == ItemKind.null: "nil"
-            case .simple where bytes[start] < ItemKind.null: "a truth value"
-            case let kind: kind.words
-            }
-        return mismatch("expected \(expected), found \(found)")
     }
 
     /// Describes a field for an error message. `Codable` names the unlabelled associated values of an enum case `_0`,
@@ -84,50 +91,23 @@ extension ValueSource {
     private func collectUnread(at start: Int, path: [String], except names: Set<String>, into found: inout [UnreadPart])
     {
         for part in parts(at: start) where found.count < Self.unreadPartsMax {
+            let name = part.key(in: self).shortName
             if isMarked(part.start) {
-                collectUnread(at: part.value.lowerBound, path: path + [part.name], except: names, into: &found)
-            } else if !names.contains(part.name), !found.contains(where: { $0.name == part.name }) {
-                let isField = part.start != part.value.lowerBound
-                let what = isField ? Self.describe(field: part.name, in: path) : "the element \(part.name)"
+                collectUnread(at: part.value.lowerBound, path: path + [name], except: names, into: &found)
+            } else if !names.contains(name), !found.contains(where: { $0.name == name }) {
+                let what = part.isField ? Self.describe(field: name, in: path) : "the element \(name)"
                 let place = path.isEmpty ? "" : " at \(path.joined(separator: "."))"
-                found.append(UnreadPart(name: part.name, description: what + place))
+                found.append(UnreadPart(name: name, description: what + place))
             }
         }
     }
 
-    /// The names of the fields, and the indexes in lists, that lead to the value at a position.
-    private func path(to position: Int) -> [String] {
-        var path: [String] = []
-        var start = 0
-        while let part = parts(at: start).first(where: { $0.value.contains(position) }) {
-            path.append(part.name)
-            start = part.value.lowerBound
-        }
-        return path
-    }
-
-    /// A map field or a list element, with its name or index and its byte offsets.
-    private struct Part {
-        var name: String
-        var start: Int
-        var value: Range<Int>
-    }
-
     /// Returns the fields of the map or the elements of the list at offset `start`. The sequence is empty for other
     /// items.
-    private func parts(at start: Int) -> some Sequence<Part> {
-        var position = start
-        // `ItemCheck` has accepted these bytes, so nothing here throws.
-        let (kind, count) = (try? head(&position)) ?? (.simple, 0)
-        return sequence(state: UInt64(0)) { [self] index in
-            guard kind == .map || kind == .list, index < count,
-                let value = kind == .map ? try? end(of: position) : position, let end = try? end(of: value)
-            else { return nil }
-            defer { (index, position) = (index + 1, end) }
-            let name =
-                kind == .map
-                ? String(decoding: name(at: position).prefix(Self.nameBytesMax), as: UTF8.self) : "\(index)"
-            return Part(name: name, start: position, value: value..<end)
+    private func parts(at start: Int) -> some Sequence<EncodedPart> {
+        sequence(state: EncodedPart(firstOf: start, in: self)) { [self] part in
+            defer { part = part?.next(in: self) }
+            return part
         }
     }
 }

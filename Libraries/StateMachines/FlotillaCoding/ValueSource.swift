@@ -13,22 +13,27 @@ final class ValueSource {
     private(set) var bytes: UnsafeRawBufferPointer
     /// The number of fields and list elements that have not been decoded yet. Maintained only if `countsUnread` is set.
     private(set) var unread: Int
-    private var countsUnread: Bool
+    private(set) var countsUnread: Bool
     /// A bitmap over the first 64 byte offsets, in which a set bit marks the start of a decoded field or element. In
     /// most commands, all fields start there.
     private var firstMarks: UInt64 = 0
     /// The continuation of the bitmap `firstMarks`, for byte offsets from 64 on. Allocated on first use.
     private var marks: [UInt64] = []
-    /// Whether a field of type `T??` that holds `.some(nil)` is read as `nil`. Releases before 0.3 did so, and the
-    /// commands of their logs must keep their meaning.
-    let takesNullForAbsent: Bool
+    let rules: DecodingRules
+    /// Whether the decoded value may depend on `rules`.
+    private(set) var hasAppliedRules = false
+    private var trail = PathTrail()
+    /// The unread fields for which a decoded value has a property, or `nil` if they are not collected.
+    var uncoded: Set<String>?
+    /// The keys that lead to these bytes, if they stand for an element of a byte string in another source.
+    private var outerPath: [any CodingKey] = []
 
     /// Creates a source over validated bytes.
     ///
     /// - Parameter unread: The total number of fields and list elements, or `nil` to skip tracking which ones are
     ///   decoded.
-    init(_ bytes: UnsafeRawBufferPointer, unread: Int?, takesNullForAbsent: Bool) {
-        self.takesNullForAbsent = takesNullForAbsent
+    init(_ bytes: UnsafeRawBufferPointer, unread: Int?, rules: DecodingRules = .current) {
+        self.rules = rules
         self.bytes = bytes
         self.unread = unread ?? 0
         countsUnread = unread != nil
@@ -40,6 +45,32 @@ final class ValueSource {
         bytes = UnsafeRawBufferPointer(start: nil, count: 0)
         countsUnread = false
         if !marks.isEmpty { marks = [] }
+    }
+
+    /// Returns whether the rules are those that `Decoder` documents. Call this method wherever the rules differ.
+    func followsContract() -> Bool {
+        hasAppliedRules = true
+        return rules == .current || rules == .both
+    }
+
+    /// Returns the keys that lead to the value at offset `position`.
+    func codingPath(to position: Int) -> [any CodingKey] {
+        followsContract() ? outerPath + trail.parts(to: position, in: self).map { $0.key(in: self) } : []
+    }
+
+    /// Every byte as a CBOR integer of two bytes. The memory is never written again, and never freed.
+    private nonisolated(unsafe) static let integers: UnsafeRawBufferPointer = {
+        let table = UnsafeMutableRawBufferPointer.allocate(byteCount: 512, alignment: 1)
+        table.copyBytes(from: (0...UInt8.max).flatMap { [0x18, $0] })
+        return UnsafeRawBufferPointer(table)
+    }()
+
+    /// Returns a source that holds `byte` as an integer, as the element `index` of the byte string at offset `start`.
+    func source(of byte: UInt8, element index: Int, ofBytesAt start: Int) -> ValueSource {
+        let item = UnsafeRawBufferPointer(rebasing: Self.integers[(2 * Int(byte))...].prefix(2))
+        let inner = ValueSource(item, unread: nil, rules: rules)
+        inner.outerPath = codingPath(to: start) + [PathKey.element(index)]
+        return inner
     }
 
     /// Records that the field or list element at offset `position` has been decoded. Repeated calls have no effect.
@@ -68,7 +99,7 @@ final class ValueSource {
     /// argument, which is a value, a length or a count.
     @inline(__always)
     func head(_ position: inout Int) throws -> (kind: ItemKind, number: UInt64) {
-        guard position < bytes.count else { throw mismatch("nothing is left") }
+        guard position < bytes.count else { throw corruption("nothing is left", at: position) }
         let first = bytes[position]
         let low = first & 31
         position += 1
@@ -95,6 +126,8 @@ final class ValueSource {
         return position
     }
 
+    private func isBytes(at position: Int) -> Bool { position < bytes.count && ItemKind(of: bytes[position]) == .bytes }
+
     func isNull(at position: Int) -> Bool { position < bytes.count && bytes[position] == ItemKind.null }
 
     /// Returns the contents of the text string or byte string at offset `start`. Throws if the item is not of the kind
@@ -103,7 +136,9 @@ final class ValueSource {
     func content(of expected: ItemKind, at start: Int) throws -> UnsafeBufferPointer<UInt8> {
         var position = start
         let (kind, count) = try head(&position)
-        guard kind == expected else { throw mismatch(expected, at: start) }
+        guard kind == expected else {
+            throw mismatch(expected == .text ? String.self : [UInt8].self, expected, at: start)
+        }
         return UnsafeRawBufferPointer(rebasing: bytes[position..<position + Int(count)]).assumingMemoryBound(
             to: UInt8.self)
     }
@@ -133,19 +168,25 @@ final class ValueSource {
         if type == Int16.self { return same(try integer(at: start) as Int16) }
         if type == Int8.self { return same(try integer(at: start) as Int8) }
         if type == Float.self { return same(try float(at: start)) }
-        if type == [UInt8].self { return same([UInt8](try content(of: .bytes, at: start))) }
-        if type == ByteBuffer.self { return same(ByteBuffer(bytes: try content(of: .bytes, at: start))) }
-        // Copy a byte string directly, because `Data.init(from:)` decodes one byte at a time. An array of integers
-        // still falls through to `Data.init(from:)`.
-        if type == Data.self, let data = try? content(of: .bytes, at: start) { return same(Data(buffer: data)) }
+        // A wrapper that forwards `encode(to:)` writes these three types in another form, which their `init(from:)` reads.
+        if type == [UInt8].self, isBytes(at: start) || !followsContract() {
+            return same([UInt8](try content(of: .bytes, at: start)))
+        }
+        if type == ByteBuffer.self, isBytes(at: start) || !followsContract() {
+            return same(ByteBuffer(bytes: try content(of: .bytes, at: start)))
+        }
+        if type == Data.self, isBytes(at: start) { return same(Data(buffer: try content(of: .bytes, at: start))) }
         // Reject 128-bit integers, because their `init(from:)` would call this method again and recurse infinitely.
-        guard type != Int128.self, type != UInt128.self else { throw mismatch("a number has 64 bits at most") }
+        guard type != Int128.self, type != UInt128.self else {
+            throw corruption("a number has 64 bits at most", at: start)
+        }
+        guard uncoded == nil else { return try readNotingProperties(at: start) }
         return try Value(from: ValueDecoder(source: self, start: start))
     }
 
     func text(at start: Int) throws -> String {
         let content = UnsafeRawBufferPointer(try content(of: .text, at: start))
-        guard let text = String(checkingUTF8: content) else { throw mismatch("a text is not UTF-8") }
+        guard let text = String(checkingUTF8: content) else { throw corruption("a text is not UTF-8", at: start) }
         return text
     }
 
@@ -156,45 +197,36 @@ final class ValueSource {
         case .unsigned: if let found = Number(exactly: number) { return found }
         case .negative:
             if let number = Int64(exactly: number), let found = Number(exactly: ~number) { return found }
-        default: throw mismatch(.unsigned, at: start)
+        default: throw mismatch(Number.self, .unsigned, at: start)
         }
-        throw mismatch("a number does not fit into \(Number.self)")
+        throw corruption("a number does not fit into \(Number.self)", at: start)
     }
 
     private func bool(at start: Int) throws -> Bool {
         guard start < bytes.count, bytes[start] == ItemKind.yes || bytes[start] == ItemKind.no else {
-            throw mismatch(expected: "a truth value", at: start)
+            throw mismatch(Bool.self, expected: "a truth value", at: start)
         }
         return bytes[start] == ItemKind.yes
     }
 
     private func double(at start: Int) throws -> Double {
         guard start < bytes.count, bytes[start] >= ItemKind.half else {
-            throw mismatch(.simple, at: start)
+            throw mismatch(Double.self, .simple, at: start)
         }
         let first = bytes[start]
         var position = start
         let bits = try head(&position).number
-        guard let number = ShortestFloat.number(first, bits) else { throw mismatch("a number that is too long") }
+        guard let number = ShortestFloat.number(first, bits) else {
+            throw corruption("a number that is too long", at: start)
+        }
         return number
     }
 
     private func float(at start: Int) throws -> Float {
         let number = try double(at: start)
-        guard let float = ShortestFloat.float(number) else { throw mismatch("a number does not fit into Float") }
+        guard let float = ShortestFloat.float(number) else {
+            throw corruption("a number does not fit into Float", at: start)
+        }
         return float
-    }
-
-    // Errors are created in separate, non-inlined functions, so that the decoding functions reserve no stack space for
-    // them.
-
-    @inline(never)
-    private func mismatch(_ expected: ItemKind, at start: Int) -> any Error {
-        mismatch(expected: expected.words, at: start)
-    }
-
-    @inline(never)
-    func mismatch(_ message: String) -> any Error {
-        DecodingError.dataCorrupted(DecodingError.Context(codingPath: [], debugDescription: message))
     }
 }

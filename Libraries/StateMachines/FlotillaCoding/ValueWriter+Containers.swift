@@ -24,9 +24,34 @@ extension ValueWriter {
     /// - Returns: The index of the nested container in `containers`.
     func makePlace(from start: Int, in outer: Int) -> Int {
         let inner = containers.count
-        containers.append(OpenContainer(type: Void.self))
+        let position = containers[outer].kind == .map ? start : containers[outer].count
+        containers.append(OpenContainer(type: Void.self, at: OpenContainer.Slot(outer: outer, position: position)))
         add(Element(start: start, end: bytes.count, inner: inner), to: outer)
         return inner
+    }
+
+    /// Returns the index of the nested container of the given kind in the field `name` of the map at index `outer`. Adds
+    /// the container unless an earlier call has done so, as when a class and its superclass share the container.
+    @inline(__always)
+    func place(of kind: OpenContainer.Kind, named name: String, in outer: Int) -> Int {
+        // An enum's map has one nested container, and needs no table.
+        containers[outer].count == 0
+            ? makePlace(from: append(name: name), in: outer) : laterPlace(of: kind, named: name, in: outer)
+    }
+
+    private func laterPlace(of kind: OpenContainer.Kind, named name: String, in outer: Int) -> Int {
+        if containers[outer].nestedPlaces == OpenContainer.none {
+            let first = elements[containers[outer].first]
+            containers[outer].nestedPlaces = nestedPlaces.count
+            nestedPlaces.append([String(decoding: self.name(at: first.start), as: UTF8.self): first.inner])
+        }
+        let table = containers[outer].nestedPlaces
+        if let known = nestedPlaces[table][name], known != OpenContainer.none, containers[known].kind == kind {
+            return known
+        }
+        let place = makePlace(from: append(name: name), in: outer)
+        nestedPlaces[table][name] = place
+        return place
     }
 
     /// Adds the bytes appended since offset `start` to the container at index `place`, as one field or list value.

@@ -10,10 +10,13 @@ extension ValueWriter {
             order.append(next)
             next = elements[next].next
         }
-        if container.kind.isSorted, order.count - base > 1 { sort(from: base) }
+        if container.kind.isSorted, order.count - base > 1 {
+            sort(from: base)
+            if container.kind == .map { removeOverwrittenFields(from: base) }
+        }
         switch container.kind {
         case .value: break
-        case .nothing, .map: ordered.append(.map, UInt64(container.count))
+        case .nothing, .map: ordered.append(.map, UInt64(order.count - base))
         case .list, .set, .pairs: ordered.append(container.isOfBytes ? .bytes : .list, UInt64(container.count))
         }
         for position in base..<order.count {
@@ -26,6 +29,21 @@ extension ValueWriter {
             if element.inner != OpenContainer.none { writeInOrder(element.inner) }
         }
         order.remove(from: base)
+    }
+
+    /// Keeps only the last value of a field that was encoded several times, as Foundation's encoders do.
+    private func removeOverwrittenFields(from base: Int) {
+        var kept = base
+        for position in base + 1..<order.count {
+            let (left, right) = (order[kept], order[position])
+            if name(at: elements[left].start).compare(toName: name(at: elements[right].start)) == 0 {
+                order[kept] = max(left, right)
+            } else {
+                kept += 1
+                order[kept] = right
+            }
+        }
+        order.remove(from: kept + 1)
     }
 
     private func sort(from base: Int) {

@@ -16,6 +16,8 @@ final class ValueWriter {
     /// The containers that are still being encoded, outermost first.
     var containers = ScratchList<OpenContainer>()
     var elements = ScratchList<Element>()
+    /// For each open map with nested containers after its first field, the indexes of those containers by name.
+    var nestedPlaces: [[String: Int]] = []
     /// A stack of indexes into `elements`, which `writeInOrder(_:)` sorts into output order.
     var order = ScratchList<Int>()
     /// A temporary buffer for the sorted encoding of a value, which then replaces the unsorted encoding in `bytes`.
@@ -41,7 +43,7 @@ final class ValueWriter {
     ///
     /// - Parameter depth: The number of containers that enclose the value.
     @inline(__always)
-    func append<Value: Encodable>(_ value: Value, depth: Int) throws {
+    func append<Value: Encodable>(_ value: Value, depth: Int, at slot: OpenContainer.Slot) throws {
         // If the compiler knows `Value`, it reduces these type checks to the one matching line.
         if Value.self == String.self { return append(text: same(value)) }
         if Value.self == Int.self { return append(integer: same(value) as Int) }
@@ -59,25 +61,27 @@ final class ValueWriter {
         if Value.self == Float.self { return ShortestFloat.append(Double(same(value) as Float), to: &bytes) }
         if Value.self == [UInt8].self { return append(data: same(value) as [UInt8]) }
         if Value.self == ByteBuffer.self { return append(data: (same(value) as ByteBuffer).readableBytesView) }
-        try appendComposite(value, depth: depth)
+        try appendComposite(value, depth: depth, at: slot)
     }
 
     /// Appends a value of a non-primitive type by calling its `encode(to:)`, and then sorts the resulting containers.
-    private func appendComposite<Value: Encodable>(_ value: Value, depth: Int) throws {
+    private func appendComposite<Value: Encodable>(_ value: Value, depth: Int, at slot: OpenContainer.Slot) throws {
         // Reject 128-bit integers, because their `encode(to:)` would call this method again and recurse.
         guard Value.self != Int128.self, Value.self != UInt128.self else {
-            throw UnwritableValue(reason: "\(Value.self) is not supported: a number has 64 bits at most")
+            throw unwritable("\(Value.self) is not supported: a number has 64 bits at most", at: slot)
         }
-        guard depth <= Self.depthMax else { throw UnwritableValue(reason: "\(Value.self) \(Self.tooDeep)") }
+        guard depth <= Self.depthMax else { throw unwritable("\(Value.self) \(Self.tooDeep)", at: slot) }
         let (start, place, firstElement) = (bytes.count, containers.count, elements.count)
-        containers.append(OpenContainer(type: Value.self))
+        let tables = nestedPlaces.count
+        containers.append(OpenContainer(type: Value.self, at: slot))
         defer {
+            if nestedPlaces.count > tables { nestedPlaces.removeLast(nestedPlaces.count - tables) }
             containers.remove(from: place)
             elements.remove(from: firstElement)
         }
         do {
             try value.encode(to: ValueEncoder(writer: self, place: place, depth: depth))
-            if let failure { throw UnwritableValue(reason: "\(Value.self) \(failure)") }
+            if let failure { throw unwritable("\(Value.self) \(failure)", at: slot) }
         } catch {
             // Discard the partial output, because the enclosing type may catch the error and encode another value
             // instead.
@@ -102,6 +106,16 @@ final class ValueWriter {
         let start = bytes.count
         append(text: name)
         return start
+    }
+
+    /// Returns the UTF-8 bytes of the field name that was appended at offset `start`.
+    @inline(__always)
+    func name(at start: Int) -> UnsafeBufferPointer<UInt8> {
+        let low = Int(bytes[start] & 31)
+        guard low >= 24 else { return bytes[start + 1..<start + 1 + low] }
+        let size = 1 << (low - 24)
+        let first = start + 1 + size
+        return bytes[first..<first + Int(UnsafeRawBufferPointer(bytes.values).number(at: start + 1, size: size))]
     }
 
     func append(text: consuming String) {

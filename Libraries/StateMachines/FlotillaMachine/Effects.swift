@@ -20,6 +20,8 @@ public struct Effects: Sendable {
     /// The leader's `DecodedCommands` while a batch is applied. The cache travels here, because the signature of
     /// `applyRun` is public.
     @usableFromInline var decodedCommands: (any AnyObject & Sendable)?
+    /// Receives the index of each entry before the entry is applied.
+    @usableFromInline package var progress: (any ApplyObserver)?
 
     /// The commands that were skipped because they could not be decoded.
     package private(set) var skipped: [(index: LogIndex, reason: WireError)] = []
@@ -171,6 +173,9 @@ public struct Effects: Sendable {
     public mutating func cancelTimer(_ name: String) { list.append(.timer(name, .never)) }
 
     /// Reads commands from the log, in memory or on disk, and passes them to `then`, which can request further effects.
+    ///
+    /// A member's reads finish in the order in which they began, except that a read which must wait for the repair of
+    /// an entry lets later reads pass.
     ///
     /// - Parameters:
     ///   - node: The node whose member reads the commands. The default is the leader's node.

@@ -29,30 +29,28 @@ open class HostedMachine {
     }
 
     /// Returns `true` if a fast check shows that every state machine version can decode `command`. If the result is
-    /// `false`, the command needs the full `check(_:at:)`.
+    /// `false`, the command needs the full `check`.
     open func recognizes(_ command: UnsafeRawBufferPointer) -> Bool { false }
 
     /// Validates a command by decoding it as the given state machine version would, without applying the command.
     ///
+    /// - Parameters:
+    ///   - isBelowLevel4: Whether members will decode the command by the rules of an earlier format level.
+    ///   - header: The header with which the caller appends a valid command. If given, the decoded command may be kept
+    ///     until that entry is applied.
     /// - Throws: `WireError` if the command is not valid in that version.
-    open func check(_ command: ByteBuffer, at version: MachineVersion) throws(WireError) {
+    open func check(
+        _ command: ByteBuffer, at version: MachineVersion, isBelowLevel4: Bool, keepingFor header: EntryHeader?
+    ) throws(WireError) {
         throw WireError(.malformed, "there is no machine that could read it")
     }
-
-    /// Validates a command like `check(_:at:)`, and may keep the decoded command until its entry is applied. The
-    /// caller must append an entry with `header` if the command is valid.
-    open func check(
-        _ command: ByteBuffer, at version: MachineVersion, keepingFor header: EntryHeader
-    )
-        throws(WireError)
-    { try check(command, at: version) }
 
     /// Frees the memory for decoded commands if no command is kept, and returns whether that memory is free.
     open func releaseDecodedCommands() -> Bool { true }
 
     /// Returns whether the given state machine version can decode `command`.
     open func canRead(_ command: ByteBuffer, at version: MachineVersion) -> Bool {
-        (try? check(command, at: version)) != nil
+        (try? check(command, at: version, isBelowLevel4: false, keepingFor: nil)) != nil
     }
 
     /// Runs an encoded query against the current state.
@@ -96,8 +94,8 @@ open class HostedMachine {
     /// - Throws: `WireError` if chunks are missing. The caller must then discard the state machine.
     open func finishRestore() throws(WireError) {}
 
-    /// Descriptions of the fields in the restored snapshot that the current state machine code does not decode.
-    package var lostFields: [String] { [] }
+    /// The fields in the restored snapshot that the state machine does not decode, or `nil` without a restore.
+    package final var lostFields: LostFields?
 
     /// An error message for each declaration of the state machine that is ignored because of its type.
     package var ignoredDeclarations: [String] { [] }
@@ -143,6 +141,9 @@ open class HostedMachine {
     /// The values that describe the state in status overviews and metrics.
     open var overview: [NamedValue] { [] }
 
+    /// Returns the metrics that depend on the current time.
+    package func ages(at now: LeaderTime) -> [NamedValue] { [] }
+
     /// The estimated size in bytes of a snapshot and of the log entries that the snapshot references, or `nil` if the
     /// state machine provides no estimate.
     open var estimatedLiveBytes: Int? { nil }
@@ -177,9 +178,8 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
     @usableFromInline var deadlineTimers: DeadlineTimers?
     /// The snapshot chunks collected for a `WholeSnapshotMachine`, which restores all chunks in one call.
     private var pieces: [ByteBuffer] = []
-    /// The snapshot fields that the state machine did not decode, or `nil` if the state was not restored from a
-    /// snapshot.
-    private var lost: LostFields?
+    /// The configuration of an application's state machine, with which the host creates a copy to check a snapshot.
+    private var configuration: MachineConfiguration?
 
     private let watched = Machine.self as? any MachineWithWatches.Type
     private let withValuesInLog = Machine.self as? any MachineWithValuesInLog.Type
@@ -194,6 +194,12 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
         self.aux = aux
         super.init()
         if Machine.self is any MachineWithScans.Type { longestRun = 8 }
+    }
+
+    /// Creates a host for an application's state machine in its initial state.
+    package convenience init(configuration: MachineConfiguration) throws {
+        self.init(try Machine(configuration: configuration), aux: Machine.makeAux(configuration: configuration))
+        self.configuration = configuration
     }
 
     /// Creates a host for a state machine that has no `Aux` value.
@@ -215,19 +221,14 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
 
     public override func recognizes(_ command: UnsafeRawBufferPointer) -> Bool { Machine.recognizesEncoded(command) }
 
-    public override func check(_ command: ByteBuffer, at version: MachineVersion) throws(WireError) {
-        var reader = WireReader(command)
-        _ = try Machine.readCommand(from: &reader, at: version)
-    }
-
     public override func check(
-        _ command: ByteBuffer, at version: MachineVersion, keepingFor header: EntryHeader
-    )
-        throws(WireError)
-    {
-        var reader = WireReader(command)
+        _ command: ByteBuffer, at version: MachineVersion, isBelowLevel4: Bool, keepingFor header: EntryHeader?
+    ) throws(WireError) {
+        var reader = WireReader(command: command, rules: isBelowLevel4 ? .both : .current)
+        let command = try Machine.readCommand(from: &reader, at: version)
+        guard let header else { return }
         if decoded == nil { decoded = DecodedCommands() }
-        decoded?.keep(try Machine.readCommand(from: &reader, at: version), of: header)
+        decoded?.keep(command, of: header)
     }
 
     public override func releaseDecodedCommands() -> Bool {
@@ -262,9 +263,17 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
     }
 
     public override func freeze() -> StateSnapshot? {
-        do { return try EncodingFailures.rejecting { machine.snapshot() } } catch {
+        var snapshot: StateSnapshot?
+        do { snapshot = try EncodingFailures.rejecting { machine.snapshot() } } catch {
             return StateSnapshot(from: error) { throw $0 }
         }
+        if let configuration, let whole = snapshot?.whole {
+            snapshot?.verified = { [machine] in
+                let pieces = try EncodingFailures.rejecting(in: whole)
+                return (pieces, try Self.verify(pieces, of: machine, configuration))
+            }
+        }
+        return snapshot
     }
 
     public override func restore(_ piece: ByteBuffer) throws(WireError) {
@@ -280,11 +289,9 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
     }
 
     private func collectingLostFields(_ body: () throws(WireError) -> Void) throws(WireError) {
-        lost = lost ?? LostFields(dropped: Machine.droppedFields)
-        try lost?.collect(in: body)
+        lostFields = lostFields ?? LostFields(dropped: Machine.droppedFields, cached: Machine.cachedFields)
+        try lostFields?.collect(in: body)
     }
-
-    package override var lostFields: [String] { lost?.descriptions ?? [] }
 
     package override var ignoredDeclarations: [String] { machine._ignoredDeclarations }
 
@@ -362,6 +369,10 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
 
     public override var overview: [NamedValue] { machine.overview }
 
+    package override func ages(at now: LeaderTime) -> [NamedValue] {
+        (machine as? any MachineWithAges)?.ages(at: now) ?? []
+    }
+
     public override var estimatedLiveBytes: Int? { machine.estimatedLiveBytes }
 
     public override var estimatedMemoryBytes: Int? {
@@ -386,6 +397,11 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
 /// A state machine that reports the memory ranges that most commands access, so that the node can prefetch them.
 package protocol MachineWithHotMemory {
     var memory: [MemoryRange] { get }
+}
+
+/// A state machine with metrics that depend on the current time.
+package protocol MachineWithAges {
+    func ages(at now: LeaderTime) -> [NamedValue]
 }
 
 /// Marks a state machine in which some commands, such as scans, can take a thousand times longer than others. The node

@@ -51,7 +51,7 @@ public struct MachineRegistry: Sendable {
         namesakes[name] = nil
         ranges[name] = Machine.versions
         types[name] = ObjectIdentifier(type)
-        factories[name] = { MachineHost(try Machine(configuration: $0), aux: Machine.makeAux(configuration: $0)) }
+        factories[name] = { try MachineHost<Machine>(configuration: $0) }
     }
 
     /// Registers a factory that creates a custom `HostedMachine` subclass instead of a `MachineHost`.
@@ -71,6 +71,7 @@ public struct MachineRegistry: Sendable {
         proven type: Machine.Type, as name: String = Machine.registryName
     ) {
         register(type, as: name)
+        factories[name] = { MachineHost(try Machine(configuration: $0), aux: Machine.makeAux(configuration: $0)) }
         proven.insert(name)
     }
 

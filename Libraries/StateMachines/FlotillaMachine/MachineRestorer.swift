@@ -49,6 +49,9 @@ package final class MachineRestorer: @unchecked Sendable {
         isComplete = true
     }
 
+    /// The fields that the restore has discarded.
+    package var lostFields: LostFields? { machine?.lostFields }
+
     /// Returns the restored state machine.
     ///
     /// - Throws: `WireError` if chunks are missing, if a chunk was rejected, or if the state machine has already been

@@ -46,7 +46,20 @@ public struct Replies: Sendable {
 
     /// The checksum of all replies in log order. The value does not depend on how the entries were split into batches.
     public var checksum: UInt32 {
-        areKept ? buffer.withUnsafeReadableBytes { Checksum.crc32c($0, continuing: sum) } : sum
+        areKept ? checksum(continuing: sum) : sum
+    }
+
+    /// Leaves out the cached replies to retried commands. Members can have cached them with different code.
+    private func checksum(continuing start: UInt32) -> UInt32 {
+        buffer.withUnsafeReadableBytes { bytes in
+            var (sum, next) = (start, 0)
+            for (position, _) in repeated {
+                let end = position == 0 ? 0 : endings[position - 1]
+                sum = Checksum.crc32c(UnsafeRawBufferPointer(rebasing: bytes[next..<end]), continuing: sum)
+                next = endings[position]
+            }
+            return Checksum.crc32c(UnsafeRawBufferPointer(rebasing: bytes[next...]), continuing: sum)
+        }
     }
 
     /// Creates an empty collection of replies.
@@ -63,10 +76,10 @@ public struct Replies: Sendable {
         sum = checksum
     }
 
-    /// Adds encoded replies to the checksum without storing them. `areKept` must be `false`.
-    package mutating func add(_ replies: ByteBuffer) {
+    /// Adds stored replies to the checksum without storing them. `areKept` must be `false`.
+    package mutating func add(_ replies: Replies) {
         precondition(!areKept, "replies that are kept have ends")
-        sum = replies.withUnsafeReadableBytes { Checksum.crc32c($0, continuing: sum) }
+        sum = replies.checksum(continuing: sum)
     }
 
     /// Removes all replies and resets the checksum, but keeps the allocated capacity.
@@ -99,7 +112,8 @@ public struct Replies: Sendable {
     /// Adds the cached reply for a retried command that was originally applied at `index`.
     @usableFromInline
     mutating func append(encoded reply: ByteBuffer, from index: LogIndex) {
-        if areKept { repeated.append((endings.count, index)) }
+        guard areKept else { return }
+        repeated.append((endings.count, index))
         append(endOf: reply, from: reply.readerIndex)
     }
 

@@ -20,6 +20,7 @@ extension StateMachine {
                 preconditionFailure("a verified run of entries ends in the middle of one, at byte \(position)")
             }
             let body = position + EntryHeader.byteCount
+            effects.progress?.begin(header.index)
             switch header.kind {
             case .command:
                 try applyCommand(
@@ -126,12 +127,13 @@ extension StateMachine {
         if let direct { return direct }
         // Trust the leader's validation only if it used the version that is active at this entry. A leader whose code
         // lacks the cluster's version may have validated the command against another version.
-        let isChecked = header.mark == EntryHeader.mark(checkedAt: context.machineVersion)
+        let rules = DecodingRules(mark: header.mark, at: context.machineVersion)
+        let isChecked = if case .unchecked = rules { false } else { true }
         if isChecked, let command = (effects.decodedCommands as? DecodedCommands<Command>)?.take(for: header) {
             return try apply(command, at: context, effects: &effects)
         }
         guard let payload = entries.getSlice(at: start, length: length) else { return nil }
-        var reader = WireReader(command: payload, isChecked: isChecked)
+        var reader = WireReader(command: payload, rules: rules)
         let command: Command
         do { command = try Self.readCommand(from: &reader, at: context.machineVersion) } catch {
             if isChecked { throw UnreadableCommand(type: Command.self, reason: error) }

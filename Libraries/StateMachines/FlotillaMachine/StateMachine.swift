@@ -83,13 +83,13 @@ public protocol StateMachine: Sendable {
 
     /// The names of `Codable` fields that earlier code had anywhere in the state, and that are removed on purpose.
     ///
-    /// A node also discards any other unknown field of a snapshot, but logs a warning, and `TestCluster.upgrade` throws.
-    /// A `CodableMachine` halts instead if the snapshot also lacks a non-optional field, because that indicates a rename.
+    /// A member halts if a snapshot has any other unknown field and the code has a new field, because that indicates a
+    /// rename. Without a new field, as after a rollback, the node discards the unknown field but keeps a copy of the snapshot.
     static var droppedFields: Set<String> { get }
 
     /// The names of properties anywhere in the state that snapshots omit on purpose, because they can be computed again.
     ///
-    /// `TestCluster` warns about any other property whose value does not survive a snapshot.
+    /// If the value of any other property does not survive a snapshot, the snapshot fails, and `TestCluster` throws.
     static var cachedFields: Set<String> { get }
 
     /// Creates the initial state. Called whenever a member starts, and before a snapshot is restored.

@@ -19,6 +19,12 @@ public struct StateSnapshot: Sendable {
     /// closure may be slow, because it runs on a background thread.
     public let liveIndexes: @Sendable () -> LiveIndexes
 
+    /// Returns all chunks at once, if Flotilla has generated the snapshot from the whole state.
+    package var whole: (@Sendable () throws -> [ByteBuffer])?
+    /// Returns all chunks after checking that they restore the captured state. `MachineHost` sets the closure for an
+    /// application's state machine that has `whole`.
+    package internal(set) var verified: (@Sendable () throws -> (pieces: [ByteBuffer], fields: DeclaredFields?))?
+
     /// Creates a snapshot that is encoded in several chunks.
     ///
     /// - Parameters:
@@ -71,7 +77,11 @@ extension WireCodable {
 
 extension StateMachine where Self: WireCodable {
     /// Returns a snapshot whose only chunk is the state machine's `WireCodable` encoding.
-    public func snapshot() -> StateSnapshot? { StateSnapshot(of: self) }
+    public func snapshot() -> StateSnapshot? {
+        var snapshot = StateSnapshot(of: self)
+        snapshot.whole = { [next = snapshot.next] in try next().map { [$0] } ?? [] }
+        return snapshot
+    }
 
     /// Replaces the state with the state that is decoded from a single snapshot chunk.
     public mutating func restore(_ piece: ByteBuffer) throws(WireError) { self = try Self(wholePiece: piece) }

@@ -100,7 +100,7 @@ extension KeyValue.Reply {
             buffer.writeLittle((current ?? .zero).rawValue)
         case .refused(let reason):
             buffer.writeLittle(Tag.refused)
-            buffer.writeText(reason, limit: Limits.errorMessageBytes)
+            buffer.writeTruncatedText(reason, limit: Limits.errorMessageBytes)
         }
     }
 

@@ -101,3 +101,15 @@ struct SharedTree<Element: SharedTreeElement>: Sendable {
         if root.children.count == 1 { root = root.children[0] }
     }
 }
+
+extension SharedTree: CustomReflectable {
+    /// Shows only the elements, so that a comparison by reflection ignores the tree's shape.
+    var customMirror: Mirror {
+        var elements: [Element] = []
+        visit(from: nil) { element in
+            elements.append(element)
+            return true
+        }
+        return Mirror(self, unlabeledChildren: elements, displayStyle: .collection)
+    }
+}

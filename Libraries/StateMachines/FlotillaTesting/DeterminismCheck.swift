@@ -259,7 +259,7 @@ extension HostedMachine {
     ) throws(MachineFailure) -> (last: (index: LogIndex, term: Term), reply: ByteBuffer) {
         let areKept = replies?.areKept ?? false
         var all = areKept ? replies.take() : Replies()
-        defer { if areKept { replies = all } else if let all { replies?.add(all.bytes) } }
+        defer { if areKept { replies = all } else if let all { replies?.add(all) } }
         let start = all?.bytes.readableBytes ?? 0
         let last = try apply(entry, version: &version, replies: &all, effects: &effects)
         return (last, ByteBuffer(bytes: (all?.bytes ?? ByteBuffer()).readableBytesView.dropFirst(start)))

@@ -20,9 +20,7 @@ struct MachineCode: Sendable {
         name = String(describing: type)
         versions = Machine.versions
         cachedFields = Machine.cachedFields
-        make = {
-            MachineHost(try Machine(configuration: configuration), aux: Machine.makeAux(configuration: configuration))
-        }
+        make = { try MachineHost<Machine>(configuration: configuration) }
         state = { ($0 as? MachineHost<Machine>)?.state }
         command = { bytes, version in
             var reader = WireReader(bytes)

@@ -20,7 +20,7 @@ struct SnapshotExchange {
     ///   `droppedFields`, so it may discard fields that still have their initial values.
     func checkUpgrade(of state: StoredState, isRollback: Bool) throws(FlotillaError) {
         let lost: [String]
-        do { lost = try new.restore(state).lostFields } catch {
+        do { lost = try new.restore(state).lostFields?.descriptions ?? [] } catch {
             throw FlotillaError(.halted, "\(new.name) would halt at a snapshot of the old code: \(error)")
         }
         // In a rollback, the installed code may discard unknown fields if no data is lost, which means that the
@@ -29,7 +29,7 @@ struct SnapshotExchange {
         throw FlotillaError(
             .malformed,
             "\(new.name) loses \(lost.joined(separator: ", ")) of the old state. Keep a renamed field's old name in "
-                + "CodingKeys, or list a removed field in `droppedFields`")
+                + "CodingKeys, or list the field in `droppedFields` to discard its data")
     }
 
     /// Checks that the old code recovers the same state from a snapshot that the new code has written.

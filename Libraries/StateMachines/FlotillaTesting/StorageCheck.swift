@@ -12,17 +12,13 @@ final class StorageCheck {
 
     /// Compares a state machine with a copy that was restored from its snapshot.
     func compare(_ original: HostedMachine, with restored: HostedMachine, _ code: MachineCode) {
-        guard
-            let lost = ValueDifference.first(
-                between: code.state(original), and: code.state(restored),
-                ignored: code.cachedFields.union(reported[code.id] ?? [])),
-            let property = lost.properties.last
-        else { return }
-        reported[code.id, default: []].insert(property)
-        let message =
-            "a snapshot of \(code.name) does not store a part of the state, which a restart would lose: \(lost) in the "
-            + "restored state. Add the property to CodingKeys or to the coder. If the property is a cache, declare "
-            + "`static let cachedFields: Set<String> = [\"\(property)\"]`"
+        let cached = code.cachedFields.union(reported[code.id] ?? [])
+        guard let lost = UnstoredProperty(of: code.state(original), restored: code.state(restored), cached: cached)
+        else {
+            return
+        }
+        reported[code.id, default: []].insert(lost.name)
+        let message = lost.message(about: "\(lost.details) in the restored state")
         if isStrict {
             pending = pending ?? FlotillaError(.internalError, message)
         } else {

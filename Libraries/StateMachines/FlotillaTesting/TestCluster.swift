@@ -54,13 +54,13 @@ public final class TestCluster<Machine: StateMachine> {
     ///   - settings: the encoded configuration of the state machine.
     ///   - seed: for all random choices, such as the first leader and the delays of messages.
     ///   - strict: whether a call throws `internalError` if a property of the state does not survive a snapshot.
-    ///     Otherwise the cluster prints a warning.
+    ///     Otherwise the cluster prints a warning, and only snapshots fail, as on a real node.
     /// - Throws: `FlotillaError` with `invalidArgument` if `members` is out of range, if the state machine rejects its
     ///   configuration, or if a `CodableMachine` declares a property such as `versions` or `deadlines` with the wrong type.
     public init(
         of machine: Machine.Type = Machine.self, members: Int = 3, settings: ByteBuffer = ByteBuffer(),
         seed: UInt64 = 1,
-        strict: Bool = false
+        strict: Bool = true
     ) throws(FlotillaError) {
         guard (1...7).contains(members) else {
             throw FlotillaError(.invalidArgument, "\(members) members, a test cluster has 1 to 7")

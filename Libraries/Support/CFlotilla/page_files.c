@@ -200,7 +200,7 @@ static void handle(int signal, siginfo_t *cause, void *context) {
     // Swift traps with one of these two. After a memory fault or an abort, the heap may be damaged or locked. A signal that was sent
     // to the process may come to any thread.
     if ((signal == SIGILL || signal == SIGTRAP) && cause->si_code != SI_USER && cause->si_code != SI_QUEUE)
-        flotilla_park_if_spare(cause->si_addr);
+        flotilla_park_if_reporting(cause->si_addr);
     // Some programs live with a signal, and meet it all the time. They are not to wait for the disk each time.
     if (!atomic_load(&met[signal]) && write_pages(cause, own_blame())) atomic_store(&met[signal], true);
     errno = error;

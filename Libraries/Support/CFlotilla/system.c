@@ -16,16 +16,6 @@ void flotilla_name_thread(const char *name) {
 #endif
 }
 
-void flotilla_lower_priority(uint64_t thread) {
-#if defined(SCHED_IDLE)
-    int policy = SCHED_IDLE;
-#else
-    int policy = SCHED_OTHER;
-#endif
-    struct sched_param lowest = {.sched_priority = sched_get_priority_min(policy)};
-    pthread_setschedparam((pthread_t)(uintptr_t)thread, policy, &lowest);
-}
-
 void flotilla_yield(void) { sched_yield(); }
 
 int flotilla_open_flag_direct(void) {

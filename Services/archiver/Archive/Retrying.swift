@@ -6,6 +6,8 @@ import FlotillaWire
 struct Retrying {
     /// How long to keep retrying. A node may need this long to load a large snapshot, or to be repaired and restarted.
     var timeout = Duration.seconds(1_800)
+    /// How long to keep retrying while the node is unreachable.
+    var outageTimeout = Duration.seconds(1_800)
     /// The time before the first "waiting for …" message, and between such messages.
     var silence = Duration.seconds(10)
     let report: (String) -> Void
@@ -19,7 +21,8 @@ struct Retrying {
         var pause = Duration.milliseconds(50)
         while true {
             do { return try await body() } catch let error as FlotillaError
-                where error.isOutage && ContinuousClock.now - began < timeout
+                where error.isOutage
+                && ContinuousClock.now - began < min(timeout, error.code == .unreachable ? outageTimeout : timeout)
             {
                 if ContinuousClock.now - told >= silence {
                     report("waiting for \(what()): \(error)")

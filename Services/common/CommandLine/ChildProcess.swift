@@ -10,7 +10,7 @@ import Synchronization
     import Darwin
 #endif
 
-/// An external command that inherits this process's standard input and output, together with all processes that the
+/// An external command that inherits this process's standard output, together with all processes that the
 /// command starts.
 ///
 /// A supervisor process runs between this process and the command. The supervisor terminates the command at its
@@ -51,12 +51,14 @@ package final class ChildProcess: Sendable {
     /// Starts a command. The caller must then call `ended(lingers:)`.
     ///
     /// - Parameters:
+    ///   - input: the file that becomes the command's standard input.
     ///   - grace: the maximum time between SIGTERM and SIGKILL.
     ///   - usesTerminal: whether the command may read from this process's terminal, if there is one. The command then
     ///     stays in this process's process group, so that both receive the terminal's input and signals.
     /// - Throws: `ControlFailure` with status 126 when no process can be started.
     package init(
-        _ command: [String], environment: [String: String], grace: Duration, deadline: Deadline? = nil,
+        _ command: [String], environment: [String: String], input: Int32 = STDIN_FILENO, grace: Duration,
+        deadline: Deadline? = nil,
         usesTerminal: Bool = false
     ) throws(ControlFailure) {
         program = command[0]
@@ -70,7 +72,8 @@ package final class ChildProcess: Sendable {
         let (supervisor, error) = arguments.withUnsafeBufferPointer { [hasOwnGroup] arguments in
             variables.withUnsafeBufferPointer { variables in
                 var plan = supervisor_plan(
-                    arguments: arguments.baseAddress, environment: variables.baseAddress, has_own_group: hasOwnGroup,
+                    arguments: arguments.baseAddress, environment: variables.baseAddress, input: input,
+                    has_own_group: hasOwnGroup,
                     grace: Int64(nanosecondsOf: grace), deadlines: deadlines)
                 return (supervisor_start(&plan, &socket), errno)
             }
@@ -97,7 +100,7 @@ package final class ChildProcess: Sendable {
     }
 
     /// Returns the failure to run a program, with the exit status that a shell would use.
-    private static func failure(of program: String, _ error: Int32) -> ControlFailure {
+    package static func failure(of program: String, _ error: Int32) -> ControlFailure {
         ControlFailure(
             error == ENOENT ? 127 : 126, "\(program): \(String(cString: strerror(error)))", code: .commandFailed)
     }

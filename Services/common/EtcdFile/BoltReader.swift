@@ -23,6 +23,10 @@ struct BoltReader {
     }
 
     private static let pageSizes = (9...16).map { 1 << $0 }
+    /// The first bytes of the files that gzip, zip, zstd, xz and bzip2 write.
+    private static let compressedMarks: [[UInt8]] = [
+        [0x1F, 0x8B], [0x50, 0x4B, 0x03, 0x04], [0x28, 0xB5, 0x2F, 0xFD], [0xFD, 0x37, 0x7A, 0x58], [0x42, 0x5A, 0x68],
+    ]
 
     private let source: any ByteSource
     private let meta: Meta
@@ -39,6 +43,10 @@ struct BoltReader {
             if offset > 0 { break }
         }
         guard let newest = metas.max(by: { $0.transaction < $1.transaction }) else {
+            let start = try source.read(at: 0, count: min(4, source.byteCount)).readableBytesView
+            guard !Self.compressedMarks.contains(where: start.starts) else {
+                throw EtcdFileError("it is compressed; unpack it first")
+            }
             throw EtcdFileError("it is not a snapshot of etcd, or both of its meta pages are corrupted")
         }
         guard newest.pageCount <= source.byteCount / newest.pageBytes else {

@@ -13,6 +13,8 @@ package struct EtcdSnapshotReader {
     package private(set) var leases: [LeaseRecord] = []
     package private(set) var hasAuthentication = false
     package private(set) var keyCount = 0
+    /// Whether the file ends with a hash, as the files of `etcdctl snapshot save` do.
+    package let hasHash: Bool
 
     private let database: BoltReader
     private let keys: BoltReader.Bucket?
@@ -22,6 +24,12 @@ package struct EtcdSnapshotReader {
     /// - Parameter progress: Called frequently with the number of records that have been read.
     package init(_ source: any ByteSource, checksHash: Bool = true, progress: (Int) -> Void = { _ in }) throws {
         database = try BoltReader(source)
+        hasHash = source.byteCount % 512 == Self.hashBytes
+        guard hasHash || !checksHash else {
+            throw EtcdFileError(
+                "it has no hash, so it is truncated or was not written by `etcdctl snapshot save`. "
+                    + "To import the database file of a member that was stopped with SIGTERM, add --skip-hash-check")
+        }
         if checksHash { try Self.checkHash(of: source) }
         let buckets = try database.buckets(named: ["key", "lease", "meta", "auth"])
         keys = buckets["key"]
@@ -49,11 +57,6 @@ package struct EtcdSnapshotReader {
     }
 
     private static func checkHash(of source: any ByteSource) throws {
-        guard source.byteCount % 512 == hashBytes else {
-            throw EtcdFileError(
-                "it has no hash, so it is truncated or was not written by `etcdctl snapshot save`. "
-                    + "To import a member's own database file, add --skip-hash-check")
-        }
         var hash = SHA256()
         let end = source.byteCount - hashBytes
         for offset in stride(from: 0, to: end, by: 1 << 20) {

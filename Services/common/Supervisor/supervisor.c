@@ -140,6 +140,7 @@ static void note_child(int signal) { (void)signal; }
 
 /// The supervisor's main function. All signals are blocked when it is called.
 static void run(const struct supervisor_plan *plan, int socket) {
+    if (dup2(plan->input, STDIN_FILENO) < 0 && plan->input != STDIN_FILENO) return;
     if (dup2(socket, program) < 0 || fcntl(program, F_SETFD, FD_CLOEXEC) != 0) return;
     close_other_files();
 #ifdef __linux__

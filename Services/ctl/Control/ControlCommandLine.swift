@@ -78,7 +78,8 @@ struct FlotillaCommand: ParsableCommand {
         subcommands: [
             ClusterCommand.self, MemberCommand.self, ServerCommand.self, NodeCommand.self,
             UpgradeCommand.self, StoreCommand.self, LeaderCommand.self, TransferLeadershipCommand.self,
-            TriggerElectionCommand.self, SnapshotCommand.self, PutCommand.self, GetCommand.self, DeleteCommand.self,
+            TriggerElectionCommand.self, SnapshotCommand.self, StateCommand.self, LogCommand.self, PutCommand.self,
+            GetCommand.self, DeleteCommand.self,
             ListCommand.self, WatchCommand.self, TreeCommand.self, HistoryCommand.self, LimitsCommand.self,
             CounterCommand.self, QueueCommand.self, LockCommand.self, ImportCommand.self,
             ExportCommand.self, RebalanceCommand.self, OverviewCommand.self, BenchCommand.self,

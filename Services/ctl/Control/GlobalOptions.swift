@@ -186,7 +186,7 @@ struct GlobalOptions: ParsableArguments {
         named name: ClusterName? = nil
     ) async throws -> ClusterClient<Machine> {
         _ = try await self.machine(client, among: [machine], named: name)
-        return client.cluster(try name ?? clusterName(), of: type)
+        return client.cluster(try name ?? clusterName(), running: nil, of: type)
     }
 
     /// Returns the name of the state machine that a cluster runs, and throws unless it is in `machines`. If `name` is

@@ -24,7 +24,7 @@ struct ClusterView: Encodable {
     var machine: String
     var leader: String?
     var members: [String]
-    /// The cluster's state: `running`, `stopped`, `removed` or `lost`.
+    /// The cluster's state: `running`, `frozen`, `stopped`, `removed` or `lost`.
     var state: String
     /// The configured number of voters; omitted if the cluster has no recorded size.
     var wanted_voters: Int?
@@ -35,7 +35,7 @@ struct ClusterView: Encodable {
     var blocked: String?
 
     init(_ cluster: ClusterPage.Cluster, in list: FlotillaClient.ClusterList) {
-        state = list.presence(of: cluster.id).rawValue
+        state = list.isFrozen(cluster.id) ? "frozen" : list.presence(of: cluster.id).rawValue
         let intent = list.servers[cluster.id]?.max { ($0.lastTerm, $0.lastIndex) < ($1.lastTerm, $1.lastIndex) }?.intent
         wanted_voters = intent?.voters
         managed = intent?.isManaged ?? false

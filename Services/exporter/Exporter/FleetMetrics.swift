@@ -79,7 +79,7 @@ struct FleetMetrics {
     }
 
     /// Adds series for the ten clusters on a node with the highest event loop usage, tree size ratio, number of
-    /// compacted triggers, queue depth and number of dead letters. If no cluster exceeds a metric's threshold, that
+    /// compacted triggers, and values of queues. If no cluster exceeds a metric's threshold, that
     /// metric has a single series with the value 0.
     private func addWorstClusters(of overview: NodeOverview, _ label: MetricsText.Label, to text: inout MetricsText) {
         func addWorst(_ name: String, _ help: String, above floor: Double, _ value: (NodeOverview.Server) -> Double) {
@@ -112,6 +112,15 @@ struct FleetMetrics {
         }
         addWorst("flotilla_queue_dead_letters", MetricHelp.text(for: "queue_dead_letters"), above: 0) {
             Double($0["queue_dead_letters"] ?? 0)
+        }
+        addWorst("flotilla_queue_used_ratio", "The share of its limits that a queue uses, if above half.", above: 0.5) {
+            $0.queueDepth == nil ? 0 : $0.usedRatio ?? 0
+        }
+        for name in ["queue_oldest_ready", "queue_unattended"] {
+            addWorst("flotilla_\(name)_seconds", MetricHelp.text(for: "\(name)_nanoseconds"), above: 0) {
+                // A member that lags behind may not know of the latest deliveries.
+                $0.state == "leader" ? Double($0["\(name)_nanoseconds"] ?? 0) / 1e9 : 0
+            }
         }
     }
 

@@ -196,6 +196,7 @@ enum FleetPage {
             const machine = make("td", cluster.machine);
             if (cluster.queueDepth >= 0) machine.append(make("small", counted(cluster.queueDepth, "message"), "depth"),
               make("small", counted(cluster.deadLetters || 0, "dead letter"), "depth" + (cluster.deadLetters ? " warn" : "")));
+            if (cluster.oldestReadySeconds > 0) machine.append(make("small", "oldest ready for " + age(cluster.oldestReadySeconds), "depth"));
             row.append(name, machine, members, make("td", bytes(cluster.bytes), "n"),
               make("td", cluster.limitBytes ? percent(cluster.usedRatio) + " of " + bytes(cluster.limitBytes) : "–",
                 "n" + (cluster.usedRatio >= 1 ? " bad" : cluster.usedRatio > 0.8 ? " warn" : "")),

@@ -84,6 +84,8 @@ struct FleetView: Encodable {
         /// The waiting messages and the dead letters of a queue; `nil` for other state machines.
         var queueDepth: UInt64?
         var deadLetters: UInt64?
+        /// How long a queue's oldest ready message has been ready.
+        var oldestReadySeconds: UInt64?
     }
 
     /// The sort order of the clusters. Every order except `name` lists troubled clusters or the highest values first.
@@ -191,7 +193,8 @@ extension FleetView.Cluster {
             bytes: servers.map(\.size).max() ?? 0, limitBytes: servers.compactMap(\.limit).max(),
             usedRatio: servers.compactMap(\.usedRatio).max(),
             loopRatio: Double(servers.compactMap { $0["event_loop_permille"] }.max() ?? 0) / 1_000,
-            queueDepth: latest?.queueDepth, deadLetters: latest?["queue_dead_letters"])
+            queueDepth: latest?.queueDepth, deadLetters: latest?["queue_dead_letters"],
+            oldestReadySeconds: latest?["queue_oldest_ready_nanoseconds"].map { $0 / 1_000_000_000 })
     }
 
     fileprivate func weight(in order: FleetView.Order) -> Double {

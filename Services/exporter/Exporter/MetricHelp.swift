@@ -46,6 +46,9 @@ enum MetricHelp {
         "oldest_command_nanoseconds": "How long a leader's oldest command has waited, if at least a second.",
         "slow_call_nanoseconds": "The duration of a recent call into a state machine that took at least a second.",
         "queue_dead_letters": "Dead letters of a queue.",
+        "queue_oldest_ready_nanoseconds": "How long the oldest ready message of a queue has been ready.",
+        "queue_unattended_nanoseconds": "How long a queue has had ready messages without delivering any.",
+        "queue_expired_messages_total": "Messages that queues have deleted because of their maximum age.",
         "memory_table_bytes": "Bytes of log entries in memory.",
         "resident_memory_bytes": "Memory that the node's process uses.",
         "memory_limit_bytes":
@@ -153,6 +156,7 @@ enum MetricHelp {
         "tree_history_bytes": "Memory of the history of a tree.",
         "tree_used_bytes": "What counts toward the limit of a tree.",
         "tree_max_bytes": "The limit of memory of a tree.",
+        "longest_lease_nanoseconds": "The longest lease of a lock cluster's sessions.",
         "tree_leases": "Leases of a tree.",
         "tree_triggers": "Triggers of a tree.",
         "tree_trigger_lag_revisions": "How far the slowest trigger of a tree is behind.",

@@ -138,8 +138,8 @@ package struct NodeCommand: AsyncParsableCommand {
     var machineUpgrade: String?
     @Option(
         help: """
-            Which members halt (stop applying commands) when their results diverge from the majority: shipped (those \
-            with a built-in state machine), all or none (default shipped).
+            Which members halt (stop applying commands) when their results diverge from the majority: all (the default), \
+            shipped (those with a built-in state machine) or none.
             """)
     var haltDiffering: String?
     @Option(help: "Seconds for which disk writes may stall before leadership moves to other nodes (default 1).")

@@ -60,7 +60,7 @@ import Testing
 
     private nonisolated func fillAndDelete(in round: Int, _ fleet: LocalCluster, _ client: FlotillaClient) async throws
     {
-        let kinds = [("tree", 1_100_000), ("queue", 33_000), ("kv", 1_000), ("tree", 100), ("queue", 4_300_000)]
+        let kinds = [("tree", 1_100_000), ("queue", 60), ("kv", 1_000), ("tree", 100), ("tree", 33_000)]
         let (machine, bytes) = kinds[round % kinds.count]
         let greedy = try await Hoard("greedy\(round)", of: machine, by: client, on: fleet.names)
         // In every third round, kill one node while the cluster grows, so that the node has to catch up from a

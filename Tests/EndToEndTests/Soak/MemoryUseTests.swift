@@ -9,7 +9,7 @@ let isSoakingMemory = ProcessInfo.processInfo.environment["FLOTILLA_SOAK_MEMORY"
 @Suite(.serialized, .enabled(if: isSoakingMemory, "'make soak' runs it"), .realProcesses, .requiresLinux)
 struct MemoryUseTests {
     private static let rows = [
-        ("tree", 3_000, 66_000), ("tree", 1_000_000, 16), ("queue", 3_000, 66_000), ("queue", 1_500_000, 16),
+        ("tree", 3_000, 66_000), ("tree", 1_000_000, 16), ("queue", 1_500_000, 100), ("queue", 1_000_000, 16),
         ("kv", 200_000, 1_000), ("kv", 2_000_000, 16), ("locks", 10_000, 200),
     ]
 

@@ -21,7 +21,9 @@ struct CapacityRig {
         configuration.memoryMaxBytes = memory
         configuration.logTail = logTail
         configuration.snapshotBytes = 8 << 20
-        let fleet = try KernelFleet(3, configuration: configuration, isFounded: isFounded)
+        var machines = MachineRegistry.shipped
+        machines.register(proven: QueueInMemory.self, as: "queue")
+        let fleet = try KernelFleet(3, machines: machines, configuration: configuration, isFounded: isFounded)
         for (name, machine) in clusters { try fleet.start(name, machine: machine, on: [1, 2, 3]) }
         files = try await FleetFiles(fleet)
     }
@@ -69,4 +71,28 @@ struct CapacityRig {
         for node in nodes { fleet[node].kernel.measured(SystemReading(disk: (8 << 20, bytes))) }
         await files.run(milliseconds: 250)
     }
+}
+
+/// A queue of version 3, whose messages fill the state's memory and its snapshots.
+private struct QueueInMemory: StateMachine {
+    static var versions: ClosedRange<MachineVersion> { 0...3 }
+    static var hasComparableSnapshots: Bool { true }
+
+    private var queue: Queue
+
+    init(configuration: MachineConfiguration) throws { queue = try Queue(configuration: configuration) }
+
+    var overview: [NamedValue] { queue.overview }
+    var estimatedLiveBytes: Int? { queue.estimatedLiveBytes }
+    var estimatedMemoryBytes: Int? { queue.estimatedMemoryBytes }
+
+    mutating func apply(_ command: Queue.Command, at context: ApplyContext, effects: inout Effects) -> Queue.Reply {
+        queue.apply(command, at: context, effects: &effects)
+    }
+
+    func answer(_ query: Queue.Query, at context: QueryContext) -> Queue.Answer { queue.answer(query, at: context) }
+    func mayGrow(_ command: Queue.Command) -> Bool { queue.mayGrow(command) }
+    func snapshot() -> StateSnapshot? { queue.snapshot() }
+    mutating func restore(_ piece: ByteBuffer) throws(WireError) { try queue.restore(piece) }
+    mutating func finishRestore() throws(WireError) { try queue.finishRestore() }
 }

@@ -70,8 +70,8 @@ import Testing
         let ids = [target, other, server].map(\.creation.id)
         let difference = MemberDifference(
             cluster: server.creation.clusterName, isOfState: false, first: 1, last: 8,
-            groups: [Array(ids.prefix(2)), [ids[2]]], hasMajority: true)
-        fleet[old].kernel.halt(server, differingFrom: [target.uid, other.uid], difference)
+            groups: [Array(ids.prefix(2)), [ids[2]]], verdict: .majority)
+        fleet[old].kernel.markDiverged(server, difference)
         #expect(fleet.run(atMost: 400) { client.response(asked) != nil })
         #expect(client.response(asked) == .done)
         #expect(target.core.role == .leader)

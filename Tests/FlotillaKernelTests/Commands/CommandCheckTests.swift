@@ -45,6 +45,8 @@ private struct Till<Release: Code>: StateMachine {
     init(configuration: MachineConfiguration) {}
     static func readCommand(from reader: inout WireReader, at version: MachineVersion) throws(WireError) -> Int64 {
         let amount = try Int64(from: &reader)
+        // The command 44 stands for a value that the decoding rules of format levels 3 and 4 read differently.
+        guard amount != 44 || reader.rules == .current else { throw WireError(.malformed, "ambiguous") }
         guard Release.knows(amount, at: version) else { throw WireError(.malformed, "no field 'amount \(amount)'") }
         return amount
     }
@@ -90,7 +92,25 @@ private struct Till<Release: Code>: StateMachine {
         #expect(sent.compactMap { client.rejection($0)?.code } == Array(repeating: .malformed, count: 4))
         #expect(client.rejection(sent[5])?.message.hasSuffix("no field 'amount -2'") == true)
         #expect(server.core.lastIndex == before + 2)
-        #expect(try mark(at: before + 2, of: server) == EntryHeader.mark(checkedAt: 0))
+        #expect(try mark(at: before + 2, of: server) == DecodingRules.mark(checkedAt: 0))
+    }
+
+    @Test func `a command that an earlier release would read differently waits for format level 4`() throws {
+        try fleet.keepOriginalLevel()
+        try fleet.start("c", machine: "till", on: [1, 2, 3])
+        let (server, node) = try fleet.servingLeader()
+        let client = fleet.client(of: fleet[node])
+        func submit(at level: FormatLevel) throws -> [Int64?] {
+            #expect(fleet.ask(.fleet(.approveFormatLevel(level)), at: 1)?.roster != nil)
+            try #require(fleet.run { server.core.formatLevel == level })
+            let sent = client.submit([44, 1].map(TestClient.addition), to: server.uid)
+            try #require(fleet.run { client.number(sent[1]) != nil || client.rejection(sent[1]) != nil })
+            #expect(client.rejection(sent[0])?.code == (level == .histories ? .busy : nil))
+            return sent.map(client.number)
+        }
+        #expect(try submit(at: .histories)[0] == nil)
+        #expect(try mark(at: server.core.lastIndex, of: server) != DecodingRules.mark(checkedAt: 0))
+        #expect(try submit(at: .conformingDecoder)[0] != nil)
     }
 
     @Test func `the leader keeps the valid commands of a long frame until it applies them`() throws {
@@ -175,7 +195,7 @@ private struct Till<Release: Code>: StateMachine {
         let sent = client.add(7, 1, to: server.uid)
         #expect(fleet.run { client.number(sent[1]) == 1 })
         #expect(client.rejection(sent[0])?.code == .malformed)
-        #expect(try mark(at: server.core.lastIndex, of: server) == EntryHeader.mark(checkedAt: 1))
+        #expect(try mark(at: server.core.lastIndex, of: server) == DecodingRules.mark(checkedAt: 1))
     }
 
     @Test func `a new leader rejects commands with busy until it knows the state machine version`() throws {

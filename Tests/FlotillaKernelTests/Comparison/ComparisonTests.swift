@@ -24,12 +24,15 @@ import Testing
             #expect(comparison.note(digest(8, checksum: checksum), of: uids[member], at: now) == 0)
         }
         let range = comparison.open[0]
-        let (all, hasMajority) = range.groups(voters: uids)
-        #expect(all == [[uids[0]], [uids[1], uids[2]]] && !hasMajority)
-        let (three, isMajority) = range.groups(voters: Array(uids.prefix(3)))
-        #expect(three == [[uids[1], uids[2]], [uids[0]]] && isMajority)
+        let (all, verdict) = range.judge(voters: uids, leader: uids[0])
+        #expect(all == [[uids[0]], [uids[1], uids[2]]] && verdict == .undecided)
+        let (three, majority) = range.judge(voters: Array(uids.prefix(3)), leader: uids[0])
+        #expect(three == [[uids[1], uids[2]], [uids[0]]] && majority == .majority)
+        let (two, tie) = range.judge(voters: Array(uids.prefix(2)), leader: uids[1])
+        #expect(two.first == [uids[1], uids[2]] && tie == .leader)
+        #expect(range.judge(voters: Array(uids.prefix(2)), leader: nil).verdict == .undecided)
         // A non-voter's checksum does not count towards the majority.
-        #expect(!range.groups(voters: [uids[0], uids[1], uids[3]]).hasMajority)
+        #expect(range.judge(voters: [uids[0], uids[1], uids[3]], leader: uids[0]).verdict == .undecided)
     }
 
     @Test func `only checksums of the same entries and the same version are compared`() {

@@ -79,7 +79,10 @@ import Testing
     ) throws {
         var machines = MachineRegistry()
         machines.register(KeyValue.self, as: "own")
-        let fleet = try KernelFleet(3, machines: machines)
+        // The diverged member keeps running, so that the number of comparisons does not depend on its repair.
+        var configuration = KernelConfiguration()
+        configuration.haltDiffering = .none
+        let fleet = try KernelFleet(3, machines: machines, configuration: configuration)
         try fleet.start("c", machine: "own", on: [1, 2, 3])
         fleet.run(milliseconds: 300)
         let leader = try #require(fleet.leader(of: "c"))

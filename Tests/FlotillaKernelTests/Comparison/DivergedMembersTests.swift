@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachine
 import FlotillaMachines
 import FlotillaStorage
@@ -13,7 +14,7 @@ import Testing
     /// Returns a fleet with one cluster on all nodes, whose members compare reply checksums every eight entries.
     private func fleet(
         _ count: Int, machine: String = "counter", machines: MachineRegistry = .shipped,
-        halts: HaltDiffering = .shipped,
+        halts: HaltDiffering = KernelConfiguration().haltDiffering,
         older: Int? = nil
     ) throws -> KernelFleet {
         var configuration = KernelConfiguration()
@@ -66,8 +67,9 @@ import Testing
         }
     }
 
-    @Test func `a follower with corrupted memory halts and is replaced`() throws {
+    @Test func `a follower with corrupted memory halts and is replaced`() async throws {
         let fleet = try fleet(3)
+        let files = try await FleetFiles(fleet)
         let leader = try #require(fleet.leader(of: "c"))
         let follower = leader % 3 + 1
         let other = 6 - leader - follower
@@ -78,53 +80,90 @@ import Testing
         let names = try [leader, other, follower].map { try name($0) }
         for number in 1...3 {
             let found = try #require(differences(on: fleet[number]).first)
-            #expect(found.first == 1 && found.last == 8 && found.hasMajority && !found.isOfState)
+            #expect(found.first == 1 && found.last == 8 && found.verdict == .majority && !found.isOfState)
             #expect(Set(found.groups[0]) == Set(names.prefix(2)) && found.groups[1] == [names[2]])
         }
         let shown = fleet[leader].kernel.overview().servers[0]
         #expect(shown.state == "leader" && shown.note.contains("c@n\(follower)"))
         #expect(shown.values.contains(NamedValue("members_differ", 1)))
-        #expect(fleet.run { isReplaced(old, on: follower, in: fleet) })
+        #expect(await files.run { isReplaced(old, on: follower, in: fleet) })
         #expect(try add(20, in: fleet) == 30)
         #expect(try fleet.add(0, at: leader) == 30)
-        fleet.run(milliseconds: 100)
+        await files.run(milliseconds: 100)
         #expect(fleet.server("c", on: follower)?.failure == nil)
+        #expect(fleet.server("c", on: follower)?.counters.snapshotsInstalled == 1, "a replay could diverge again")
+        #expect(old.log.snapshots.newestIndex >= 8, "the overwritten state is among the discarded files")
         #expect(fleet[leader].kernel.overview().servers[0].note.isEmpty, "the difference is over")
     }
 
-    @Test func `a leader with corrupted memory transfers leadership before it halts`() throws {
+    @Test func `a leader with corrupted memory stops serving at once, and transfers leadership`() async throws {
         let fleet = try fleet(3)
+        let files = try await FleetFiles(fleet)
         let leader = try #require(fleet.leader(of: "c"))
         let old = try #require(fleet.server("c", on: leader))
         try old.spoil(with: 5 as Int64)
         #expect(try add(10, in: fleet) == 15)
-        #expect(fleet.run { old.failure != nil })
-        let events = fleet[leader].events
-        let left = events.firstIndex { event in
-            if case .leaderChanged(_, leader: let leader?, term: _) = event { leader != old.creation.id } else { false }
-        }
-        let halted = events.firstIndex { if case .machineHalted = $0 { true } else { false } }
-        #expect(try #require(left) < #require(halted))
-        #expect(fleet.run { isReplaced(old, on: leader, in: fleet) })
-        #expect(fleet.run { fleet.leader(of: "c") != nil })
+        #expect(old.failure != nil)
+        #expect(await files.run { isReplaced(old, on: leader, in: fleet) })
+        #expect(await files.run { fleet.leader(of: "c") != nil })
         #expect(try add(1, in: fleet) == 11, "the others were right")
     }
 
-    @Test func `a divergence without an agreeing majority is logged, and no member halts`() throws {
-        let fleet = try fleet(4)
-        for number in [2, 4] { try #require(fleet.server("c", on: number)).spoil(with: 5 as Int64) }
+    @Test(arguments: [2, 3, 4])
+    func `if all voters have reported and no majority agrees, the others are rebuilt from the leader`(
+        count: Int
+    ) async throws {
+        let fleet = try fleet(count)
+        let files = try await FleetFiles(fleet)
+        let leader = try #require(fleet.leader(of: "c"))
+        let old = try (1...count).map { try #require(fleet.server("c", on: $0)) }
+        for number in 1...count { try old[number - 1].spoil(with: Int64(100 * number)) }
+        let reply = try add(10, in: fleet)
+        for number in 1...count { #expect(differences(on: fleet[number]).first?.verdict == .leader) }
+        #expect((1...count).filter { old[$0 - 1].failure == nil } == [leader])
+        #expect(
+            await files.run(atMost: 30_000) {
+                (1...count).allSatisfy { $0 == leader || isReplaced(old[$0 - 1], on: $0, in: fleet) }
+            })
+        #expect(fleet[leader].kernel.knownDifference(of: old[leader - 1]) == nil)
+        guard count > 2 else { return }
+        fleet.kill(fleet[leader])
+        #expect(await files.run { fleet.leader(of: "c").map { $0 != leader } ?? false })
+        #expect(try add(1, in: fleet) == reply.map { $0 + 1 })
+    }
+
+    /// Returns the error with which a member rejects a query of its own state.
+    private func refusal(ofQueryOn number: Int, in fleet: KernelFleet) throws -> FlotillaError? {
+        let client = fleet.client(of: fleet[number])
+        return client.rejection(client.query(try #require(fleet.server("c", on: number)).uid, .local))
+    }
+
+    @Test(arguments: [true, false])
+    func `while a voter is missing, a differing follower neither serves nor is overwritten`(
+        isLeaderWrong: Bool
+    ) async throws {
+        let fleet = try fleet(3)
+        let files = try await FleetFiles(fleet)
+        let leader = try #require(fleet.leader(of: "c"))
+        let (follower, missing) = (leader % 3 + 1, (leader + 1) % 3 + 1)
+        let (leading, following) = try (
+            #require(fleet.server("c", on: leader)), #require(fleet.server("c", on: follower))
+        )
+        fleet.kill(fleet[missing])
+        let (wrong, right) = isLeaderWrong ? (leader, follower) : (follower, leader)
+        try (isLeaderWrong ? leading : following).spoil(with: 5 as Int64)
         try add(10, in: fleet)
-        fleet.run(milliseconds: 100)
-        for number in 1...4 {
-            let found = try #require(differences(on: fleet[number]).first)
-            #expect(!found.hasMajority && found.groups.count == 2)
-            #expect(fleet.server("c", on: number)?.failure == nil)
-        }
-        // Further divergences are counted, but their log messages are rate-limited.
-        try add(16, in: fleet)
-        fleet.run(milliseconds: 100)
-        #expect(differences(on: fleet[1]).count == 1)
-        #expect(fleet.server("c", on: 1)?.counters.differences == 3)
+        await files.run(milliseconds: 25_000)
+        #expect(fleet.server("c", on: follower) === following && following.failure == nil && leading.failure == nil)
+        #expect(
+            try refusal(ofQueryOn: follower, in: fleet)?.code == .busy && refusal(ofQueryOn: leader, in: fleet) == nil)
+        #expect(following.core.isReluctantToLead)
+
+        try await files.restart(missing)
+        #expect(
+            await files.run(atMost: 60_000) { isReplaced(isLeaderWrong ? leading : following, on: wrong, in: fleet) })
+        #expect(fleet.server("c", on: right) === (isLeaderWrong ? following : leading))
+        #expect(try refusal(ofQueryOn: follower, in: fleet) == nil && add(1, in: fleet) == 11)
     }
 
     /// The leader never computes its own checksum for the range, as if it had skipped the range by installing a
@@ -141,7 +180,7 @@ import Testing
                 subject: .replies, first: 801, last: 808, term: 1, version: 0, checksum: UInt32(number))
             fleet[leader].kernel.receive(digest, from: try #require(fleet[leader].kernel.peersByID[fleet[number].id]))
         }
-        try #require(server.comparison.open.first?.isDisputed == true)
+        try #require(server.comparison.open.first?.results.count == 2)
         let client = fleet.client(of: fleet[leader])
         let removal = MemberChange.remove(try name(others[0]))
         let asked = client.ask(.changeMembers(server.uid, removal, waits: true, timeoutMilliseconds: 5_000))
@@ -157,21 +196,22 @@ import Testing
         fleet.run(milliseconds: 100)
         let found = try #require(differences(on: fleet[1]).first)
         let groups: Set<[ServerID]> = try [[name(1)], [name(2)]]
-        #expect(!found.hasMajority && Set(found.groups) == groups)
+        #expect(found.verdict == .undecided && Set(found.groups) == groups)
         #expect(differences(on: fleet[3]).isEmpty && fleet[3].kernel.counters.unknownFrames == 0)
         #expect(!fleet[3].sentToPeers.contains(.memberDigest))
         for number in 1...3 { #expect(fleet.server("c", on: number)?.failure == nil) }
     }
 
-    @Test func `three agreeing voters of five are a majority, even if a voter runs an earlier release`() throws {
+    @Test func `three agreeing voters of five are a majority, even if a voter runs an earlier release`() async throws {
         let fleet = try fleet(5, older: 5)
+        let files = try await FleetFiles(fleet)
         let leader = try #require(fleet.leader(of: "c"))
         let spoilt = leader == 2 ? 3 : 2
         let old = try #require(fleet.server("c", on: spoilt))
         try old.spoil(with: 5 as Int64)
         try add(10, in: fleet)
         #expect(old.failure != nil)
-        #expect(fleet.run { isReplaced(old, on: spoilt, in: fleet) })
+        #expect(await files.run { isReplaced(old, on: spoilt, in: fleet) })
     }
 
     @Test func `members that run different executables are not compared`() throws {
@@ -195,27 +235,29 @@ import Testing
         #expect((server.failure != nil) == (halts == .all))
     }
 
-    @Test func `a member that diverges again after it was replaced stays halted`() throws {
+    @Test func `a member that diverges again after it was replaced stays halted`() async throws {
         let fleet = try fleet(3)
+        let files = try await FleetFiles(fleet)
         let follower = try #require(fleet.leader(of: "c")) % 3 + 1
         let first = try #require(fleet.server("c", on: follower))
         try first.spoil(with: 5 as Int64)
         try add(10, in: fleet)
-        #expect(fleet.run { isReplaced(first, on: follower, in: fleet) })
+        #expect(await files.run { isReplaced(first, on: follower, in: fleet) })
         let second = try #require(fleet.server("c", on: follower))
         try second.spoil(with: 5 as Int64)
         try add(20, in: fleet)
         #expect(second.failure != nil)
-        fleet.run(milliseconds: 12_000)
+        await files.run(milliseconds: 12_000)
         #expect(fleet.server("c", on: follower) === second && second.core.leader != nil && !second.isTracked)
-        // An operator can recover the halted member by stopping and starting it.
-        let name = try ClusterName("c")
-        #expect(fleet[follower].kernel.stopServer(of: name) == nil)
-        fleet.settle()
-        #expect(fleet[follower].kernel.startServer(of: name) == nil)
-        try add(40, in: fleet)
-        fleet.run(milliseconds: 100)
-        #expect(fleet.server("c", on: follower)?.failure == nil, "its log is correct")
+        #expect(second.failure?.message.contains("without failover") == true)
+
+        // After a restart of its node, the member does not serve until it has been rebuilt once more.
+        fleet.kill(fleet[follower])
+        try await files.restart(follower)
+        let restarted = try #require(fleet.server("c", on: follower))
+        #expect(restarted.uid == second.uid && restarted.failure != nil)
+        #expect(await files.run { isReplaced(second, on: follower, in: fleet) })
+        #expect(fleet[follower].kernel.distrusted.value.isEmpty)
     }
 
     @Test func `a restarted member takes part in comparisons without false reports of divergence`() throws {

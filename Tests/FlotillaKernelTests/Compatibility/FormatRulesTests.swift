@@ -4,7 +4,7 @@ import Testing
 @testable import FlotillaKernel
 
 @Suite struct FormatRulesTests {
-    @Test(arguments: UInt8(0)...4) func `each level includes the capabilities of the lower levels`(level: UInt8) {
+    @Test(arguments: UInt8(0)...5) func `each level includes the capabilities of the lower levels`(level: UInt8) {
         let rules = FormatRules(FormatLevel(level))
         let first: Set = [rules.allowsMoves, rules.marksCheckedCommands, rules.storesSessionLeases]
         let second: Set = [
@@ -13,8 +13,9 @@ import Testing
         #expect(first == [level >= 1])
         #expect(second == [level >= 2])
         #expect(rules.storesHistories == (level >= 3))
-        #expect(rules.isUpgradable == (level < 3))
-        #expect(rules.isSupported == (level <= 3))
+        #expect(rules.decodesByCurrentRules == (level >= 4))
+        #expect(rules.isUpgradable == (level < 4))
+        #expect(rules.isSupported == (level <= 4))
         #expect(rules.needsUpgrade(to: .healing) == (level < 2))
     }
 

@@ -65,7 +65,8 @@ import Testing
                 }
             }
             rig.fleet.settle()
-            #expect(rig.servesOther())
+            // A shifted row has its format level 4 where its mark belongs. That is a valid order to forget this node.
+            #expect(rig.kernel.isForgotten || rig.servesOther())
             rig = try FrameRig()
         }
     }

@@ -21,15 +21,10 @@ import Testing
     /// The member's restore from an archive was interrupted, so its cluster has no leader, just like a cluster that has
     /// lost its majority.
     @Test func `a shrink to a partially restored member is rejected, and the member never becomes leader`() throws {
-        let client = fleet.client(of: fleet[1])
-        let request = ArchiveRequest.RestoreServer(
-            cluster: ClusterID(high: 60, low: 60), name: try ClusterName("r"), uid: ServerUID(high: 50, low: 50),
-            machine: "counter", machineConfiguration: ByteBuffer(), timeoutMilliseconds: 1_000)
-        let asked = client.ask(.archive(.restoreServer(request)))
-        #expect(client.response(asked) == .done)
-        #expect(try refusal("r")?.code == .invalidArgument)
+        let restore = try StagedRestore("r", on: 1, of: fleet)
+        #expect(try refusal("r")?.code == .unknownCluster)
         fleet.run(milliseconds: 5_000)
-        #expect(fleet.server("r", on: 1) != nil && fleet.leader(of: "r") == nil)
+        #expect(restore.server?.core.role == .follower)
     }
 
     @Test func `a shrink to a stopped member is rejected with an error that says so`() throws {

@@ -243,10 +243,8 @@ import Testing
         fleet.kill(fleet[1])
         try fleet.restart(fleet[1], damaged: isLost ? [holder.uid] : [])
         #expect(fleet.run { fleet.sees(2, 1) })
-        let request = ArchiveRequest.RestoreServer(
-            cluster: ClusterID(high: 6, low: 6), name: holder.creation.clusterName, uid: ServerUID(high: 5, low: 5),
-            machine: "counter", machineConfiguration: ByteBuffer(), timeoutMilliseconds: 1_000)
-        let answer = fleet.ask(.archive(.restoreServer(request)), at: 2)
+        let restore = try StagedRestore(on: 2, of: fleet)
+        let answer = restore.decide(restore.decision())
         #expect(isLost ? answer == .done : answer?.failure?.code == .clusterExists)
         #expect(fleet.hosts == (isLost ? [2] : [1]))
     }

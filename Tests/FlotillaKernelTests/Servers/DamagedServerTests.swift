@@ -20,17 +20,15 @@ import Testing
     /// Runs the fleet until `holds` returns `true`. Returns `false` after a timeout, or if a member in `damaged` was
     /// deleted before any member had committed its removal.
     private func run(_ fleet: KernelFleet, watching damaged: [HostedServer], until holds: () -> Bool) -> Bool {
-        var early: Set<ServerUID> = []
-        let isOver = fleet.run(atMost: 40_000) {
-            let known = fleet.hosts.compactMap { fleet.server("c", on: $0)?.core }.filter(\.hasBeenMember)
-            for server in damaged where server.isObsolete {
-                if known.allSatisfy({ $0.committedConfiguration.member(server.uid) != nil }) {
-                    early.insert(server.uid)
-                }
-            }
-            return holds()
+        fleet.run(atMost: 40_000) { isDeletedEarly(damaged, in: fleet) || holds() }
+            && !isDeletedEarly(damaged, in: fleet)
+    }
+
+    private func isDeletedEarly(_ damaged: [HostedServer], in fleet: KernelFleet) -> Bool {
+        let known = fleet.hosts.compactMap { fleet.server("c", on: $0)?.core }.filter(\.hasBeenMember)
+        return damaged.contains { server in
+            server.isObsolete && known.allSatisfy { $0.committedConfiguration.member(server.uid) != nil }
         }
-        return isOver && early.isEmpty
     }
 
     @Test(arguments: [0, 15, 100], [1, 2])
@@ -63,8 +61,10 @@ import Testing
     /// - Parameter differs: Whether the member's state diverges from the other members. Otherwise its snapshot is
     ///   corrupted.
     @Test(arguments: [15, 250], [true, false])
-    func `the leader survives one offline and one corrupted voter of four`(delay: Int, differs: Bool) throws {
+    func `the leader survives one offline and one corrupted voter of four`(delay: Int, differs: Bool) async throws {
         let fleet = try fleet(4, delay: 0)
+        // A diverged member is rebuilt from a snapshot, which needs files.
+        let files = differs ? try await FleetFiles(fleet) : nil
         fleet.run(milliseconds: 500)
         let (leader, damaged) = (try #require(fleet.server("c", on: 1)), try #require(fleet.server("c", on: 2)))
         if differs {
@@ -75,10 +75,9 @@ import Testing
         }
         fleet.kill(fleet[4])
         fleet.delay = { _, _ in .milliseconds(delay) }
-        #expect(
-            run(fleet, watching: [damaged]) {
-                damaged.isObsolete && leader.core.committedConfiguration.voters.count == 4
-            })
+        func isReplaced() -> Bool { damaged.isObsolete && leader.core.committedConfiguration.voters.count == 4 }
+        _ = await files?.run(atMost: 40_000) { isDeletedEarly([damaged], in: fleet) || isReplaced() }
+        #expect(run(fleet, watching: [damaged], until: isReplaced))
         #expect(leader.core.term == 1)
         fleet.delay = { _, _ in .zero }
         #expect(try fleet.add(1, at: 1) == 8)

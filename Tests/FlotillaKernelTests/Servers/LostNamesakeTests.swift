@@ -33,15 +33,11 @@ import Testing
         #expect(fleet.server("c", on: 1) == nil)
     }
 
-    @Test func `deleting by name deletes an unfinished restore first, and keeps the lost member`() throws {
-        let client = fleet.client(of: fleet[1])
-        let request = ArchiveRequest.RestoreServer(
-            cluster: ClusterID(high: 60, low: 60), name: name, uid: ServerUID(high: 61, low: 61), machine: "counter",
-            machineConfiguration: ByteBuffer(), timeoutMilliseconds: 1_000)
-        let asked = client.ask(.archive(.restoreServer(request)))
-        #expect(client.response(asked) == .done)
-        try fleet[1].kernel.deleteServer(of: name)
-        #expect(fleet.server("c", on: 1) == nil)
+    @Test func `deleting a staged member keeps the lost member`() throws {
+        let restore = try StagedRestore(on: 1, of: fleet)
+        #expect(
+            fleet.ask(.fleet(.controlServer(name, restore.uid, .delete, timeoutMilliseconds: 1_000)), at: 1) == .done)
+        #expect(restore.server == nil)
         #expect(fleet[1].kernel.servers.lost.count == 1, "its files may be the last copy")
     }
 }

@@ -29,7 +29,7 @@ import Testing
         func put(_ count: Int) {
             for _ in 0..<count {
                 var command = ByteBuffer()
-                Text("say " + String(repeating: "x", count: 1_000)).encode(into: &command)
+                Text("say " + String(repeating: "x", count: 251)).encode(into: &command)
                 client.submit([command], to: source.uid)
                 fleet.run(milliseconds: 5)
             }

@@ -95,6 +95,26 @@ import Testing
         #expect(rig.node.kernel.overview().servers.first?.note == "")
     }
 
+    @Test func `a log that cannot be compacted stops growing before the disk is full`() async throws {
+        let rig = try await Rig()
+        let (node, leading) = (rig.fleet[rig.leader], try #require(rig.fleet.server("c", on: rig.leader)))
+        let client = rig.fleet.client(of: node)
+        try rig.add(1)
+        _ = client.ask(.takeSnapshot(leading.uid, timeoutMilliseconds: 5_000))
+        let sent = client.submit(Array(repeating: TestClient.addition(2), count: 1_000), to: leading.uid)
+        try #require(await rig.files.run { leading.snapshotRetry.hasMachineFault && client.number(sent[999]) != nil })
+        func rejection(withFreeBytes free: Int) async -> FlotillaError? {
+            node.kernel.measured(SystemReading(disk: (0, free)))
+            await rig.files.run(milliseconds: 2_000)
+            let number = client.submit([TestClient.addition(2)], to: leading.uid)[0]
+            await rig.files.run(milliseconds: 100)
+            return client.rejection(number)
+        }
+        let error = await rejection(withFreeBytes: 100_000)
+        #expect(error?.code == .busy && error?.message.contains("OddSum") == true, "\(String(describing: error))")
+        #expect(await rejection(withFreeBytes: 1 << 40) == nil)
+    }
+
     @Test func `a requested snapshot does not wait for the pause after a failed snapshot`() async throws {
         let rig = try await Rig()
         try rig.add(1)

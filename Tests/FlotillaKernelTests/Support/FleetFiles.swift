@@ -197,7 +197,8 @@ final class FleetFiles {
         recovered.peers = replay.nodeState.sortedPeers
         recovered.tombstones = replay.nodeState.sortedTombstones
         recovered.approvals = node.approvals
-        recovered.treeNames = node.treeNames
+        (recovered.treeNames, recovered.restores) = (node.treeNames, node.restores)
+        recovered.distrusted = try await SettingsFile(.distrusted, in: path, files: files).read().0
         (recovered.roster, recovered.formatLevel) = (node.roster, node.formatLevel)
         recovered.deletedDirectories = recovered.tombstones.map(\.uid).filter { contents.servers[$0] != nil }
         node.status = WALStatus()

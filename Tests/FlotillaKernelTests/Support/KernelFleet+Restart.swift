@@ -35,7 +35,7 @@ extension KernelFleet {
         recovered.peers = replay.nodeState.sortedPeers
         recovered.closedFiles = closedFiles
         recovered.approvals = node.approvals
-        recovered.treeNames = node.treeNames
+        (recovered.treeNames, recovered.restores) = (node.treeNames, node.restores)
         recovered.roster = node.roster
         recovered.formatLevel = node.formatLevel
         try start(node, recovered)
@@ -76,7 +76,7 @@ extension KernelFleet {
         node.id = id
         (node.log, node.roster, node.formatLevel) = ([], nil, .original)
         node.approvals = nil
-        node.treeNames = nil
+        (node.treeNames, node.restores) = (nil, nil)
         try start(node, RecoveredNode(nodeID: id))
     }
 

@@ -42,6 +42,7 @@ final class KernelFleet {
         /// The approved state machine versions that are saved in the node's data directory.
         var approvals: [Approval]?
         var treeNames: UsedTreeNames?
+        var restores: [ServerUID: RestoreDecision]?
         /// The roster that is saved in the node's data directory. `formatLevel` is the directory's format level.
         var roster: Roster?
         var formatLevel = FormatLevel.original
@@ -262,6 +263,7 @@ final class KernelFleet {
                 node.tidyings += 1
                 continue
             case .noteTreeNames(let names): node.treeNames = names
+            case .noteRestores(let decisions): node.restores = decisions
             case .noteApprovals(let approvals) where node.hasPromptDisk: node.approvals = approvals
             case .noteRoster(let roster) where node.savesRosterPromptly: node.roster = roster
             case .markDirectory(let level) where node.savesRosterPromptly: node.formatLevel = level

@@ -9,8 +9,8 @@ struct Text: WireCodable, Equatable, ExpressibleByStringLiteral {
     var text: String
     init(_ text: String) { self.text = text }
     init(stringLiteral value: String) { text = value }
-    func encode(into buffer: inout ByteBuffer) { buffer.writeText(text) }
-    init(from reader: inout WireReader) throws(WireError) { text = try reader.string() }
+    func encode(into buffer: inout ByteBuffer) { buffer.writeText(text, limit: 65_535) }
+    init(from reader: inout WireReader) throws(WireError) { text = try reader.string(limit: 65_535) }
 }
 
 /// A test state machine that requests the effects that its text commands name, and records the events that it receives.

@@ -48,15 +48,14 @@ import Testing
     }
 
     @Test func `an endless command halts its member, whose state counts until the job ends`() throws {
-        let rig = try ScriptedRig.withWorkers(nodes: 1) { $0.machineCallLimit = .seconds(3) }
+        let rig = try ScriptedRig.withWorkers(nodes: 1)
         let (kernel, server) = (rig.fleet[1].kernel, try rig.member())
         kernel.capacity.states.note(bytes: 1_000_000, history: 0, of: server.slot)
         let command = try rig.hold("say a")
-        // Time in which the process is suspended does not count.
-        rig.fleet.now = rig.fleet.now + .seconds(60)
         rig.fleet.run(milliseconds: 2_500)
         #expect(server.failure == nil)
-        rig.fleet.run(milliseconds: 600)
+        kernel.machineJobIsOverdue(try #require(rig.fleet[1].machineJobs.first))
+        rig.fleet.settle()
         #expect(server.failure?.message.contains("machineCallLimit") == true)
         #expect(rig.client(1).rejection(command)?.code == .outcomeUnknown && kernel.capacity.states.bytes > 1_000_000)
         rig.release()
@@ -66,11 +65,13 @@ import Testing
     }
 
     @Test func `an endless query fails, and its member restarts`() throws {
-        let rig = try ScriptedRig.withWorkers(nodes: 1) { $0.machineCallLimit = .milliseconds(500) }
+        let rig = try ScriptedRig.withWorkers(nodes: 1)
         try rig.run("say a")
         rig.fleet[1].holdsMachineJobs = true
         let queries = try (0..<2).map { _ in rig.client(1).query(try rig.uid(1), .local) }
-        rig.fleet[1].machineJobs = []
+        rig.fleet[1].kernel.machineJobIsOverdue(rig.fleet[1].machineJobs.removeFirst())
+        #expect(
+            rig.fleet.server("c", on: 1)?.failure == nil, "a halted member would reject commands with a final error")
         rig.release()
         #expect(rig.fleet.run { rig.client(1).rejections.count == 2 })
         #expect(queries.map { rig.client(1).rejection($0)?.code } == [.refused, .busy])
@@ -78,11 +79,11 @@ import Testing
     }
 
     @Test func `after four endless queries, a member rejects queries and still applies commands`() throws {
-        let rig = try ScriptedRig.withWorkers(nodes: 1) { $0.machineCallLimit = .milliseconds(500) }
+        let rig = try ScriptedRig.withWorkers(nodes: 1)
         for _ in 0..<4 {
             rig.fleet[1].holdsMachineJobs = true
             _ = rig.client(1).query(try rig.uid(1), .local)
-            rig.fleet[1].machineJobs = []
+            rig.fleet[1].kernel.machineJobIsOverdue(rig.fleet[1].machineJobs.removeFirst())
             rig.release()
             rig.fleet.run(milliseconds: 3_000)
         }
@@ -100,7 +101,7 @@ import Testing
     }
 
     @Test func `sixteen abandoned jobs are replaced by new threads`() throws {
-        var workers = MachineWorkers(count: 1)
+        var (workers, jobs) = (MachineWorkers(count: 1), [MachineJob]())
         for flow in 1...18 {
             workers.request(.apply, for: flow)
             guard workers.next() != nil else { break }
@@ -109,9 +110,10 @@ import Testing
                 of: .none)
             workers.add(MachineWorkers.Loan(job, flow: flow, leadingTerm: nil, stateBytes: 0))
             _ = workers.abandon(flow)
+            jobs.append(job)
         }
-        #expect(workers.isWaiting(18) && !workers.areAllStuck(for: .seconds(1)))
-        #expect(workers.age(by: .seconds(1), limit: .seconds(1)).count == 17 && workers.areAllStuck(for: .seconds(1)))
+        #expect(workers.isWaiting(18) && !workers.areAllStuck)
+        #expect(jobs.count == 17 && jobs.compactMap(workers.markOverdue).isEmpty && workers.areAllStuck)
     }
 
     @Test func `near a capacity limit, commands and the end of their session wait for the job`() async throws {

@@ -31,7 +31,7 @@ final class TreeRunner {
 
     func change(_ limits: Tree.LimitChanges) throws {
         let command = Tree.Command.changeLimits(limits)
-        try MachineHost(tree).check(encoded(command), at: tree.version)
+        try MachineHost(tree).check(encoded(command), at: tree.version, isBelowLevel4: false, keepingFor: nil)
         var effects = Effects()
         #expect(tree.apply(command, at: context, effects: &effects).outcome == .done)
     }

@@ -40,11 +40,11 @@ import Testing
             let id = ServerID(cluster: try ClusterName("c\(number)"), node: try NodeName("n1"))
             gate.add(id, uid: ServerUID(high: 1, low: UInt64(2 + number)), isOfApplication: isOfApplication)
         }
-        return (gate, MachineCallWatch(gate, limit: .seconds(3)))
+        return (gate, MachineCallWatch(gate, limit: .seconds(3)) { _ in nil })
     }
 
     private func findings(_ watch: inout MachineCallWatch, ticks: Int) -> [String] {
-        (0..<ticks).flatMap { _ in watch.tick() }.map { if case .slow = $0 { "slow" } else { "overdue" } }
+        (0..<ticks).flatMap { _ in watch.tick() }.map { String("\($0)".prefix { $0 != "(" }) }
     }
 
     @Test func `a call is slow after a second and overdue at the limit, and is reported for five minutes`() throws {
@@ -73,6 +73,39 @@ import Testing
         (gate, watch) = try watchedGate(members: 1)
         _ = gate.enter(.apply, of: uid)
         #expect(findings(&watch, ticks: 100) == ["slow"])
+    }
+
+    @Test func `a worker's call is overdue once, and its wait for a processor does not count`() throws {
+        let (gate, _) = try watchedGate()
+        var ticks = 0
+        var watch = MachineCallWatch(gate, limit: .seconds(3)) { _ in
+            ticks += 1
+            return (running: .milliseconds(25 * ticks), waiting: .milliseconds(75 * ticks))
+        }
+        gate.runInBackground(ApplyMark.Range(.query, of: uid)) {
+            #expect(findings(&watch, ticks: 110) == ["slow"])
+            #expect(findings(&watch, ticks: 200) == ["overdueJob"])
+        }
+    }
+
+    @Test func `a call that uses no processor time is blocked after ten seconds`() throws {
+        let (gate, _) = try watchedGate()
+        var watch = MachineCallWatch(gate, limit: .seconds(300)) { _ in (running: .seconds(1), waiting: .zero) }
+        gate.runInBackground(ApplyMark.Range(.encoding, of: uid)) {
+            #expect(findings(&watch, ticks: 101) == ["slow"])
+            #expect(findings(&watch, ticks: 1) == ["blocked"])
+        }
+    }
+
+    @Test func `an overdue call records its entry, and entries that have crashed the node are applied one at a time`()
+        throws
+    {
+        let overdue = ApplyMark.Range(.apply, of: uid, isOverdue: true, entry: 173)
+        #expect(overdue.entries == 173...173 && overdue.isOverdue && overdue.call == .apply)
+        let page = ApplyMarkPage()
+        try ApplyMark(page).begin(uid, from: 10, through: 20)
+        let mark = try ApplyMark(page)
+        #expect([5, 10, 20, 21].map { mark.endOfBatch(from: $0, through: 30, of: uid) } == [9, 10, 20, 30])
     }
 
     @Test func `a built-in state machine is not watched`() throws {

@@ -1,8 +1,9 @@
-import FlotillaStorage
 import FlotillaWire
 import Foundation
 import NIOCore
 import Testing
+
+@testable import FlotillaStorage
 
 @Suite struct SegmentReaderTests {
     private func manySegments() async throws -> (SegmentDisk, SegmentSet) {
@@ -49,6 +50,26 @@ import Testing
         #expect((1...10_000).contains(disk.reader.indexBytes))
         await disk.reader.forget(SegmentDisk.uid)
         #expect(disk.reader.indexBytes == 0)
+    }
+
+    @Test(arguments: [10_000, 1 << 20])
+    func `nearby entries share a read, which ends before a corrupted entry`(indexBytes: Int) async throws {
+        let written = try await SegmentDisk.make()
+        try await written.write(1...600, term: 1, number: 1)
+        let segment = try #require(try await written.load().set.lookUp(1))
+        let disk = SegmentDisk(on: written.disk, indexBytes: indexBytes)
+        func check(_ asked: [UInt64], finds found: [UInt64]) async throws {
+            let entries = try await disk.reader.entries(at: asked.map { LogIndex($0) }, in: segment)
+            #expect(entries == found.map { Sample.entryBytes($0...$0, term: 1) })
+        }
+        try await check([3, 4, 9, 300], finds: [3, 4, 9])
+        try await check([250, 260, 255], finds: [250, 260])
+        try await check([599, 600, 601], finds: [599, 600])
+        try await check([601], finds: [])
+        let offset = SegmentFormat.entriesOffset + Sample.entryBytes(1...6, term: 1).readableBytes - 1
+        disk.disk.change(disk.segments.path(1)) { $0[offset] ^= 1 }
+        try await check([3, 4, 9], finds: [3, 4])
+        await #expect(throws: SegmentReadError.self) { try await check([6, 7], finds: []) }
     }
 
     @Test func `a segment index that was verified once is not read in full again`() async throws {

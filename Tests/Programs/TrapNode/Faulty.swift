@@ -2,10 +2,13 @@ import FlotillaMachine
 import FlotillaWire
 import Foundation
 import NIOCore
+import Synchronization
 
 /// A state machine whose last command selects a bug. A query sleeps for as many milliseconds as it says.
 struct Faulty: StateMachine, MachineWithDeadlines, WireCodable {
     private static let (trapInDeadlines, trapInDecoding, endlessCommand): (Int64, Int64, Int64) = (1, 2, 3)
+    /// The decoder has its bug only after a restart, because a node also decodes each snapshot that it writes.
+    private static let hasEncoded = Atomic(false)
     private var bug: Int64 = 0
 
     init(configuration: MachineConfiguration) {
@@ -14,10 +17,13 @@ struct Faulty: StateMachine, MachineWithDeadlines, WireCodable {
 
     init(from reader: inout WireReader) throws(WireError) {
         bug = try Int64(from: &reader)
-        precondition(bug != Self.trapInDecoding, "a bug in the decoder")
+        precondition(bug != Self.trapInDecoding || Self.hasEncoded.load(ordering: .relaxed), "a bug in the decoder")
     }
 
-    func encode(into buffer: inout ByteBuffer) { bug.encode(into: &buffer) }
+    func encode(into buffer: inout ByteBuffer) {
+        Self.hasEncoded.store(true, ordering: .relaxed)
+        bug.encode(into: &buffer)
+    }
 
     var deadlines: [String: LeaderTime] {
         precondition(bug != Self.trapInDeadlines, "a bug in the deadlines")

@@ -54,7 +54,7 @@ extension Int64 {
     fileprivate var inverse: Int64 { 12 / (13 - self) }
 }
 
-/// A test node that registers the crashing state machines `Trapper`, `Picky` and `Faulty`. It accepts the options of
+/// A test node that registers the faulty state machines `Trapper`, `Picky`, `Faulty` and `Till`. It accepts the options of
 /// `flotilla-node` that the tests need.
 @main
 struct TrapNode {
@@ -81,6 +81,7 @@ struct TrapNode {
         configuration.kernel.machineThreads = Int(value("--machine-threads")) ?? 0
         var machines = MachineRegistry.shipped(and: Picky.self)
         machines.register(Faulty.self)
+        machines.register(Till.self)
         machines.register(Trapper.self, as: "trapper")
         let node = FlotillaNode(configuration: configuration, machines: machines) { address in
             FileHandle.standardOutput.write(Data("ready \(name) \(address)\n".utf8))

@@ -64,6 +64,8 @@ struct ClusterHealth {
         if cluster.needsID { add(.duplicateName, "shares its name with another cluster, so new clients can't open it") }
         if let server = cluster.servers.first(where: { $0["members_differ"] == 1 }) {
             add(.membersDiffer, "has members whose states differ" + server.explanation)
+        } else if cluster.servers.contains(where: { $0["differences_total"] ?? 0 > 0 }) {
+            add(.membersDiffered, "had members whose states differed, so its state machine may not be deterministic")
         }
         if let leader = cluster.leader, leader["short"] == 1 || leader.note.hasPrefix("blocked: ") {
             add(.underReplicated, "is not healed" + leader.explanation)

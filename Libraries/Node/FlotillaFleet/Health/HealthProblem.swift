@@ -22,6 +22,8 @@ package struct HealthProblem: Equatable, Sendable {
         case noRoom = "no_room"
         case clusterLost = "cluster_lost"
         case incomplete
+        case membersDiffer = "members_differ"
+        case snapshotFailing = "snapshot_failing"
 
         case unidentifiedEndpoint = "unidentified_endpoint"
         case isolated
@@ -31,21 +33,22 @@ package struct HealthProblem: Equatable, Sendable {
         case restartLoop = "restart_loop"
         case catalogueUnreachable = "catalogue_unreachable"
         case duplicateName = "duplicate_name"
-        case membersDiffer = "members_differ"
+        case membersDiffered = "members_differed"
         case memberHalted = "member_halted"
         case memberLost = "member_lost"
         case memberMissing = "member_missing"
         case memberLagging = "member_lagging"
         case underReplicated = "under_replicated"
-        case snapshotFailing = "snapshot_failing"
         case slowCall = "slow_call"
         case clusterFull = "cluster_full"
         case zoneMissing = "zone_missing"
+        case restorePending = "restore_pending"
+        case frozenCopy = "frozen_copy"
 
         package var severity: Severity {
             switch self {
             case .unreachable, .candidateDisk, .sharedAddress, .separateFleets, .refusesClients, .noLeader,
-                .noWriteQuorum, .noRoom, .clusterLost, .incomplete:
+                .noWriteQuorum, .noRoom, .clusterLost, .incomplete, .membersDiffer, .snapshotFailing:
                 .failure
             default: .warning
             }
@@ -68,7 +71,7 @@ package struct HealthProblem: Equatable, Sendable {
             case .restartLoop: "flotillarestartloop"
             case .catalogueUnreachable: "flotillacatalogueunreachable"
             case .duplicateName: "flotilladuplicatename"
-            case .membersDiffer: "flotillamembersdiffer"
+            case .membersDiffer, .membersDiffered: "flotillamembersdiffer"
             case .memberHalted: "flotillaserverhalted"
             case .memberLost: "flotillaserverlost"
             case .memberMissing, .underReplicated: "flotillaclustershort"
@@ -76,6 +79,7 @@ package struct HealthProblem: Equatable, Sendable {
             case .snapshotFailing: "flotillasnapshotfailing"
             case .slowCall: "a-call-into-a-state-machine-is-slow"
             case .clusterFull: "flotillatreefilling"
+            case .restorePending, .frozenCopy: "a-restore-is-pending-or-a-copy-is-frozen"
             case .zoneMissing: "a-node-has-no-zone"
             }
         }

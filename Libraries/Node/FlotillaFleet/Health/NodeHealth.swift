@@ -42,6 +42,11 @@ struct NodeHealth {
         }
         let unnamed = Int(clamping: node["lost_servers"] ?? 0) - node.servers.count { $0.state == "lost" }
         if unnamed > 0 { add(.memberLost, "has corrupted members whose clusters are unknown: \(unnamed)") }
+        for member in node.restores {
+            let code: HealthProblem.Code = member.state == "frozen" ? .frozenCopy : .restorePending
+            problems.append(
+                HealthProblem(code, node: "\(name)", cluster: member.cluster, "\(member.id) \(member.note)"))
+        }
     }
 
     private mutating func add(_ code: HealthProblem.Code, _ text: String) {

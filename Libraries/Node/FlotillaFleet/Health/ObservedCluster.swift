@@ -50,7 +50,7 @@ extension NodeOverview.Server {
     private static let healthMetrics: Set<String> = [
         "term", "durable_index", "commit_index", "applied_index", "intended_voters", "live_bytes", "state_bytes",
         "short",
-        "members_differ", "snapshot_failing", "refused_growth_bytes", "oldest_command_nanoseconds",
+        "members_differ", "differences_total", "snapshot_failing", "refused_growth_bytes", "oldest_command_nanoseconds",
         "slow_call_nanoseconds",
     ]
 

@@ -115,7 +115,7 @@ extension Kernel {
         case .commands, .queries:
             var reader = WireReader(body)
             uid = try reader.identifier()
-        case .startSingleServer, .restoreServer, .restorePart, .restoreEntries:
+        case .startSingleServer, .restoreServer, .restorePart, .restoreEntries, .decideRestore:
             // These requests need the permission for all clusters, because the sender chooses the cluster ID and member
             // IDs. With the IDs of another cluster, the new member could impersonate a member of that cluster.
             return grants.refusal(of: right, to: nil)

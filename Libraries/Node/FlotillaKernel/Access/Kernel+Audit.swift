@@ -37,6 +37,9 @@ extension Kernel {
             "\(control) \(cluster)@\(name)"
         case .startServer: "create a member on \(name)"
         case .archive(.restoreServer(let restore)): "begin to restore \(restore.name)@\(name)"
+        case .archive(.decideRestore(_, let decision, _)):
+            decision.replaced.map { "delete cluster \($0.cluster) in order to replace it" } ?? "finish the restore"
+        case .archive(.unfreeze): "unfreeze the cluster"
         case .meetNode(let node, let address, _): "connect to node \(node) at \(address)"
         case .forgetNode(let node, let disks, let isTrial, _):
             isTrial || disks.isEmpty ? "check whether node \(node) can be forgotten" : "forget node \(node)"

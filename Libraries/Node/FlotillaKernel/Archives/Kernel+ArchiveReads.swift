@@ -26,13 +26,16 @@ extension Kernel {
             withServer(uid, link, correlation) { serveLog(from: index, of: $0, ticket(timeout)) }
         case .restoreServer(let request):
             let waiting = ticket(request.timeoutMilliseconds)
-            whenFleetIsKnown(waiting) { $0.restore(request, waiting) }
+            whenFleetIsKnown(waiting) { $0.stage(request, waiting) }
         case .restorePart(let uid, let name, let position, let content):
             withServer(uid, link, correlation) {
                 receiveRestoredChunk(content, at: position, of: name, for: $0, ticket(60_000))
             }
         case .restoreEntries(let uid, let entries, let timeout):
             withServer(uid, link, correlation) { appendRestoredEntries(entries, for: $0, ticket(timeout)) }
+        case .decideRestore(let uid, let decision, let timeout):
+            withServer(uid, link, correlation) { decide(decision, for: $0, ticket(timeout)) }
+        case .unfreeze(let uid, let timeout): withServer(uid, link, correlation) { unfreeze($0, ticket(timeout)) }
         }
     }
 
@@ -52,7 +55,7 @@ extension Kernel {
     }
 
     func announce(_ file: SnapshotFile, of server: HostedServer) {
-        guard !server.isCatalogue else { return }
+        guard !server.isCatalogue, server.staging == nil else { return }
         let name = SnapshotName(index: file.index, term: file.term)
         let number = recentSnapshots.number
         recentSnapshots.add(
@@ -68,6 +71,9 @@ extension Kernel {
     private func readSnapshot(
         _ name: SnapshotName?, at position: SnapshotPosition, of server: HostedServer, _ ticket: RequestTicket
     ) {
+        if server.distrust != nil, let refusal = refusalOfState(by: server) {
+            return respond(.error(refusal), to: ticket)
+        }
         switch logs.holdSnapshot(name, of: server, for: ticket.link.rawValue) {
         case .ready(let file): readChunk(of: file, at: position, of: server, for: ticket)
         case .flushing(let file):

@@ -103,6 +103,7 @@ extension Kernel {
         }
         if let refusal = refusalForMemory(of: bytes, by: server) { return refusal }
         if usesWorkers(server), freeBacklog(of: server) == 0 { return backlogIsFull(server) }
+        if server.mayTrap, let refusal = refusalForUncompactedLog(of: server) { return refusal }
         if walStatus.limitReached {
             return FlotillaError(.busy, "wal-max-total-bytes is reached on \(identity.name)")
         }

@@ -13,7 +13,6 @@ struct NodeCapacity {
     var spaceFailures = SpaceFailures()
     var nextStarvationReport = Instant(nanoseconds: 0)
     var reservations: Reservations
-    var restoreLimits = RestoreLimits()
     /// Limits the memory of state machines that are being restored from snapshots. `nil` if the node has no memory
     /// limit.
     let restores: RestoreBudget?

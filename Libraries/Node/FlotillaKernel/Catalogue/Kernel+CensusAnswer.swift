@@ -44,7 +44,9 @@ extension Kernel {
     /// reported as claiming the name for a cluster that is still starting, because an earlier catalogue may already
     /// have granted the name.
     private var hostedRegistrations: [Registration] {
-        let holders = servers.filter { !$0.core.isRemoved && $0.core.committedEnd == nil }
+        let holders = servers.filter {
+            !$0.core.isRemoved && $0.core.committedEnd == nil && $0.staging?.visibility != .hidden
+        }
         let damaged = servers.lost.compactMap(\.creation)
         let rows =
             holders.map {

@@ -43,6 +43,7 @@ extension Kernel {
             respond(.error(FlotillaError(code, reason)), to: ticket)
         }
         if let holder = holders.first {
+            guard !holder.isStaged else { return refuse(.refused, nameIsHeld(by: holder).message) }
             return refuse(
                 .refused, "\(holder.id) still exists: delete the cluster, or that member (flotilla server delete)")
         }

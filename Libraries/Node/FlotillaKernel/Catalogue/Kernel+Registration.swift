@@ -13,6 +13,8 @@ enum CataloguePurpose {
     /// (`forgotten`) confirms their release.
     case forget(isForced: Bool, RequestTicket)
     case forgotten([ClusterID], RequestTicket)
+    /// A staged member reserves its name before it deletes the old cluster.
+    case restore(HostedServer)
 }
 
 /// Makes every node a client of the catalogue. The node claims names for new clusters, registers the clusters whose
@@ -34,7 +36,9 @@ extension Kernel {
     /// Registers the cluster of the leader `server`, once per catalogue. The registration may be missing because the
     /// cluster is older than the catalogue, or was started without it.
     func register(_ server: HostedServer) {
-        guard server.registeredEpoch != registrar.epoch, registrar.target != nil, server.core.readyToServe else {
+        guard server.registeredEpoch != registrar.epoch, registrar.target != nil,
+            server.core.readyToServe || server.isFrozen
+        else {
             return
         }
         server.registeredEpoch = registrar.epoch
@@ -107,6 +111,7 @@ extension Kernel {
                 search.obstacle = clusters == nil ? doubt(about: name) : nameIsRegistered(name).message
             }
             endSearch(search, for: name, ticket)
+        case .restore(let server): continueRestore(of: server, registered: clusters ?? [])
         case .claim(let attempt): decideClaim(attempt, registered: clusters)
         case .forget(let isForced, let ticket): forget(clusters, named: name, isForced: isForced, ticket)
         case .forgotten(let released, let ticket):

@@ -28,7 +28,7 @@ extension Kernel {
         if server.core.isRemoved, !others.isEmpty { configuration.members = others }
         var located = Located(
             cluster: server.creation.clusterID, machine: server.creation.machine, local: server.uid,
-            leader: leads ? server.core.leader : nil, term: server.core.term,
+            leader: server.isFrozen ? server.uid : leads ? server.core.leader : nil, term: server.core.term,
             configuration: ClusterConfiguration(members: configuration.members))
         located.namesakes = namesakes(of: server)
         respond(.located(located), to: ticket)
@@ -37,6 +37,7 @@ extension Kernel {
     /// Returns the leader of the member's cluster, or `nil` if no leader is known or the leader's node is down.
     /// Redirecting a client to a node that is down would only waste a retry.
     func knownLeader(of server: HostedServer) -> ServerID? {
+        if server.isFrozen { return server.creation.id }
         guard let leader = server.core.leader else { return nil }
         if leader != server.uid {
             guard server.members.first(where: { $0.uid == leader })?.peer?.isUp == true else { return nil }
@@ -85,7 +86,7 @@ extension Kernel {
     }
 
     func members(of server: HostedServer) -> ClientResponse {
-        guard server.core.role == .leader else { return .error(notLeader(server)) }
+        guard server.core.role == .leader || server.isFrozen else { return .error(notLeader(server)) }
         let configuration = withCurrentAddresses(server.core.configuration)
         let peers = server.core.peerOverview
         let progress = configuration.members.map { member -> (matched: LogIndex, next: LogIndex) in

@@ -19,6 +19,7 @@ extension Kernel {
 
     /// Handles a client's request to delete the cluster of `server`. The request waits until the cluster is deleted.
     func deleteCluster(of server: HostedServer, _ ticket: RequestTicket) {
+        if server.isFrozen { return changeDurably(server.creation.clusterName, only: server.uid, .delete, ticket) }
         do throws(FlotillaError) {
             _ = try end(server)
             wait(ticket, for: (), in: &server.endWaiters)

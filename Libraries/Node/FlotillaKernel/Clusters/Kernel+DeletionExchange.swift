@@ -112,8 +112,10 @@ extension Kernel {
             if unreadClusters.contains(end.cluster) { continue }
             if lostClusters.contains(end.cluster) { deleteLostServers(of: end.cluster, end) }
             // If only a member's deletion is recorded here, record the cluster's deletion too, so that nodes that still
-            // contact the member can be told about it.
-            if deletions.lacksEnd(of: end.cluster) {
+            // contact the member can be told about it. A staged member needs the record too.
+            if deletions.lacksEnd(of: end.cluster)
+                || isBeingReplaced(end.cluster) && deletions.end(of: end.cluster) == nil
+            {
                 addTombstone(
                     Tombstone(uid: .random(using: &random), clusterID: end.cluster, index: end.index, term: end.term))
                 rememberHistory(of: end)

@@ -11,10 +11,12 @@ extension Kernel {
     /// `durableStarts` until its creation record is durable, and must not be confirmed to other nodes or clients before
     /// then.
     ///
+    /// - Parameter staging: The state of a staged member, which may have the name of another cluster.
     /// - Returns: the new member, or the existing member if the request is a retry.
     /// - Throws: `FlotillaError` if the node may not host the member, has another cluster with the same name, or lacks
     ///   the state machine.
-    func createServer(_ request: PeerMessage.StartServer) throws(FlotillaError) -> HostedServer {
+    func createServer(_ request: PeerMessage.StartServer, staging: Staging? = nil) throws(FlotillaError) -> HostedServer
+    {
         let member = try memberHere(of: request)
         guard !request.name.isCatalogue || request.cluster == rosterBook.summary.latest.catalogue else {
             throw FlotillaError(.busy, "node \(identity.name) knows of another census")
@@ -25,8 +27,10 @@ extension Kernel {
             }
             deletions.markAlive(request.cluster)
         }
-        let namesake = servers[runningOrStopped: request.name]
-        if let namesake, namesake.creation.clusterID != request.cluster { throw nameIsTaken(by: namesake) }
+        let namesake = servers[runningOrStopped: request.name] ?? stagedHolders(of: request.name).first
+        if let namesake, staging == nil, namesake.creation.clusterID != request.cluster {
+            throw nameIsTaken(by: namesake)
+        }
         let existing = servers[runningOrStopped: request.cluster]
         if let existing, !isOfLosingStart(existing, for: request) {
             guard existing.creation.initial.namesTheSame(as: request.initial) else {
@@ -65,7 +69,7 @@ extension Kernel {
         }
         try check(member, of: request)
         let size = try admit(request)
-        let server = try make(member, of: request, insteadOf: existing)
+        let server = try make(member, of: request, insteadOf: existing, staging: staging)
         capacity.reservations.add(size, for: server.uid, at: now)
         return server
     }
@@ -83,6 +87,7 @@ extension Kernel {
     /// deletion.
     func nameIsTaken(by server: HostedServer) -> FlotillaError {
         let name = server.creation.clusterName
+        if server.isHidden { return FlotillaError(.busy, "node \(identity.name) is restoring a cluster named \(name)") }
         guard server.core.endIndex == nil else {
             return FlotillaError(.busy, "node \(identity.name) is still deleting another cluster named \(name)")
         }
@@ -126,7 +131,7 @@ extension Kernel {
     }
 
     private func make(
-        _ member: Member, of request: PeerMessage.StartServer, insteadOf old: HostedServer?
+        _ member: Member, of request: PeerMessage.StartServer, insteadOf old: HostedServer?, staging: Staging?
     ) throws(FlotillaError) -> HostedServer {
         let creation = ServerCreation(
             uid: member.uid, clusterID: request.cluster, clusterName: request.name, id: member.id,
@@ -134,12 +139,19 @@ extension Kernel {
             createdAt: wallClock)
         addToGate(creation)
         let machine: HostedMachine
-        do throws(FlotillaError) { machine = try makeMachine(for: creation) } catch {
+        do throws(FlotillaError) {
+            machine = try makeMachine(for: creation)
+            // Existing clusters and their backups keep working. A restore begins with a non-voter.
+            let isNewCluster = request.joining == nil && !request.initial.voters.isEmpty
+            if isNewCluster, case let ignored = machine.ignoredDeclarations, !ignored.isEmpty {
+                throw FlotillaError(.invalidArgument, ignored.joined(separator: ". "))
+            }
+        } catch {
             gate.remove(creation.uid)
             throw error
         }
         if let old {
-            if old.divergence != nil { replacedClusters.insert(request.cluster) }
+            if old.distrust != nil { replacedClusters.insert(request.cluster) }
             let needsItsDiskSpace = lacksDiskSpace(old)
             delete(old)
             if needsItsDiskSpace { _ = discarded.removeOrder(for: old.uid) }
@@ -149,7 +161,9 @@ extension Kernel {
         let log = ServerLog(
             uid: creation.uid, cluster: creation.clusterID, table: MemoryTable(), files: nil,
             policy: storagePolicies.policy(for: creation.clusterName))
-        let server = host(creation, machine: machine, state: .fresh(request.initial), log: log, restart: RestartPoint())
+        let server = host(
+            creation, machine: machine, state: .fresh(request.initial), log: log, restart: RestartPoint(),
+            staging: staging)
         durableStarts[server.uid] = []
         output.records.append(.serverCreated(creation))
         output.events.append(.serverStarted(creation.id, creation.clusterID))

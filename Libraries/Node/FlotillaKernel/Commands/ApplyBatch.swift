@@ -48,6 +48,7 @@ struct ApplyBatch: ~Copyable {
         self.plan = plan
         self.entries = entries
         (applied, appliedTerm, version, pace) = (server.applied, server.appliedTerm, server.machineVersion, server.pace)
+        if let gate = server.gate { effects.progress = gate.progress }
     }
 
     /// Applies the entries in small calls, until all are applied, `limit` nanoseconds have passed, the replies are

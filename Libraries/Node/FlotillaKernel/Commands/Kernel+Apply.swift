@@ -43,6 +43,7 @@ extension Kernel {
         // of such entries must not run again, and effects can be skipped only for a whole batch.
         let effectsSkippedThrough = server.effectsSkippedThrough
         var end = first <= effectsSkippedThrough ? min(target, effectsSkippedThrough) : target
+        if server.mayTrap { end = applyMark.endOfBatch(from: first, through: end, of: server.uid) }
         let isCompared = isCompared(server)
         if isCompared { end = min(end, endOfComparedRange(from: first, by: server)) }
         guard var last = lastAtHand(of: server, through: end) else {
@@ -91,7 +92,7 @@ extension Kernel {
         appliedBytes &+= batch.appliedBytes
         server.counters.entriesApplied += UInt64(server.applied.next - plan.first)
         if let failure = batch.failure {
-            halt(server, failure, isLocal: failure.isOfVersion)
+            halt(server, failure.namingLogCommand(for: server.creation.clusterName), isLocal: failure.isOfVersion)
         }
         if let filled = batch.replies.take() {
             if plan.isCompared { server.comparison.replies.add(through: server.applied, checksum: filled.checksum) }

@@ -22,8 +22,12 @@ extension Kernel {
 
     func commandCheck(of server: HostedServer) -> CommandCheck {
         let version = max(server.machineVersion, server.proposedVersion)
-        let marks = FormatRules(server.core.formatLevel).marksCheckedCommands
-        return CommandCheck(version: version, mark: marks ? EntryHeader.mark(checkedAt: version) : 0)
+        let rules = FormatRules(server.core.formatLevel)
+        if rules.decodesByCurrentRules {
+            return CommandCheck(version: version, mark: DecodingRules.mark(checkedAt: version))
+        }
+        return CommandCheck(
+            version: version, mark: rules.marksCheckedCommands ? EntryHeader.mark(checkedAt: version) : 0)
     }
 
     /// Returns whether a leader knows the state machine version in effect at the end of its log. An unapplied entry
@@ -48,13 +52,20 @@ extension Kernel {
         ofCommand command: ByteBuffer, at version: MachineVersion, by server: HostedServer,
         keepingFor header: EntryHeader? = nil
     ) -> FlotillaError? {
+        let isBelowLevel4 = !FormatRules(server.core.formatLevel).decodesByCurrentRules
         do throws(WireError) {
             try server.call(.commandDecoding) { machine throws(WireError) in
-                guard let header else { return try machine.check(command, at: version) }
-                try machine.check(command, at: version, keepingFor: header)
+                try machine.check(command, at: version, isBelowLevel4: isBelowLevel4, keepingFor: header)
             }
         } catch {
-            return unreadable(command, because: error, by: server)
+            guard isBelowLevel4, server.call(.commandDecoding, { $0.canRead(command, at: version) }) else {
+                return unreadable(command, because: error, by: server)
+            }
+            // The error is retryable, because a new fleet reaches the level within seconds.
+            return FlotillaError(
+                .busy,
+                "\(server.creation.clusterName) accepts this command once it has format level 4, because earlier "
+                    + "releases would decode the command differently. Finish the upgrade of the fleet")
         }
         return nil
     }

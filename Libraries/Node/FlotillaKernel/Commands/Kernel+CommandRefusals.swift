@@ -50,10 +50,9 @@ extension Kernel {
             .busy, "\(server.creation.id) has just become leader, and does not know its state machine version yet")
     }
 
-    /// Returns the error with which a leader rejects commands after its state machine has failed, or `nil` if the state
-    /// machine has not failed.
+    /// Returns the error with which a leader rejects commands if it is halted or distrusted.
     func refusalOfHalted(_ server: HostedServer) -> FlotillaError? {
-        guard let failure = server.failure else { return nil }
+        guard let failure = server.failure else { return server.isPlain ? nil : refusalOfState(by: server) }
         let error = halted(server, failure)
         guard mayBeServedByOthers(server) else { return error }
         return FlotillaError(.transferring, "\(error.message); another member will become leader")
@@ -68,6 +67,7 @@ extension Kernel {
     }
 
     func notLeader(_ server: HostedServer) -> FlotillaError {
+        if server.isFrozen { return frozen(server) }
         let leader = server.name(of: server.core.leader)
         return FlotillaError(
             .notLeader, "\(server.creation.id) is not the leader\(leader.map { "; the leader is \($0)" } ?? "")",

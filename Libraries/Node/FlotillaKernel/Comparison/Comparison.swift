@@ -42,6 +42,12 @@ struct Comparison {
         return open[position].note(digest, of: member) ? position : nil
     }
 
+    /// Names the entry of a time-based comparison, at which the state may already have been compared.
+    mutating func name(_ entry: LogIndex) {
+        nextState = entry
+        if lastState == entry { lastState = .zero }
+    }
+
     mutating func close(_ position: Int) { open.remove(at: position) }
 
     /// Excludes the checksums of `members` from a pending comparison. Used for removed members, and for diverging
@@ -52,11 +58,16 @@ struct Comparison {
 /// A detected divergence between the members of a cluster.
 struct FoundDifference {
     var difference: MemberDifference
-    /// The members outside the first group of `difference`. If that group is a majority, these are the diverging
-    /// members.
-    var others: [ServerUID]
+    /// The members in the groups of `difference`.
+    var groups: [[ServerUID]]
     /// When a divergence in this cluster was last logged.
     var toldAt: Instant
+
+    /// Returns whether a comparison in which all results agree shows that the members no longer differ.
+    func isSettled(by range: ComparedRange) -> Bool {
+        range.last >= difference.last && (range.subject == .state || !difference.isOfState)
+            && groups.joined().allSatisfy { member in range.results.contains { $0.member == member } }
+    }
 }
 
 /// A running checksum of a state machine's replies to consecutive entries.
@@ -94,7 +105,7 @@ struct ComparedRange {
     let subject: MemberDigest.Subject
     let first: LogIndex
     let last: LogIndex
-    private let term: Term
+    let term: Term
     private let version: MachineVersion
     /// When the first checksum for this comparison arrived.
     let since: Instant
@@ -126,11 +137,8 @@ struct ComparedRange {
     /// Whether a member has sent its checksum.
     func has(_ member: ServerUID) -> Bool { found.contains(member) || results.contains { $0.member == member } }
 
-    /// Whether at least two members have sent different checksums.
-    var isDisputed: Bool { results.contains { $0.checksum != results[0].checksum } }
-
-    /// Groups the members by checksum. If one group contains a majority of `voters`, that group comes first.
-    func groups(voters: [ServerUID]) -> (members: [[ServerUID]], hasMajority: Bool) {
+    /// Groups the members by checksum. The group with a majority of `voters` comes first, or else the group of `leader`.
+    func judge(voters: [ServerUID], leader: ServerUID?) -> (groups: [[ServerUID]], verdict: MemberDifference.Verdict) {
         var groups: [(checksum: UInt32, members: [ServerUID])] = []
         for result in results {
             if let position = groups.firstIndex(where: { $0.checksum == result.checksum }) {
@@ -140,7 +148,10 @@ struct ComparedRange {
             }
         }
         let majority = groups.firstIndex { 2 * $0.members.count(where: voters.contains) > voters.count }
-        if let majority { groups.swapAt(0, majority) }
-        return (groups.map(\.members), majority != nil)
+        let leading = groups.firstIndex { $0.members.contains { $0 == leader } }
+        if let first = majority ?? leading { groups.swapAt(0, first) }
+        let verdict: MemberDifference.Verdict =
+            majority != nil ? .majority : leading != nil && voters.allSatisfy(has) ? .leader : .undecided
+        return (groups.map(\.members), verdict)
     }
 }

@@ -16,23 +16,28 @@ struct ComparisonSchedule {
     /// The encoded size of the state at the last comparison.
     private var stateBytes = 0
 
+    /// Whether a member has asked for a comparison, which is then due even if nothing has changed.
+    private(set) var isRequested = false
+
+    mutating func request() { isRequested = true }
+
     mutating func note(stateBytes: Int) { self.stateBytes = stateBytes }
 
-    /// Returns whether the members should now be compared after the entry `last`. Always `false` if no entry was
-    /// appended since the previous comparison.
+    /// Returns whether the members should now be compared after the entry `last`. Without a request, `false` if no
+    /// entry was appended since the previous comparison.
     ///
     /// - Parameter servers: the number of members on this node.
     mutating func isDue(
         through last: LogIndex, snapshotBytes: Int, servers: Int, _ turns: inout ComparisonTurns, at now: Instant
     ) -> Bool {
-        guard last != named else { return false }
+        guard last != named || isRequested else { return false }
         let since = changedAt ?? now
         changedAt = since
         let bytes = min(max(stateBytes, snapshotBytes), 1 << 32)
         let delay = max(Self.leastDelay, .seconds(bytes * max(servers, 32) / Self.bytesPerSecond))
         if turn == nil, now - since >= delay { turn = turns.reserve(among: servers, at: now) }
         guard let turn, turn <= now else { return false }
-        named = last
+        (named, isRequested) = (last, false)
         changedAt = nil
         self.turn = nil
         return true

@@ -120,9 +120,16 @@ extension Kernel {
     }
 
     /// On a leader, announces a comparison at the last entry of the log if a time-based comparison is due. No member
-    /// can have applied past that entry.
+    /// can have applied past that entry. A disputed follower asks its leader for such a comparison.
     func compareByTime(_ server: HostedServer) {
-        guard server.mayTrap, server.core.role == .leader, server.applied > .zero, isCompared(server),
+        if server.distrust?.isDisputed == true {
+            server.comparison.schedule.request()
+            var request = digest(.replies, from: server.applied, of: server)
+            request.term = .zero
+            sendToMembers(request, of: server)
+        }
+        guard server.mayTrap || server.comparison.schedule.isRequested, server.core.role == .leader,
+            server.applied > .zero, isCompared(server),
             server.members.contains(where: { $0.peer.map(isComparable) ?? false })
         else { return }
         let bytes = server.hasComparableSnapshots ? Int(clamping: server.log.snapshots.newestBytes) : 0
@@ -131,7 +138,7 @@ extension Kernel {
             server.comparison.schedule.isDue(
                 through: last, snapshotBytes: bytes, servers: servers.runningCount, &comparisonTurns, at: now)
         else { return }
-        server.comparison.nextState = last
+        server.comparison.name(last)
         var announcement = digest(.replies, from: server.applied, nextState: last, of: server)
         announcement.term = .zero
         sendToMembers(announcement, of: server)
@@ -191,9 +198,10 @@ extension Kernel {
             server.failure == nil, server.core.configuration.member(address.sender)?.nodeID == peer.id
         else { return }
         if let next = digest.nextState, next >= server.applied, server.core.leader == address.sender {
-            server.comparison.nextState = next
+            if digest.term == .zero { server.comparison.name(next) } else { server.comparison.nextState = next }
             compareIfNamed(server)
         }
+        if digest.term == .zero, digest.nextState == nil { server.comparison.schedule.request() }
         if digest.term > .zero { note(digest, of: address.sender, for: server) }
     }
 
@@ -215,8 +223,8 @@ extension Kernel {
         }
     }
 
-    /// Evaluates a pending comparison, and reports any diverging members. Divergence is reported immediately if a
-    /// majority of the voters agrees, and otherwise when no more checksums are expected.
+    /// Evaluates a pending comparison, and reports any diverging members. Divergence is reported immediately if
+    /// there is a winner, and otherwise when no more checksums are expected.
     ///
     /// - Parameters:
     ///   - position: the comparison's position in `comparison.open`.
@@ -228,21 +236,28 @@ extension Kernel {
         server.comparison.settle(removed, in: position)
         let range = server.comparison.open[position]
         let isOver = isOver || !isAwaited(range, by: server)
-        guard range.isDisputed else {
-            if isOver { server.comparison.close(position) }
+        let voters = server.core.configuration.voters.map(\.uid)
+        // A term has one leader, so all members that decide by this rule choose the same winner.
+        let leader = range.term == server.core.term ? server.core.leader : nil
+        let (groups, verdict) = range.judge(voters: voters, leader: leader)
+        let (first, differing) = (groups.first ?? [], groups.dropFirst().flatMap(\.self))
+        if verdict.isFinal { server.comparison.settle(differing, in: position) }
+        if isOver { server.comparison.close(position) }
+        if verdict.isFinal, first.contains(server.uid) { settleDispute(of: server, by: range) }
+        guard !differing.isEmpty else {
+            if verdict.isFinal, server.difference?.isSettled(by: range) == true { server.difference = nil }
             return
         }
-        let (groups, hasMajority) = range.groups(voters: server.core.configuration.voters.map(\.uid))
-        let differing = groups.dropFirst().flatMap(\.self)
-        if hasMajority { server.comparison.settle(differing, in: position) }
-        if isOver { server.comparison.close(position) }
-        guard !differing.isEmpty, hasMajority || isOver else { return }
+        if !verdict.isFinal, leader.map(first.contains) == true, differing.contains(server.uid) {
+            markDisputed(server, in: range)
+        }
+        guard verdict.isFinal || isOver else { return }
         server.counters.differences += 1
         let difference = MemberDifference(
             cluster: server.creation.clusterName, isOfState: range.subject == .state, first: range.first,
-            last: range.last, groups: groups.map { $0.compactMap { server.name(of: $0) } }, hasMajority: hasMajority)
-        report(difference, others: differing, of: server)
-        if hasMajority, differing.contains(server.uid) { halt(server, differingFrom: groups[0], difference) }
+            last: range.last, groups: groups.map { $0.compactMap { server.name(of: $0) } }, verdict: verdict)
+        report(difference, among: groups, of: server)
+        if verdict.isFinal, differing.contains(server.uid) { markDiverged(server, difference) }
     }
 
     /// Returns whether this member, or a reachable member with the same executable, has yet to provide its checksum for
@@ -253,11 +268,11 @@ extension Kernel {
     }
 
     /// Records a divergence between members and logs it. The log message is skipped within `logPause` of the previous
-    /// message, unless a majority now agrees on one result and no majority agreed in the previous divergence.
-    private func report(_ difference: MemberDifference, others: [ServerUID], of server: HostedServer) {
-        var found = FoundDifference(difference: difference, others: others, toldAt: now)
+    /// message, unless there is now a winner, and the previous divergence had none.
+    private func report(_ difference: MemberDifference, among groups: [[ServerUID]], of server: HostedServer) {
+        var found = FoundDifference(difference: difference, groups: groups, toldAt: now)
         if let last = server.difference, now < last.toldAt + Self.logPause,
-            last.difference.hasMajority || !difference.hasMajority
+            last.difference.verdict.isFinal || !difference.verdict.isFinal
         {
             found.toldAt = last.toldAt
         } else {
@@ -266,12 +281,12 @@ extension Kernel {
         server.difference = found
     }
 
-    /// Returns the latest divergence that `server` has detected, or `nil` if there is none. If a majority agreed, the
-    /// divergence is considered resolved once all diverging members have left the cluster.
+    /// Returns the latest divergence that `server` has detected, or `nil` if there is none. A divergence is
+    /// resolved once the members of at most one of its groups are left, which must be the winners if there are any.
     func knownDifference(of server: HostedServer) -> MemberDifference? {
         guard let found = server.difference else { return nil }
-        let isOver =
-            found.difference.hasMajority && !found.others.contains { server.core.configuration.member($0) != nil }
+        let left = found.groups.map { $0.contains { server.core.configuration.member($0) != nil } }
+        let isOver = found.difference.verdict.isFinal ? !left.dropFirst().contains(true) : left.count { $0 } <= 1
         return isOver ? nil : found.difference
     }
 }

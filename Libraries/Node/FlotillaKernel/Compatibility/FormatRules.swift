@@ -46,6 +46,12 @@ struct FormatRules {
     /// distinguishes copies of a cluster that have diverged through `server shrink`.
     var storesHistories: Bool { level >= .histories }
 
+    // MARK: Level 4, since release 0.7
+
+    /// Whether members decode new commands by `DecodingRules.current`.
+    @inline(__always)
+    var decodesByCurrentRules: Bool { level >= .conformingDecoder }
+
     // MARK: Upgrades
 
     /// Whether this release supports the level.

@@ -35,6 +35,9 @@ extension Kernel {
         case .strays(let strays): if let peer = peersByID[node], peer.isUp { receive(strays, from: peer) }
         case .starved(let report): if let peer = peersByID[node], peer.isUp { receive(report, from: peer) }
         case .treeNames(let names): receive(names)
+        case .replaceCluster(let cluster, let term, let isWanted, let attempt):
+            replace(cluster, in: term, isWanted: isWanted, attempt: attempt, for: node)
+        case .clusterKept(let attempt): clusterWasKept(by: attempt)
         case .obsolete(let uids): deleteObsolete(uids)
         case .dutyQuery(let round): send(.duties(duties(of: node), round: round), to: node)
         case .duties(let duties, let round):

@@ -71,7 +71,7 @@ extension Kernel {
         case .appendNoop(let index): appendNoop(at: index, for: server)
         case .appendConfiguration(let index, let configuration):
             appendConfiguration(configuration, at: index, for: server)
-        case .sendSnapshot(let uid): logs.offerSnapshot(of: server, to: uid)
+        case .sendSnapshot(let uid): if server.distrust == nil { logs.offerSnapshot(of: server, to: uid) }
         case .fetchEntries(let index): fetchEntries(of: server, from: index)
         case .wantSnapshot(let index, let term, let sender):
             logs.receiveOffer(of: SnapshotName(index: index, term: term), from: sender, for: server)

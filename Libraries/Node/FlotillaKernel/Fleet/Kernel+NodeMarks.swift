@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaFleet
+import FlotillaStorage
 import FlotillaWire
 
 /// Handles the administrative states (marks) that the roster records for nodes, such as `leaving`, `empty` and
@@ -36,6 +37,9 @@ extension Kernel {
         }
         guard row.mark != .active else {
             return FlotillaError(.refused, "node \(row.name) is not leaving: its decommission was cancelled")
+        }
+        if let server = restoredServers.first {
+            return FlotillaError(.refused, "\(server.creation.id) \(stateOfRestore(server)), and can't be moved")
         }
         let count = servers.runningCount + servers.stopped.count + servers.lost.count { !$0.isCatalogue }
         guard count == 0 else { return FlotillaError(.refused, "node \(row.name) still has members: \(count)") }

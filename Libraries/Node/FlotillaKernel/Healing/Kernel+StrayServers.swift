@@ -9,7 +9,9 @@ import FlotillaWire
 extension Kernel {
     func reportStrays() {
         guard straySchedule.isDue(at: now) else { return }
-        let leaderless = servers.filter { ($0.core.leader == nil || $0.isRemovalHandled) && !$0.isStopped }
+        let leaderless = servers.filter {
+            ($0.core.leader == nil || $0.isRemovalHandled) && !$0.isStopped && $0.staging == nil
+        }
         let asking = straySchedule.round(of: leaderless.map { ($0.uid, $0.isRemovalHandled) }, at: now)
         let strays = asking.compactMap { servers[$0] }.map(\.stray)
         for page in strays.pages(of: Limits.clustersPerPage) {

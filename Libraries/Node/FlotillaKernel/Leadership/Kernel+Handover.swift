@@ -63,7 +63,7 @@ extension Kernel {
 
     func fitness(of server: HostedServer) -> MemberFitness {
         var fitness = MemberFitness()
-        fitness.appliesEntries = server.failure == nil && server.hasMachine
+        fitness.appliesEntries = server.failure == nil && server.hasMachine && server.distrust == nil
         fitness.storesEntries = !isFull
         fitness.hasUnfitDisk = disk.slowSince != nil || cannotWriteFiles(server)
         fitness.seesQuorum = server.core.seesMajority

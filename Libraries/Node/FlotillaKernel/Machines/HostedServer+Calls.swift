@@ -23,7 +23,10 @@ extension HostedServer {
     var hasComparableSnapshots: Bool { call(.statistics) { $0.hasComparableSnapshots } }
 
     /// The state machine's own metrics.
-    var machineValues: [NamedValue] { call(.statistics) { $0.overview } }
+    func machineValues(wallClock: UInt64) -> [NamedValue] {
+        let now = LeaderTime(nanosecondsSince1970: max(wallClock, logClock.newestEntry))
+        return call(.statistics) { $0.overview + $0.ages(at: now) }
+    }
 
     func freezeState() -> StateSnapshot? { call(.freeze) { $0.freeze() } }
 }

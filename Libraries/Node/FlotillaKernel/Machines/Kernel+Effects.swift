@@ -13,7 +13,7 @@ extension Kernel {
     /// - Parameter asMember: Whether the effects result from a log read that only this member performed. The member
     ///   executes such effects even if it is not leader.
     func issue(_ effects: Effects, of server: HostedServer, asMember: Bool = false) {
-        guard !effects.list.isEmpty else { return }
+        guard !effects.list.isEmpty, server.distrust == nil else { return }
         server.monitors.issued.append((effects, asMember))
         guard !server.monitors.isIssuing else { return }
         server.monitors.isIssuing = true
@@ -69,7 +69,7 @@ extension Kernel {
                 outbox.add(.message(message.bytes, message.mark), to: message.session)
             }
         case .readLog(let reading):
-            if reading.node == identity.name {
+            if reading.node == identity.name, server.staging == nil {
                 server.monitors.memberReadings.append((server.applied, reading))
                 startMemberReadings(of: server)
             } else if reading.node == nil, leads {

@@ -20,7 +20,7 @@ extension Kernel {
     /// - Parameter next: The log index to report in the failure if the state machine cannot be created.
     func makeMachineOrFail(for creation: ServerCreation, next: LogIndex) -> (HostedMachine, MachineFailure?) {
         if let poison = applyMark.poisoned.first(where: { $0.uid == creation.uid }) {
-            return (AbsentMachine(), MachineFailure(poison, of: creation.id, next: next))
+            return (AbsentMachine(), MachineFailure(poison, of: creation, next: next))
         }
         do throws(FlotillaError) { return (try makeMachine(for: creation), nil) } catch {
             return (AbsentMachine(), MachineFailure(index: next, message: error.message))
@@ -60,19 +60,24 @@ extension Kernel {
 
 extension MachineFailure {
     /// Creates the failure of a member whose code has crashed or blocked its node.
-    fileprivate init(_ poison: ApplyMark.Range, of server: ServerID, next: LogIndex) {
-        let command = "`\(command: "flotilla server restart \(server) --retry-apply")`"
-        guard poison.isOfEntries else {
-            let cause = poison.isOverdue ? "was blocked for longer than machineCallLimit" : "has crashed twice"
-            self.init(
-                index: next,
-                message: "its node \(cause) in the state machine's code (\(poison.call)); \(command) retries")
+    fileprivate init(_ poison: ApplyMark.Range, of creation: ServerCreation, next: LogIndex) {
+        let retry = "`\(command: "flotilla server restart \(creation.id) --retry-apply")` retries"
+        let cause = poison.isOverdue ? "was blocked for longer than machineCallLimit" : "has crashed twice"
+        guard let entries = poison.entries else {
+            self.init(index: next, message: "its node \(cause) in the state machine's code (\(poison.call)); \(retry)")
             return
         }
-        let (first, last) = (poison.indexes.lowerBound, poison.indexes.upperBound)
-        self.init(
-            index: first,
-            message:
-                "its node has crashed twice while entries \(first) to \(last) were applied; \(command) retries them")
+        let (first, last) = (entries.lowerBound, entries.upperBound)
+        let what = first == last ? "entry \(first) was" : "entries \(first) to \(last) were"
+        self = MachineFailure(index: first, message: "its node \(cause) while \(what) applied; \(retry)")
+            .namingLogCommand(for: creation.clusterName, through: last)
+    }
+
+    /// Returns this failure of an entry with the command that shows the entry.
+    func namingLogCommand(for cluster: ClusterName, through last: LogIndex? = nil) -> MachineFailure {
+        var failure = self
+        failure.message +=
+            ". `\(command: "flotilla log --cluster \(cluster) --from \(index) --to \(last ?? index)")` shows the entry"
+        return failure
     }
 }

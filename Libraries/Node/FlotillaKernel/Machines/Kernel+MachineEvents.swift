@@ -22,6 +22,7 @@ extension Kernel {
     /// that the state machine can set the timers that their effects would have set.
     func notifyRoles(of server: HostedServer) {
         guard !server.monitors.roles.isEmpty, server.failure == nil, server.hasMachine, !server.isLent,
+            server.distrust == nil,
             server.applied >= server.restart.applied,
             server.core.role != .leader || server.applied >= server.effectsSkippedThrough
         else { return }

@@ -41,9 +41,17 @@ extension Kernel {
 
     func read(_ reading: Effect.LogReading, of server: HostedServer) {
         let pending = PendingRead(indexes: reading.indexes) { _, _ in false }
-        start(
-            WaitingEntryRead(reader: .machine(reading.then, asMember: reading.node != nil), pending: pending),
-            of: server)
+        let ticket = server.monitors.readOrder.begin()
+        start(WaitingEntryRead(reader: .machine(reading, ticket: ticket), pending: pending), of: server)
+    }
+
+    /// Passes the results of finished reads to the state machine, in the order in which it requested the reads.
+    func releaseFinishedReads(of server: HostedServer) {
+        while let (reading, entries) = server.monitors.readOrder.next() {
+            var effects = Effects()
+            server.call(.logRead) { _ in reading.then(entries, &effects) }
+            issue(effects, of: server, asMember: reading.node != nil)
+        }
     }
 
     /// Starts a read of log entries for a reader that tolerates missing entries.
@@ -58,10 +66,14 @@ extension Kernel {
     /// Handles a read whose entries are temporarily unreadable. A client receives a `busy` error and can retry. A state
     /// machine cannot retry, so the kernel repeats the state machine's read until the read succeeds.
     func postpone(_ read: WaitingEntryRead, of server: HostedServer, _ reason: String) {
-        guard case .machine = read.reader, server.postponedReads.count < Limits.openCommandsPerConnection else {
+        guard case .machine(_, let ticket) = read.reader,
+            server.postponedReads.count < Limits.openCommandsPerConnection
+        else {
             return refuse(read, of: server, reason, .busy)
         }
         server.postponedReads.append(read.again)
+        server.monitors.readOrder.abandon(ticket)
+        releaseFinishedReads(of: server)
     }
 
     /// Retries the state machine's postponed log reads. Called once per second for each member that has such reads.

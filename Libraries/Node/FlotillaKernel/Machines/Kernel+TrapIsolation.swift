@@ -5,7 +5,7 @@ import FlotillaWire
 import NIOCore
 
 /// Prevents a trap in an application's state machine from crashing a majority of the nodes. Code that may trap runs on
-/// a *spare thread*, where a trap stops only that thread. Only code that does not modify the state runs there, so no
+/// a *spare thread* of the node's pool, where a trap stops only that thread. Only code that does not modify the state runs there, so no
 /// state is lost if the code never returns.
 ///
 /// Queries always run on the spare thread, because one query can reach all nodes at the same time. Commands are

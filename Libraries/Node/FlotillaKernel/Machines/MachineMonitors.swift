@@ -35,6 +35,8 @@ struct MachineMonitors {
     /// The log reads that the state machine has requested for this member only. Each read waits until the entry that
     /// requested it is durable on this node, so that the read is not repeated after a restart.
     var memberReadings = Deque<(index: LogIndex, reading: Effect.LogReading)>()
+    /// The state machine's log reads that are running, or that wait for an earlier read.
+    var readOrder = ReadOrder<(reading: Effect.LogReading, entries: ReadEntries)>()
     /// Whether the member is known to have applied the entry that added it to the cluster. If an earlier entry requests
     /// a log read on this node, the read was meant for a previous member on the node.
     var isMember = false

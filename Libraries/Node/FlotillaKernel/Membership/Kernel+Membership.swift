@@ -168,13 +168,7 @@ extension Kernel {
     package func shrink(_ cluster: ClusterName) throws(FlotillaError) -> LogIndex {
         let server = try self.server(of: cluster)
         if let failure = server.failure { throw halted(server, failure) }
-        // A configuration without voters means that a restore from an archive is incomplete.
-        let members = server.core.configuration.members
-        guard members.isEmpty || members.contains(where: \.isVoter) else {
-            throw FlotillaError(
-                .invalidArgument,
-                "\(server.creation.id) has only a part of a restored state: delete it, and restore the cluster again")
-        }
+        if server.isFrozen { throw frozen(server) }
         guard server.log.incoming == nil, !hasUncancellableJob(server) else {
             throw FlotillaError(.busy, "\(server.creation.id) is installing a snapshot from another member")
         }

@@ -24,7 +24,7 @@ extension Kernel {
     func findNamesakesIfDue(on peer: Peer) {
         guard peer.isUp, let time = peer.nameSurveyAt, time <= now else { return }
         peer.nameSurveyAt = nil
-        let names = hostedServers.filter { !$0.core.isRemoved }.map(\.creation.clusterName)
+        let names = hostedServers.filter { !$0.core.isRemoved && !$0.isHidden }.map(\.creation.clusterName)
         ask(peer, aboutNamesakesOf: names)
     }
 

@@ -179,6 +179,10 @@ extension Kernel {
 
     /// Returns the error for a new cluster whose name is already used by `holder`, a member of another cluster.
     func nameIsHeld(by holder: ServerSummary) -> FlotillaError {
+        if holder.isStaged {
+            return FlotillaError(
+                .clusterExists, "node \(holder.node) is restoring another cluster named \(holder.name)")
+        }
         let command = "(\(command: "flotilla server delete \(holder.id)"))"
         let advice =
             if holder.state == .lost {

@@ -77,7 +77,8 @@ extension Kernel {
             case .release(let cluster): decideRelease(of: cluster, holders: holders, silent: silent)
             case .forget(let clusters, let isForced, let ticket):
                 decideForgetting(clusters, named: name, holders: holders, silent: isForced ? [] : silent, ticket)
-            case .restore(let server, let ticket): decideRestore(of: server, rivals: holders, ticket)
+            case .restore(let server, let attempt):
+                continueRestore(of: server, attempt, holders: holders, silent: silent)
             case .duplicate(let peer):
                 if peer.id.map(inquiry.answered.contains) == true { noteNamesake(holders.first, of: name, on: peer) }
             }
@@ -159,7 +160,7 @@ extension Kernel {
 
     private func respond(_ found: ClusterSearch, for name: ClusterName, to ticket: RequestTicket) {
         var search = found
-        search.hadEarlierTree = treeNames.names.wasUsed(name, besides: found.holder?.cluster)
+        search.hadEarlierTree = treeNames.value.wasUsed(name, besides: found.holder?.cluster)
         search.isFromBlankNode = isBlank
         search.fleets = rosterBook.summary.fleets
         respond(.fleet(.search(search)), to: ticket)

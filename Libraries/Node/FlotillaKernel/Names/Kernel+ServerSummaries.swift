@@ -22,12 +22,20 @@ extension Kernel {
     func holders(for questions: [PeerMessage.NameQuestion]) -> [ServerSummary] {
         let idle = idleServers
         return questions.compactMap { question in
-            let running = servers[question.name].flatMap {
-                $0.creation.clusterID == question.cluster ? nil : summary(of: $0)
+            let staged = stagedHolders(of: question.name)
+            let running = servers[question.name].map { [$0] } ?? []
+            // A client's search needs the old cluster while it serves, but a restore must not overlook another restore.
+            let ordered = (question.cluster == nil ? running + staged : staged + running).filter {
+                $0.clusterID != question.cluster
             }
-            return ([running].compactMap { $0 } + idle[question.name, default: []].map { $0() })
+            return (ordered.map(summary) + idle[question.name, default: []].map { $0() })
                 .first { $0.cluster != question.cluster && $0.holdsName }
         }
+    }
+
+    /// Returns the staged members that are about to take `name`.
+    func stagedHolders(of name: ClusterName) -> [HostedServer] {
+        restoredServers.filter { $0.staging?.visibility == .holdingName && $0.creation.clusterName == name }
     }
 
     private func summaries(of names: some Sequence<ClusterName>) -> [ServerSummary] {
@@ -55,7 +63,8 @@ extension Kernel {
         // Fall back to the initial configuration, because a joining member may briefly have an empty configuration.
         let configuration = members.isEmpty ? server.creation.initial : server.core.configuration
         var summary = summary(of: server.creation, state(ofHolder: server), configuration)
-        summary.isEstablished = server.isEstablished
+        // A client that wants to create the cluster waits while the holder of the name is not established.
+        summary.isEstablished = server.isEstablished && !server.isHidden
         summary.version = server.machineVersion
         summary.term = server.core.term
         summary.leader = server.isStopped ? nil : knownLeader(of: server)

@@ -15,8 +15,8 @@ struct NameInquiry {
         case release(ClusterID)
         /// An operator has asked to remove these clusters from the catalogue with `cluster forget`.
         case forget([ClusterID], isForced: Bool, RequestTicket)
-        /// A client is about to upload an archived state to a member, so no other cluster may have the name.
-        case restore(HostedServer, RequestTicket)
+        /// A staged member is about to delete the old cluster or to take the name.
+        case restore(HostedServer, attempt: UInt64)
         /// This node is checking whether the peer hosts a different cluster with the same name as a local cluster.
         case duplicate(on: Peer)
     }

@@ -29,10 +29,9 @@ extension Kernel {
     func finish(_ read: WaitingEntryRead, with entries: ReadEntries, of server: HostedServer) {
         switch read.reader {
         case .query(let query): finish(query, read.pending, with: entries, of: server)
-        case .machine(let then, let asMember):
-            var effects = Effects()
-            server.call(.logRead) { _ in then(entries, &effects) }
-            issue(effects, of: server, asMember: asMember)
+        case .machine(let reading, let ticket):
+            server.monitors.readOrder.finish(ticket, with: (reading, entries))
+            releaseFinishedReads(of: server)
         case .aux(let ticket):
             var reply = ByteBuffer()
             _ = server.call(.logRead) { _ in read.pending.finish(entries, &reply) }
@@ -93,8 +92,10 @@ extension Kernel {
         case .aux(let ticket):
             let text = "the command was carried out, but its reply needs entries that can't be read: \(reason)"
             respond(.error(FlotillaError(.replyGone, text)), to: ticket)
-        case .machine:
+        case .machine(_, let ticket):
             output.events.append(.effectDropped(server.creation.id, reason: "its log can't be read: \(reason)"))
+            server.monitors.readOrder.abandon(ticket)
+            releaseFinishedReads(of: server)
         }
     }
 }

@@ -33,6 +33,11 @@ extension Kernel {
     func serve(
         _ ticket: WaitingReads.Ticket, _ consistency: QueryConsistency, _ count: UInt64, by server: HostedServer
     ) {
+        if consistency != .local, server.core.role != .leader, server.isFrozen {
+            var ticket = ticket
+            ticket.isForLeader = false
+            return serve(ticket, .local, count, by: server)
+        }
         switch consistency {
         case .local, .leader:
             guard mayAnswer(ticket, server) else { return }
@@ -96,10 +101,9 @@ extension Kernel {
         return false
     }
 
-    /// Returns the error for queries if the member is halted or its state machine is not restored yet, and `nil`
-    /// otherwise.
+    /// Returns the error for queries if the member is halted or distrusted, or its state machine is not restored yet.
     func refusalOfAnswers(by server: HostedServer) -> FlotillaError? {
-        if let failure = server.failure { return halted(server, failure) }
+        if let refusal = refusalOfState(by: server) { return refusal }
         guard server.restore.isMachineMissing else { return nil }
         return FlotillaError(.busy, "the state of \(server.creation.id) is still being read from its snapshot")
     }
@@ -111,7 +115,7 @@ extension Kernel {
     /// retried, so they wait.
     private func refusalToWait(_ ticket: WaitingReads.Ticket, for server: HostedServer) -> FlotillaError? {
         guard ticket.needsMachine else { return nil }
-        guard ticket.look == nil, ticket.aux == nil else { return server.failure.map { halted(server, $0) } }
+        guard ticket.look == nil, ticket.aux == nil else { return refusalOfState(by: server) }
         return refusalOfAnswers(by: server)
     }
 

@@ -21,9 +21,8 @@ struct WaitingEntryRead {
         case query(Query)
         /// The state machine, whose closure receives the entries and may request effects.
         ///
-        /// - Parameter asMember: Whether the read was requested for the member on a particular node, instead of for the
-        ///   leader.
-        case machine(@Sendable (ReadEntries, inout Effects) -> Void, asMember: Bool)
+        /// - Parameter ticket: The read's place in the member's `ReadOrder`.
+        case machine(Effect.LogReading, ticket: Int)
         /// A client that waits for a reply from the member's auxiliary state.
         case aux(RequestTicket)
         /// A client that has asked to read one log entry.

@@ -131,7 +131,7 @@ extension Kernel {
         updatePlanner()
         let duties = servers.compactMap { server -> Duty? in
             guard !server.isStopped, !server.core.isRemoved, server.failure == nil, server.core.endIndex == nil,
-                server.core.lastIndex > .zero, server.core.hasBeenMember,
+                server.core.lastIndex > .zero, server.core.hasBeenMember, server.staging == nil,
                 !server.isCatalogue || server === catalogueServer,
                 knownLeader(of: server) != nil || server.core.seesMajority
             else { return nil }

@@ -91,6 +91,8 @@ package final class HostedServer {
     /// The request of a client that is uploading a snapshot, and waits until a chunk is written or the snapshot is
     /// installed.
     var uploader: RequestTicket?
+    /// Set from the member's creation by a restore until it is an ordinary member.
+    var staging: Staging?
 
     // MARK: Life cycle
 
@@ -208,8 +210,8 @@ package final class HostedServer {
 
     /// The most recent divergence that was detected between the cluster's members.
     @Indirect var difference: FoundDifference?
-    /// Set when this member has diverged from a majority and must halt.
-    @Indirect var divergence: Divergence? { didSet { isPlain = false } }
+    /// Set while this member must not serve, because it differs from other members.
+    @Indirect var distrust: MemberDistrust? { didSet { isPlain = false } }
 
     init(
         slot: Int, creation: ServerCreation, core: RaftServer, machine: HostedMachine, log: ServerLog,
@@ -268,8 +270,8 @@ package final class HostedServer {
         isRemovalHandled || isStopped ? core.lastIndex : isApplyStalled ? core.commitIndex : applied
     }
 
-    /// Whether this member cannot apply committed entries, so that another member should be leader.
-    var cannotServe: Bool { failure != nil || !hasMachine || segmentReads.retryAt != nil }
+    /// Whether this member cannot apply committed entries or is distrusted, so that another member should be leader.
+    var cannotServe: Bool { failure != nil || !hasMachine || segmentReads.retryAt != nil || distrust != nil }
 
     /// The address range of the properties that every Raft step uses, for prefetching.
     var memoryOfSteps: MemoryRange {

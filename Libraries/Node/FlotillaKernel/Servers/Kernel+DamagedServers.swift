@@ -27,14 +27,17 @@ extension Kernel {
     /// lacks disk space or memory.
     func awaitsReplacement(_ server: HostedServer) -> Bool { server.nextReplacementRequest != nil || isStarved(server) }
 
-    /// Sends a corrupted member's replacement request to its leader, if the request is due.
+    /// Sends a corrupted member's replacement request to its leader, if the request is due. A diverged member asks all
+    /// members, so that a new leader is prepared too.
     func repeatReplacementRequest(of server: HostedServer) {
-        guard let time = server.nextReplacementRequest, time <= now, let leader = server.core.leader,
-            let peer = server.members.first(where: { $0.uid == leader })?.peer
-        else { return }
+        guard let time = server.nextReplacementRequest, time <= now, let leader = server.core.leader else { return }
         server.nextReplacementRequest = now + Self.requestInterval
-        let address = ConsensusAddress(cluster: server.creation.clusterID, sender: server.uid, target: leader)
-        send(.replacement(Replacement(address: address)), to: peer)
+        let index: LogIndex? = if case .replacing(let index)? = server.distrust?.stage { index } else { nil }
+        for member in server.members where member.uid == leader || index != nil {
+            guard let peer = member.peer else { continue }
+            let address = ConsensusAddress(cluster: server.creation.clusterID, sender: server.uid, target: member.uid)
+            send(.replacement(Replacement(address: address, snapshotIndex: index)), to: peer)
+        }
     }
 
     // MARK: On the leader's node
@@ -42,7 +45,7 @@ extension Kernel {
     /// Handles a request from a member on `peer` that the leader on this node replace the member.
     func receive(_ replacement: Replacement, from peer: Peer) {
         guard let (server, member) = server(addressedBy: replacement.address, from: peer),
-            server.core.role == .leader
+            replacement.snapshotIndex.map({ prepareToRebuild(from: $0, server) }) ?? true, server.core.role == .leader
         else { return }
         scheduleReplacement(of: member.uid, in: server)
     }

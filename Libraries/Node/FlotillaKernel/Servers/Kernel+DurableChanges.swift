@@ -21,7 +21,8 @@ extension Kernel {
     func changeDurably(
         _ name: ClusterName, only uid: ServerUID? = nil, _ action: ServerControl, _ ticket: RequestTicket
     ) {
-        let server = servers[runningOrStopped: name]
+        let staged = restoredServers.first { $0.uid == uid && $0.creation.clusterName == name }
+        let server = staged ?? servers[runningOrStopped: name]
         do throws(FlotillaError) {
             // Do not report success if this node runs on the wrong data directory. The member may exist in a directory
             // that is not mounted.

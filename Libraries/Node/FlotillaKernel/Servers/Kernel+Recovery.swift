@@ -45,6 +45,7 @@ extension Kernel {
         server.logClock.follow(max(timeOfLastEntry(in: server.table), recovered.baseTime), at: now)
         ownClock.note(past: server.logClock.time)
         entryMemory.add(server.table)
+        recoverDistrust(of: server)
         recoverSnapshot(recovered, for: server)
         markDirty(server)
     }
@@ -102,7 +103,9 @@ extension Kernel {
 
     /// Creates a running member and adds the member to the kernel's tables.
     func host(
-        _ creation: ServerCreation, machine: HostedMachine, state: RecoveredState, log: ServerLog, restart: RestartPoint
+        _ creation: ServerCreation, machine: HostedMachine, state: RecoveredState, log: ServerLog,
+        restart: RestartPoint,
+        staging: Staging? = nil
     ) -> HostedServer {
         var core = RaftServer(
             uid: creation.uid, settings: configuration.raft, recovered: state, seed: random.next(), now: now)
@@ -112,6 +115,11 @@ extension Kernel {
             slot: servers.nextSlot, creation: creation, core: core, machine: machine, log: log,
             restart: restart, answerBudget: answerBudget)
         if !registry.isProven(creation.machine) { server.gate = gate }
+        server.staging = staging ?? recoveredStaging(of: creation, with: core.configuration)
+        if server.staging != nil {
+            restoredServers.append(server)
+            hasOpenRestores = true
+        }
         servers.insert(server)
         measureState(of: server)
         sweep.markActive(server.slot)

@@ -45,7 +45,7 @@ extension Kernel {
     package var leaderlessClusters: [ClusterName: Bool] {
         servers.reduce(into: [:]) { clusters, server in
             guard knownLeader(of: server) == nil, !server.isCatalogue, !server.isStopped, !server.core.isRemoved,
-                server.core.hasBeenMember
+                server.core.hasBeenMember, !server.isHidden
             else { return }
             clusters[server.creation.clusterName] = server.core.seesMajority
         }

@@ -13,12 +13,12 @@ extension Kernel {
     ///
     /// The node may also have `lost` members of earlier clusters with the same name, for example after a restore. In
     /// that case, the call deletes only the `lost` members, and a second call is needed for the current member, which
-    /// may hold the only copy of live data. However, a member that remains from a failed restore or was removed from
-    /// its cluster is deleted before the `lost` members.
+    /// may hold the only copy of live data. However, a member that was removed from its cluster is
+    /// deleted before the `lost` members. A staged member is deleted last.
     package func deleteServer(of name: ClusterName) throws(FlotillaError) {
         let lostServers = servers.lost { $0.clusterName == name }.compactMap(\.creation)
-        if let server = servers[runningOrStopped: name],
-            lostServers.isEmpty || isWaitingForRestore(server) || server.core.isRemoved
+        if let server = servers[runningOrStopped: name] ?? stagedHolders(of: name).first,
+            lostServers.isEmpty || server.core.isRemoved
         {
             return try deleteServer(server)
         }
@@ -64,7 +64,8 @@ extension Kernel {
         let error = FlotillaError(end == nil ? .unknownCluster : .deleted, "cluster \(name) was deleted")
         recordTreeName(of: server)
         // The data of an unfinished restore is still in the backup.
-        if !isGivenUp, !isWaitingForRestore(server) { retainData(of: server) }
+        if !isGivenUp, !server.isWaitingForRestore { retainData(of: server) }
+        if server.staging != nil { releaseIfLast(server.creation, wasAlone: true) }
         remove(server, because: error)
         addTombstone(
             Tombstone(
@@ -84,6 +85,9 @@ extension Kernel {
         servers.remove(server)
         removeFromLists(server)
         applyMark.clear(server.uid)
+        saveDistrust(nil, of: server.uid)
+        respond(.error(error), to: server.staging?.waiters.drain() ?? [])
+        forgetStaging(of: server)
         gate.remove(server.uid)
         stops.remove(server.uid)
         respond(.error(error), to: stops.waiters.remove { $0.awaited == server.uid })
@@ -100,7 +104,6 @@ extension Kernel {
         stopSharing(server)
         capacity.states.remove(server.slot)
         capacity.halted.remove(server.slot)
-        capacity.restoreLimits.remove(server.uid)
         endingServers.removeAll { $0 === server }
         links.forget(server)
     }

@@ -19,7 +19,10 @@ extension Kernel {
             stop(server, startsAgain: false, ticket)
         case .restart: restart(name, ticket)
         case .retryApply:
-            if let server = servers[runningOrStopped: name] { applyMark.clear(server.uid) }
+            if let server = servers[runningOrStopped: name] {
+                applyMark.clear(server.uid)
+                saveDistrust(nil, of: server.uid)
+            }
             restart(name, ticket)
         case .delete: changeDurably(name, action, ticket)
         case .shrink:
@@ -113,11 +116,16 @@ extension Kernel {
         retryStops()
     }
 
-    /// Executes the waiting requests to stop or restart members that are no longer blocked.
-    private func retryStops() {
+    /// Starts the members that were stopped for a restart, and are no longer blocked.
+    func resumeRestartingMembers() {
         for uid in stops.restarting.sorted() {
             if let server = servers[stopped: uid], refusalOfStart(of: server) == nil { resume(server) }
         }
+    }
+
+    /// Executes the waiting requests to stop or restart members that are no longer blocked.
+    private func retryStops() {
+        resumeRestartingMembers()
         guard !stops.requests.isEmpty else { return }
         let requests = stops.requests
         stops.requests = []
@@ -169,10 +177,13 @@ extension Kernel {
     /// - Parameter waiter: The request to respond to when the member's last writes are durable.
     /// - Returns: The reason why the member cannot be stopped now, or `nil` on success.
     private func tryToStop(_ server: HostedServer, waiter: RequestTicket?) -> FlotillaError? {
-        if durableStarts[server.uid] != nil || starts[server.creation.clusterID] != nil {
+        if durableStarts[server.uid] != nil || server.staging?.visibility == .activated
+            || starts[server.creation.clusterID] != nil
+        {
             return FlotillaError(.busy, "\(server.creation.id) is being started")
         }
         if server.core.endIndex != nil { return beingDeleted(server) }
+        if server.isFrozen { return frozen(server) }
         guard !hasUncancellableJob(server) else {
             return FlotillaError(.busy, "\(server.creation.id) is writing data received from other members")
         }
@@ -317,6 +328,7 @@ extension Kernel {
             log: ServerLog(succeeding: placeholder.log, isStarting: true), restart: placeholder.restart)
         SurvivingState(of: placeholder).pass(to: server)
         if let failure { halt(server, failure, isLocal: true) }
+        recoverDistrust(of: server)
         restoreFromSnapshot(server)
         for peer in server.sharingPeers where peer.isUp { exchangeLeaderships(with: peer) }
         output.events.append(.serverStarted(server.creation.id, server.creation.clusterID))

@@ -18,7 +18,7 @@ import FlotillaWire
 ///
 /// The type is a class, because the compiler would copy a struct for each lookup.
 final class ServerTable: Sequence {
-    /// The members that are in one state. A catalogue member can't be found by its name.
+    /// The members that are in one state. A catalogue member or a staged member can't be found by its name.
     private struct Index {
         private(set) var byUID: [ServerUID: HostedServer] = [:]
         private(set) var byCluster: [ClusterID: HostedServer] = [:]
@@ -27,7 +27,7 @@ final class ServerTable: Sequence {
         mutating func insert(_ server: HostedServer) {
             byUID[server.uid] = server
             byCluster[server.clusterID] = server
-            if !server.isCatalogue { byName[server.creation.clusterName] = server }
+            if !server.isCatalogue, !server.isHidden { byName[server.creation.clusterName] = server }
         }
 
         mutating func remove(_ server: HostedServer) {
@@ -132,6 +132,14 @@ final class ServerTable: Sequence {
         slots[server.slot] = server
         runningIndex.insert(server)
         if server.isCatalogue { catalogues.append(server) }
+    }
+
+    /// Lets a staged member be found by its name.
+    func reveal(_ server: HostedServer, as visibility: Staging.Visibility) {
+        let holder = self[runningOrStopped: server.creation.clusterName]
+        precondition(holder == nil || holder === server, "the name of \(server.creation.id) is taken")
+        server.staging?.visibility = visibility
+        runningIndex.insert(server)
     }
 
     /// Replaces a running member with the placeholder of a stopped member in the same slot.

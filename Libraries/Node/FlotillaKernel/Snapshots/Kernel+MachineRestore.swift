@@ -42,12 +42,33 @@ extension Kernel {
         setMachine(try makeMachine(for: server.creation), of: server)
     }
 
+    /// Starts a job that keeps a copy of a snapshot from which a restore has discarded fields. The restore continues
+    /// when the copy is durable.
+    ///
+    /// - Returns: `false` if no field was discarded.
+    /// - Throws: An error with the code `machine` if the state machine has renamed a discarded field.
+    func keepIfFieldsAreLost(
+        by restorer: MachineRestorer, declared: DeclaredFields?, _ file: SnapshotFile, _ metadata: SnapshotMetadata?,
+        for server: HostedServer
+    ) throws(StorageError) -> Bool {
+        guard let lost = restorer.lostFields, !lost.names.isEmpty else { return false }
+        do throws(WireError) { if let declared { try lost.rejectAccidents(since: declared) } } catch {
+            throw StorageError(.machine, "the state machine rejects it: \(error.message)")
+        }
+        let order = DiscardOrder(
+            creation: server.creation, last: (file.index, file.term), firstInMemory: file.index.next, entries: [],
+            time: timeOfFleet().upperBound)
+        start(.keepSnapshot(file, order, fields: lost.names), of: server.uid, .restore(restorer, file, metadata, nil))
+        return true
+    }
+
     /// Finishes a restore after the whole snapshot has been read, and gives the member the restored state machine.
     ///
+    /// - Parameter copy: The directory with a copy of the snapshot, if the restore has discarded fields.
     /// - Throws: An error with the code `machine` if the state machine rejects the complete snapshot.
     func restored(
         _ restorer: MachineRestorer, of version: MachineVersion, from file: SnapshotFile, _ metadata: SnapshotMetadata?,
-        for server: HostedServer
+        copy: String?, for server: HostedServer
     ) throws(StorageError) {
         let machine: HostedMachine
         do throws(WireError) { machine = try restorer.finish() } catch {
@@ -61,9 +82,9 @@ extension Kernel {
             return haltWithoutMachine(
                 server, file, metadata, because: MachineFailure(index: next, needs: version, of: machine.versions))
         }
-        if case let fields = machine.lostFields, !fields.isEmpty {
+        if let copy, let fields = machine.lostFields?.descriptions {
             server.counters.lostFields += UInt64(fields.count)
-            output.events.append(.lostFields(server.creation.id, fields))
+            output.events.append(.lostFields(server.creation.id, fields, keptAt: copy))
         }
         if let metadata {
             install(machine, file, metadata, for: server)

@@ -81,7 +81,7 @@ extension Kernel {
     /// Handles a client's request for a snapshot, and responds when a snapshot covers the member's current applied
     /// index.
     func takeSnapshot(of server: HostedServer, for ticket: RequestTicket) {
-        if let failure = server.failure { return respond(.error(halted(server, failure)), to: ticket) }
+        if let refusal = refusalOfState(by: server) { return respond(.error(refusal), to: ticket) }
         guard server.applied > .zero else { return respond(.done, to: ticket) }
         wait(ticket, for: server.applied, in: &server.snapshotWaiters)
         // Check an existing snapshot before confirming it. The state in memory may be the only intact copy.
@@ -128,6 +128,24 @@ extension Kernel {
         respond(.error(FlotillaError(.unsupported, message)), to: refused)
     }
 
+    /// Decides whether a member whose state machine cannot write snapshots must reject commands. Called once per second.
+    ///
+    /// Such a log may grow to a quarter of the disk space that is still free. However many clusters are affected, some
+    /// space therefore remains for the others.
+    func limitUncompactedLog(of server: HostedServer) {
+        guard server.snapshotRetry.hasMachineFault else { return }
+        let free = server.core.configuration.voters.compactMap { reportedCapacity(of: $0.nodeID)?.disk?.freeBytes }
+        server.snapshotRetry.isLogAtLimit = free.min().map { server.log.storedBytes > $0 / 4 } ?? false
+    }
+
+    func refusalForUncompactedLog(of server: HostedServer) -> FlotillaError? {
+        guard server.snapshotRetry.isLogAtLimit, let fault = server.snapshotRetry.fault else { return nil }
+        return FlotillaError(
+            .busy,
+            "\(server.creation.clusterName) rejects commands, because its log has reached a quarter of the free disk "
+                + "space, and its snapshots fail: \(fault)")
+    }
+
     /// Allows another snapshot attempt if the pause after a failure has elapsed. Called once per second.
     func retrySnapshotIfDue(of server: HostedServer) {
         guard server.snapshotRetry.isDue(at: now) else { return }
@@ -142,7 +160,7 @@ extension Kernel {
     ///
     /// Does nothing until all applied entries are durable on this node, because the snapshot may reference entries of
     /// the Raft log.
-    private func takeSnapshot(of server: HostedServer, _ kind: SnapshotKind) {
+    func takeSnapshot(of server: HostedServer, _ kind: SnapshotKind) {
         let index = server.applied
         let newest = server.log.snapshots.newestIndex
         guard index > newest || index == newest && server.log.damagedSnapshots.needsReplacement,
@@ -168,9 +186,10 @@ extension Kernel {
             time: timeApplied(of: server),
             machineVersion: server.machineVersion, machine: server.creation.machine,
             configuration: configuration.configuration, configurationIndex: configuration.index)
-        let order = SnapshotOrder(
+        var order = SnapshotOrder(
             metadata: metadata, kind: kind, salt: random.next(), sessions: { sessions.encodedPieces() },
             pieces: frozen.next, live: frozen.liveIndexes)
+        order.verified = frozen.verified
         logs.writeSnapshot(order, of: server)
     }
 
@@ -201,7 +220,7 @@ extension Kernel {
     /// snapshot. Called when the snapshot's record is durable in the write-ahead log.
     func floorIsDurable(_ server: HostedServer, _ index: LogIndex) {
         guard let file = logs.raiseFloor(of: server, to: index) else { return }
-        announce(file, of: server)
+        if server.distrust == nil { announce(file, of: server) }
         respond(.done, to: server.snapshotWaiters.remove { $0.awaited <= index })
     }
 }

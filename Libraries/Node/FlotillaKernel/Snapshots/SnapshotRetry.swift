@@ -20,6 +20,7 @@ struct SnapshotRetry {
         var attempts: Int
         /// The end of the pause before the next attempt, or `nil` once the next attempt may start.
         var pauseEnd: Instant?
+        var isLogAtLimit = false
     }
 
     @Indirect private var failure: Failure?
@@ -37,6 +38,12 @@ struct SnapshotRetry {
     var isBlockedByMachine: Bool { failure.map { $0.cause != .diskFull } ?? false }
 
     var hasMachineFault: Bool { isBlockedByMachine && fault != nil }
+
+    /// Whether the log, which cannot be compacted, must stop growing.
+    var isLogAtLimit: Bool {
+        get { failure?.isLogAtLimit ?? false }
+        set { failure?.isLogAtLimit = newValue }
+    }
 
     var waitsForDiskSpace: Bool { failure?.cause == .diskFull && failure?.pauseEnd != nil }
 
@@ -56,7 +63,9 @@ struct SnapshotRetry {
             return
         }
         let attempts = isBlockedByMachine ? failure?.attempts ?? 0 : 0
-        failure = Failure(cause: cause, attempts: attempts + 1, pauseEnd: now + .seconds(1 << min(attempts, 8)))
+        failure = Failure(
+            cause: cause, attempts: attempts + 1, pauseEnd: now + .seconds(1 << min(attempts, 8)),
+            isLogAtLimit: isLogAtLimit)
     }
 
     /// Allows the next attempt. The fault remains until a snapshot succeeds.

@@ -50,6 +50,8 @@ extension Kernel {
         if case .approvals = pending { approvalsSaved(outcome.result) }
         if case .roster = pending { rosterSaved(outcome.result) }
         if case .treeNames = pending { treeNamesSaved(outcome.result) }
+        if case .distrusted = pending { distrustedSaved(outcome.result) }
+        if case .restores = pending { decisionsSaved(outcome.result) }
         if case .directoryMark(let level) = pending { directoryMarked(level, outcome.result) }
         if case .failure(let error) = outcome.result { noteFullDisk(error, for: outcome.server) }
         if case .log(let job) = pending { return logs.jobEnded(job, of: outcome.server, outcome.result) }
@@ -75,10 +77,13 @@ extension Kernel {
             lookedUp(entries, of: wanted, for: reads, of: server)
         case (.sumUp(let digest), .summedUp(let checksum, let bytes)):
             shareStateChecksum(digest, checksum, bytes: bytes, of: server)
-        case (.restore(let restorer, let file, let metadata, let claim), .restored(let version)):
+        case (.restore(let restorer, let file, let metadata, let claim), .restored(let version, let declared, let copy)):
             claim?.release()
             guard server.restore.file == file else { break }
-            try restored(restorer, of: version, from: file, metadata, for: server)
+            if copy == nil, try keepIfFieldsAreLost(by: restorer, declared: declared, file, metadata, for: server) {
+                break
+            }
+            try restored(restorer, of: version, from: file, metadata, copy: copy, for: server)
         case (.sendEntries(let request, let node), .lookedUp(let entries)):
             sendEntries(entries, answering: request, to: node)
         case (.archiveChunk(let name, let source, let ticket), .part(let content)):
@@ -116,7 +121,7 @@ extension Kernel {
             respond(.error(FlotillaError(isTemporary ? .busy : .internalError, reason)), to: ticket)
         // Ignore a failed state checksum. If the state machine cannot be encoded, the next snapshot reports the error.
         case .sumUp: server.comparison.isSumming = false
-        case .log, .removal, .approvals, .roster, .treeNames, .directoryMark: break
+        case .log, .removal, .approvals, .roster, .treeNames, .distrusted, .restores, .directoryMark: break
         case .chore:
             if error.code == .fileSystem, error.cause?.isOutOfSpace != true { endNode(because: error) }
         }

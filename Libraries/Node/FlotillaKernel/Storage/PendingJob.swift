@@ -31,6 +31,9 @@ enum PendingJob {
     case roster
     /// Saves the names that trees have used.
     case treeNames
+    /// Saves the members whose state cannot be trusted.
+    case distrusted
+    case restores
     /// Marks the data directory with a format level.
     case directoryMark(FormatLevel)
     /// A cleanup job whose result is ignored unless the job fails.

@@ -78,6 +78,8 @@ extension Kernel {
             approveRunningVersions()
             saveApprovals()
             saveTreeNames()
+            saveDistrusted()
+            saveDecisions()
             checkRoster()
             checkEmptyNodes()
             dropNeedlessPlaceholders()
@@ -112,6 +114,7 @@ extension Kernel {
             // large snapshot or compaction.
             logs.checkDiskUse(of: server) { !isLargeOnDisk(server) || !isRewritingLargeState }
             retrySnapshotIfDue(of: server)
+            limitUncompactedLog(of: server)
             if !server.isDirty, !isBusy, !server.needsVisits { sweep.markIdle(slot) }
         }
     }

@@ -68,7 +68,7 @@ extension HostedServer {
             || !snapshotWaiters.isEmpty || !changeWaiters.isEmpty || !waitingChanges.isEmpty || reads.count > 0
             || !lowPriority.isEmpty
             || log.isTransferring || core.role == .leader && cannotServe || !comparison.open.isEmpty
-            || divergence?.haltsBy != nil || nextReplacementRequest != nil || hasOpenMove && core.role == .leader
+            || distrust?.needsChecks == true || nextReplacementRequest != nil || hasOpenMove && core.role == .leader
             || core.isAtGate || heldBack != nil
     }
 
@@ -76,6 +76,7 @@ extension HostedServer {
     var needsVisits: Bool {
         core.role == .leader || !hasMachine || machine.hasAux || !sessions.links.isEmpty || !sessions.waiters.isEmpty
             || !postponedReads.isEmpty || log.reclaiming.isInRound || snapshotRetry.fault != nil || !unusable.isEmpty
+            || distrust?.isDisputed == true
     }
 
     /// Whether the member's applied index is ahead of the applied index recorded in the write-ahead log.

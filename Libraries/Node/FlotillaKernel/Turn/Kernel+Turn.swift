@@ -120,6 +120,7 @@ extension Kernel {
     package func endTurn() -> Bool {
         budget.endRestIfDue(at: now)
         if !workers.heldRestores.isEmpty { resumeHeldRestores() }
+        if hasOpenRestores { continueRestores() }
         resumeWaitingWork()
         repeat {
             // Repeat these calls until no work remains, because they can give members more work (mark them dirty), and

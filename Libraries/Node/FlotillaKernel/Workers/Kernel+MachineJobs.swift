@@ -63,6 +63,7 @@ extension Kernel {
             finish(queries, of: server)
             compareIfNamed(server)
         }
+        if server.distrust != nil { continueRepair(of: server) }
         if loan.isTickDue {
             notifyRoles(of: server)
             tickMachine(of: server)

@@ -32,8 +32,8 @@ extension Kernel {
     /// Returns an error if too many earlier queries of the member have never returned.
     func refusalForEndlessQueries(of server: HostedServer) -> FlotillaError? {
         guard usesWorkers(server),
-            workers.stuckJobs(for: configuration.machineCallLimit)
-                .count(where: { $0.call == ApplyMark.Range(.query, of: server.uid) }) >= Self.endlessQueriesMax
+            workers.stuckJobs.count(where: { $0.call == ApplyMark.Range(.query, of: server.uid) })
+                >= Self.endlessQueriesMax
         else { return nil }
         return FlotillaError(
             .refused,
@@ -48,11 +48,11 @@ extension Kernel {
     }
 
     /// Whether no worker thread is left, because all threads are in calls that have exceeded `machineCallLimit`.
-    package var areAllWorkersStuck: Bool { workers.areAllStuck(for: configuration.machineCallLimit) }
+    package var areAllWorkersStuck: Bool { workers.areAllStuck }
 
-    /// Ages the running jobs by `time`, and abandons the jobs that have exceeded `machineCallLimit`.
+    /// Ages the running jobs by `time`, and tells the clients of slow queries.
     func checkMachineJobs(after time: Duration) {
-        output.overdueMachineJobs += workers.age(by: time, limit: configuration.machineCallLimit)
+        workers.age(by: time)
         for loan in workers.loans {
             guard let server = servers[flow: loan.flow] else { continue }
             if let queries = loan.job.queries, loan.age >= SlowQueryNotice.finalAfter, !loan.isClientTold {
@@ -63,12 +63,25 @@ extension Kernel {
             }
             // The deletion of the member's cluster may be waiting for the job.
             if server.core.endIndex != nil { markDirty(server) }
-            if loan.age >= configuration.machineCallLimit { halt(server, overdueIn: loan.job) }
         }
+        restartAfterEndlessQueries()
+    }
+
+    /// Restarts the members that an endless query has halted. A member that cannot stop yet is restarted later.
+    private func restartAfterEndlessQueries() {
         workers.restarts = workers.restarts.filter { uid in
             guard let server = servers[uid], server.failure != nil else { return false }
             return restartServer(of: server.creation.clusterName) != nil
         }
+    }
+
+    /// Tells the kernel that a job from `output.machineJobs` has exceeded `machineCallLimit`.
+    package func machineJobIsOverdue(_ job: MachineJob) {
+        guard let flow = workers.markOverdue(job), let server = servers[flow: flow] else { return }
+        halt(server, overdueIn: job)
+        // Restart at once, because clients do not retry the commands that a halted member rejects.
+        restartAfterEndlessQueries()
+        resumeRestartingMembers()
     }
 
     /// Halts a member whose job does not return. A query has not changed the state, so its member is restarted.
@@ -85,6 +98,10 @@ extension Kernel {
             for ticket in server.reads.drainReady() { refuse(ticket, of: server, restarting) }
             workers.restarts.append(server.uid)
         }
-        halt(server, MachineFailure(index: server.applied.next, message: "\(cause); \(remedy)"), isLocal: true)
+        let failure = MachineFailure(
+            index: max(server.applied.next, job.progress.index), message: "\(cause); \(remedy)")
+        halt(
+            server, job.queries == nil ? failure.namingLogCommand(for: server.creation.clusterName) : failure,
+            isLocal: true)
     }
 }

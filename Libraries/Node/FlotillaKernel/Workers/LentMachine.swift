@@ -11,7 +11,6 @@ import NIOCore
 package final class LentMachine: HostedMachine {
     /// The state machine, which the event loop must not access while a job is running.
     package let original: HostedMachine
-    fileprivate let fields: [String]
     private var table = SessionTable()
     private var sizes: (live: Int?, memory: Int?, history: Int) = (nil, nil, 0)
     private var values: [NamedValue] = []
@@ -19,7 +18,8 @@ package final class LentMachine: HostedMachine {
 
     init(_ original: HostedMachine) {
         self.original = original
-        fields = original.lostFields
+        super.init()
+        lostFields = original.lostFields
     }
 
     /// Copies the values that the event loop may need during the next job.
@@ -40,8 +40,10 @@ package final class LentMachine: HostedMachine {
     package override var versions: ClosedRange<MachineVersion> { original.versions }
     package override var hasComparableSnapshots: Bool { original.hasComparableSnapshots }
     package override func recognizes(_ command: UnsafeRawBufferPointer) -> Bool { original.recognizes(command) }
-    package override func check(_ command: ByteBuffer, at version: MachineVersion) throws(WireError) {
-        try original.check(command, at: version)
+    package override func check(
+        _ command: ByteBuffer, at version: MachineVersion, isBelowLevel4: Bool, keepingFor header: EntryHeader?
+    ) throws(WireError) {
+        try original.check(command, at: version, isBelowLevel4: isBelowLevel4, keepingFor: nil)
     }
 
     package override func queryToRepeat(for query: ByteBuffer) -> ByteBuffer? { fail() }
@@ -63,9 +65,6 @@ extension HostedServer {
     /// Whether a worker thread is using the member's state machine. `applied`, `appliedTerm`, `machineVersion` and
     /// `machine` then describe the state at the start of the job.
     var isLent: Bool { !isPlain && machine === lentMachine }
-
-    /// The fields of the restored snapshot that the state machine does not decode.
-    var lostFields: [String] { lentMachine?.fields ?? machine.lostFields }
 
     /// Replaces the state machine with its placeholder, and returns the state machine.
     func lendMachine(at now: Instant) -> HostedMachine {

@@ -18,11 +18,13 @@ package final class MachineJob: @unchecked Sendable {
     let machine: HostedMachine
     /// The member and its entries or queries, for attributing a crash or a slow call.
     package let call: ApplyMark.Range
+    let progress = ApplyProgress()
     /// How long `run` took.
     private(set) var spent: UInt64 = 0
 
     init(_ batch: consuming ApplyBatch, on machine: HostedMachine, of uid: ServerUID) {
         call = ApplyMark.Range(uid: uid, indexes: batch.plan.first...batch.plan.last)
+        batch.effects.progress = progress
         self.batch = consume batch
         (queries, self.machine) = (nil, machine)
     }

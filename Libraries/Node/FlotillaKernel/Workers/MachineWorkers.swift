@@ -18,6 +18,7 @@ struct MachineWorkers {
         let stateBytes: Int
         /// How long the job has been running, excluding suspensions of the process.
         fileprivate(set) var age = Duration.zero
+        fileprivate var isOverdue = false
         var isTickDue = false
         var isClientTold = false
 
@@ -79,17 +80,17 @@ struct MachineWorkers {
         return abandoned.firstIndex { $0.job === job }.map { (abandoned.remove(at: $0), false) }
     }
 
-    /// Adds `time` to the age of each job, and returns the jobs that have just reached `limit`.
-    func age(by time: Duration, limit: Duration) -> [MachineJob] {
-        (loans + abandoned).compactMap { loan in
-            loan.age += time
-            return loan.age >= limit && loan.age - time < limit ? loan.job : nil
-        }
+    func age(by time: Duration) { for loan in loans { loan.age += time } }
+
+    /// Records that a job has exceeded its time limit, and returns its member's flow if its result is still wanted.
+    func markOverdue(_ job: MachineJob) -> Int? {
+        (loans + abandoned).first { $0.job === job }?.isOverdue = true
+        return loans.first { $0.job === job }?.flow
     }
 
-    /// Returns the abandoned jobs that are older than `limit`.
-    func stuckJobs(for limit: Duration) -> [MachineJob] { abandoned.compactMap { $0.age >= limit ? $0.job : nil } }
+    /// The abandoned jobs that are overdue.
+    var stuckJobs: [MachineJob] { abandoned.filter(\.isOverdue).map(\.job) }
 
-    /// Returns whether all threads, including the replacements, run jobs that are older than `limit`.
-    func areAllStuck(for limit: Duration) -> Bool { stuckJobs(for: limit).count >= count + Self.replacementsMax }
+    /// Whether all threads, including the replacements, run overdue jobs.
+    var areAllStuck: Bool { stuckJobs.count >= count + Self.replacementsMax }
 }

@@ -119,13 +119,15 @@ extension LogStore {
     }
 
     /// Leaves a request for log entries unanswered while a repair may bring the entries back. The receiver repeats its
-    /// request, and keeps the chunks that it has written.
+    /// request, and keeps the chunks that it has written. Once a repair has failed, only the newest snapshot waits: each
+    /// read starts another repair, so the receiver would never get a newer snapshot that needs no lost entry.
     ///
     /// - Returns: `false` if the chunk is permanently unavailable.
     private func postponeChunk(_ request: SnapshotRequest, of server: Server) -> Bool {
         let log = server.log
         guard case .entries = request.position, log.repair != nil || log.repairBacklog.waiting != nil,
-            let file = log.snapshot(request.snapshot), log.outgoing[request.address.sender]?.file == file
+            let file = log.snapshot(request.snapshot), log.outgoing[request.address.sender]?.file == file,
+            file.index >= log.floorIndex || log.repairBacklog.lostIndexes.isEmpty
         else { return false }
         log.outgoing[request.address.sender]?.readFailed(at: request.position)
         return true

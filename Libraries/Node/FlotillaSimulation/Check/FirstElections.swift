@@ -81,12 +81,12 @@ struct FirstElections {
 }
 
 extension Kernel {
-    /// Returns whether this node has a running, stopped or `lost` member of the cluster. A member that has been
-    /// removed, or that has committed its cluster's deletion, no longer reserves the cluster's name.
+    /// Returns whether this node has a running, stopped or `lost` member of the cluster. A member that is staged,
+    /// has been removed, or has committed its cluster's deletion does not count.
     fileprivate func holdsName(for cluster: ClusterID) -> Bool {
         guard let server = hostedServers.first(where: { $0.creation.clusterID == cluster }) else {
             return hasAnything(of: cluster)
         }
-        return !server.core.isRemoved && server.core.committedEnd == nil
+        return !server.core.isRemoved && server.core.committedEnd == nil && !server.isHidden
     }
 }

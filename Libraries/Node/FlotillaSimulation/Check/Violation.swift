@@ -51,6 +51,9 @@ package struct Violation: Error, Equatable, Sendable, CustomStringConvertible {
         case safeStop = "an approved stop keeps clusters writable"
         case safeRemoval = "a removal keeps a cluster writable"
         case sparedClusters = "a restore or an optional move leaves capacity for other clusters"
+        case replacement = "a restore has happened or has changed nothing"
+        case hiddenMessage = "a hidden message is not delivered"
+        case groupOrder = "a group is delivered in order"
         case copyLimit = "a node makes at most four copies at a time"
     }
 

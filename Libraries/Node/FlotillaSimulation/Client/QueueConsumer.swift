@@ -66,6 +66,7 @@ final class QueueConsumer {
         guard let (host, server) = world.leader(of: cluster) else { return }
         let isLate = sentAt + Self.timeout <= world.scheduler.now
         if open == nil, let command = nextCommand(isIdle: isLate, at: server.machineVersion) {
+            if case .settle(let ids) = command { truth.willDelete(ids) }
             serial += 1
             open = OpenCommand(command: command)
         }

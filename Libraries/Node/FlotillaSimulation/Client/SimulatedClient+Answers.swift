@@ -108,8 +108,10 @@ extension SimulatedClient {
             pursueSoon()
         }
         if opening?.node == connection.node { sessionAnswered(nil) }
-        guard sentTo == connection.node, !open.isEmpty else { return }
-        for correlation in open.keys.sorted() {
+        // After a redirection, other operations of the round may still be in flight on another connection.
+        let affected = open.filter { $0.value.path?.connection == connection.number }.keys.sorted()
+        guard !affected.isEmpty else { return }
+        for correlation in affected {
             guard let attempt = open.removeValue(forKey: correlation), !attempt.isOver else { continue }
             if attempt.work.isQuery || attempt.place != nil {
                 attempt.correlation = nil

@@ -198,10 +198,7 @@ final class SimulatedClient: ClientConnectionOwner {
             }
         }
         if priority == .low, !attempts[0].work.isQuery { world.report.lowCommands += attempts.count }
-        sentTo = connection.node
     }
-
-    var sentTo = -1
 
     /// Assigns the command a serial number if the client has a session, and encodes the body that every retry sends.
     private func seal(_ attempt: Attempt) {

@@ -40,8 +40,9 @@ extension SimulatedDisk {
     }
 
     private func loseSmallFile(using random: inout Randomness) -> String? {
-        // Do not delete the files that other nodes can supply. `Doctor` accepts their absence.
-        let needed = smallFiles.filter { !["/data/approved", "/data/fleet", "/data/trees"].contains($0.path) }
+        // `Doctor` accepts the absence of these files, because other nodes supply them or a node may never have written them.
+        let optional = ["/data/approved", "/data/fleet", "/data/trees", "/data/diverged", "/data/restores"]
+        let needed = smallFiles.filter { !optional.contains($0.path) }
         guard !needed.isEmpty else { return nil }
         let path = random.pick(needed).path
         loseFile(path)

@@ -21,10 +21,9 @@ extension FleetScenario {
             id: ServerID(cluster: world.trialName, node: computer.name),
             uid: ServerUID(high: random.bits(), low: random.bits() | 1), nodeID: computer.lastNodeID,
             address: computer.address, role: .nonVoter)
-        var request = ArchiveRequest.RestoreServer(
+        let request = ArchiveRequest.RestoreServer(
             cluster: ClusterID(high: random.bits(), low: random.bits() | 1), name: world.trialName, uid: member.uid,
             machine: Ballast.name, machineConfiguration: copy.machineConfiguration, timeoutMilliseconds: 5_000)
-        request.exemptSize = .zero
         do { try copy.prepare(for: request.cluster, on: member, salt: random.bits()) } catch {
             return world.fail(.client, "a snapshot can't be rewritten: \(error)")
         }

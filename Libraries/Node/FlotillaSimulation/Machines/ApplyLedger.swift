@@ -61,6 +61,9 @@ package final class ApplyLedger: @unchecked Sendable {
                 + "\(lines[position].owner + 1) had there")
     }
 
+    /// The name under which all nodes run the newest version of `Queue`.
+    static let newestQueue = "newest-queue"
+
     /// Returns the registry of state machines for the node numbered `owner`. All state machines except
     /// `DivergingCounter` and `Ballast` are wrapped in `AuditedMachine`.
     ///
@@ -74,13 +77,19 @@ package final class ApplyLedger: @unchecked Sendable {
         var plain = MachineRegistry.shipped
         plain.register(AppendList.self, as: "list")
         plain.register(SilentCounter.self, as: SilentCounter.name)
+        plain.register(proven: Queue.self, as: Self.newestQueue)
         let newest = [
             "list": highest, "queue": min(highest, Queue.versions.upperBound),
             "locks": min(highest, Locks.versions.upperBound), "tree": min(highest, Tree.versions.upperBound),
         ]
         var watched = MachineRegistry()
         for name in plain.names where name != absent {
-            let versions = name == outgrown ? 1...1 : 0...(newest[name] ?? 0)
+            let versions: ClosedRange<MachineVersion> =
+                switch name {
+                case outgrown: 1...1
+                case Self.newestQueue: Queue.versions.upperBound...Queue.versions.upperBound
+                default: 0...(newest[name] ?? 0)
+                }
             watched.register(name, versions: versions) { [plain, self] configuration in
                 let machine = try plain.makeMachine(named: name, configuration: configuration)
                 // Add a checksum of the settings to the ledger's key, to distinguish clusters that reuse a name. Such

@@ -73,7 +73,7 @@ final class AuditedMachine: WrappedMachine {
         }
         if let all { audit(entries, replies: all, from: before) }
         requestSnapshots(&effects)
-        if areKept { replies = all } else if let all { replies?.add(all.bytes) }
+        if areKept { replies = all } else if let all { replies?.add(all) }
         return reached
     }
 

@@ -9,14 +9,11 @@ package class WrappedMachine: HostedMachine {
     init(wrapping machine: HostedMachine) { self.machine = machine }
 
     package override func recognizes(_ command: UnsafeRawBufferPointer) -> Bool { machine.recognizes(command) }
-    package override func check(_ command: ByteBuffer, at version: MachineVersion) throws(WireError) {
-        try machine.check(command, at: version)
-    }
     package override func check(
-        _ command: ByteBuffer, at version: MachineVersion, keepingFor header: EntryHeader
-    )
-        throws(WireError)
-    { try machine.check(command, at: version, keepingFor: header) }
+        _ command: ByteBuffer, at version: MachineVersion, isBelowLevel4: Bool, keepingFor header: EntryHeader?
+    ) throws(WireError) {
+        try machine.check(command, at: version, isBelowLevel4: isBelowLevel4, keepingFor: header)
+    }
     package override func releaseDecodedCommands() -> Bool { machine.releaseDecodedCommands() }
     package override func answer(
         _ query: ByteBuffer, at context: QueryContext, into buffer: inout ByteBuffer
@@ -40,7 +37,10 @@ package class WrappedMachine: HostedMachine {
     package override func freeze() -> StateSnapshot? { machine.freeze() }
     package override func restore(_ piece: ByteBuffer) throws(WireError) { try machine.restore(piece) }
     package override func restoreSessions(_ piece: ByteBuffer) throws(WireError) { try machine.restoreSessions(piece) }
-    package override func finishRestore() throws(WireError) { try machine.finishRestore() }
+    package override func finishRestore() throws(WireError) {
+        try machine.finishRestore()
+        lostFields = machine.lostFields
+    }
     package override func mayGrow(_ command: ByteBuffer, at version: MachineVersion) -> Bool {
         machine.mayGrow(command, at: version)
     }

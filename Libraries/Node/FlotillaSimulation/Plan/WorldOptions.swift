@@ -328,11 +328,6 @@ extension WorldOptions {
         // Effectively disable the exit on a hung disk. A node that exits loses its leaderships anyway, so the
         // `stalledDisk` scenario would not test leadership transfer.
         if trials.contains(where: { $0.kind == .stalledDisk }) { diskHangMilliseconds = 3_600_000 }
-        // Scenarios fill up to six write-ahead log files within a fixed time. If the send window holds less than one
-        // command, the slowest disk commits only about 24 commands per second, which is too few for the largest files.
-        if !trials.isEmpty, sendWindowBytes < TrialClient.longBytes, disk.syncNanoseconds.upperBound >= 30_000_000 {
-            walFileBytes = min(walFileBytes, 256 << 10)
-        }
         // The `churn` scenario needs small limits, so that a little data is enough to exceed its bounds. Drop that
         // scenario if other scenarios need conflicting settings.
         if trials.contains(where: { [.lateFlush, .coveredRepair, .secondMember, .carriedValues].contains($0.kind) }) {

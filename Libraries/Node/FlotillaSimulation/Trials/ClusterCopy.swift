@@ -80,16 +80,12 @@ struct ClusterCopy {
         }
     }
 
-    /// Returns the two entries that follow the snapshot: a no-op, and a configuration entry that makes the only member
-    /// a voter.
-    func ending(with member: Member) -> (noop: ByteBuffer, vote: ByteBuffer) {
-        guard let metadata else { return (ByteBuffer(), ByteBuffer()) }
-        var (noop, vote, version, members) = (ByteBuffer(), ByteBuffer(), ByteBuffer(), ByteBuffer())
+    /// Returns a no-op entry that follows the snapshot.
+    var noop: ByteBuffer {
+        guard let metadata else { return ByteBuffer() }
+        var (noop, version) = (ByteBuffer(), ByteBuffer())
         version.writeInteger(metadata.machineVersion.rawValue, endianness: .little)
-        ClusterConfiguration(members: [member]).encode(into: &members)
-        let (term, time) = (metadata.term, metadata.time)
-        noop.writeEntry(.noop, version, at: metadata.index.next, term, time: time)
-        vote.writeEntry(.configuration, members, at: metadata.index + 2, term, time: time)
-        return (noop, vote)
+        noop.writeEntry(.noop, version, at: metadata.index.next, metadata.term, time: metadata.time)
+        return noop
     }
 }

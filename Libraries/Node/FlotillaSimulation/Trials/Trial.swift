@@ -9,6 +9,7 @@ package struct Trial: Equatable, Sendable {
         case lonelyRepair = "an entry is damaged that only a member has that is down"
         case oldQuestion = "leaders change while questions are on their way"
         case copy = "a cluster is copied"
+        case replacement = "a restore replaces a cluster, and is interrupted"
         case survivor = "a member is left alone"
         case laggard = "a member is brought up while its node is in trouble"
         case damage = "members lose files one after the other"
@@ -41,6 +42,7 @@ package struct Trial: Equatable, Sendable {
         case ownReads = "applications read the machines of their own nodes while the leader changes"
         case mistakes = "an operator asks for what makes no sense"
         case consumers = "consumers share a queue while nodes stand still"
+        case backlog = "a queue keeps its groups and bodies while members fail and catch up"
         case vainCommands = "commands are given up, skipped and overwritten"
         case newerCode = "a node's code can't run its cluster's version any more"
         case administrators = "two administrators change the members while nodes are down"
@@ -172,10 +174,14 @@ package struct Trial: Equatable, Sendable {
         let forChurn = draw(from: [.churn], perMille: 80, &random)
         random = Randomness.of("trial of trees", seed: seed)
         let forTrees = draw(from: [.tree], perMille: 120, &random)
+        random = Randomness.of("trial of restores", seed: seed)
+        let forRestores = draw(from: [.replacement], perMille: 150, &random)
+        random = Randomness.of("trial of backlogs", seed: seed)
+        let forBacklogs = draw(from: [.backlog], perMille: 100, &random)
         return [
             forTrees, forChurn, forCarrying, forClients, forMembers, forHandovers, forRepairs, forDisks, forOperators,
             forLocks,
-            forTransfers, forRivals, forFeatures, forFleets,
+            forTransfers, forRivals, forFeatures, forFleets, forRestores, forBacklogs,
         ].flatMap(\.self)
     }
 

@@ -7,8 +7,8 @@ import NIOCore
 
 /// A scenario in which a new cluster is restored from the snapshot of another cluster.
 extension World {
-    /// Copies one of the simulation's clusters in the way that a backup is restored: first a snapshot, then a final
-    /// entry that makes the new member a voter. The new member's node may be killed during the upload. The copy must
+    /// Copies one of the simulation's clusters in the way that a backup is restored: first a snapshot, then an
+    /// entry and the decision. The new member's node may be killed during the upload. The copy must
     /// return the same results as the original, and must be deletable.
     func tryCopy(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let cluster = random.number(0...plan.options.clusters.count - 1)
@@ -20,10 +20,11 @@ extension World {
             id: ServerID(cluster: trialName, node: computers[home].name),
             uid: ServerUID(high: random.bits(), low: random.bits() | 1), nodeID: computers[home].lastNodeID,
             address: computers[home].address, role: .nonVoter)
-        let start = ArchiveRequest.RestoreServer(
+        var start = ArchiveRequest.RestoreServer(
             cluster: ClusterID(high: random.bits(), low: random.bits() | 1), name: trialName, uid: member.uid,
             machine: plan.options.clusters[cluster].machine, machineConfiguration: copy.machineConfiguration,
             timeoutMilliseconds: 5_000)
+        start.mayUseReserve = true
         do { try copy.prepare(for: start.cluster, on: member, salt: random.bits()) } catch {
             return reached("write a snapshot: \(error)", false)
         }
@@ -118,11 +119,13 @@ extension World {
         guard let home = computers.first(where: { $0.name == member.id.node }) else { return false }
         var voter = member
         voter.role = .voter
-        let (noop, vote) = copy.ending(with: voter)
-        for entries in [noop, vote] {
-            let request = ArchiveRequest.restoreEntries(member.uid, entries, timeoutMilliseconds: 20_000)
+        let decision = RestoreDecision(lastIndex: copy.name.index.next, members: ClusterConfiguration(members: [voter]))
+        for request: ArchiveRequest in [
+            .restoreEntries(member.uid, copy.noop, timeoutMilliseconds: 20_000),
+            .decideRestore(member.uid, decision, timeoutMilliseconds: 20_000),
+        ] {
             let response = answer(to: .archive(request), of: home.number, by: trialClient)
-            guard reached("take the last entries: \(said(response))", response == .done) else { return false }
+            guard reached("finish the restore: \(said(response))", response == .done) else { return false }
         }
         return true
     }

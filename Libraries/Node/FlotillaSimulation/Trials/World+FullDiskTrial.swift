@@ -15,13 +15,9 @@ extension World {
             let leader = leader(of: request.cluster)
         else { return false }
         computers[leader.host].disk.isFull = true
-        // Write more than fits into the preallocated write-ahead log files. The node may also have files for reuse,
-        // unless it has already given up its leadership.
-        let settings = plan.options.walSettings(in: "")
-        guard fill(settings.preparedFiles + 2, of: request.cluster, from: trialClient),
-            self.leader(of: request.cluster)?.host != leader.host
-                || fill(settings.maxPreparedFiles - settings.preparedFiles, of: request.cluster, from: trialClient)
-        else { return false }
+        // Write more than fits into the preallocated write-ahead log files.
+        let files = plan.options.walSettings(in: "").maxPreparedFiles + 2
+        guard fill(files, of: request.cluster, from: trialClient) else { return false }
         for member in members { computers[member].disk.isFull = true }
         // Sometimes restart a member, but not on copy-on-write disks. Overwriting needs free space there too, so a new
         // leader may be unable to write its first entry.

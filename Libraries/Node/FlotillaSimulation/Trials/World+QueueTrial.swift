@@ -35,13 +35,15 @@ extension World {
         if let session = consumers.removeLast().giveUp() {
             guard end(session, of: cluster, trialClient) else { return false }
         }
+        return isDrained(cluster, truth) && end(cluster, trialClient) && isGone(cluster)
+    }
+
+    /// Waits until the consumers have received and settled all messages.
+    func isDrained(_ cluster: ClusterID, _ truth: QueueTruth) -> Bool {
         let isEmpty = advance(for: Self.healLimit) { [self] in
             truth.undelivered.isEmpty && leader(of: cluster).map { messages(in: $0.server) == 0 } ?? false
         }
-        guard reached("deliver messages \(truth.undelivered), and settle all: \(state(of: cluster))", isEmpty) else {
-            return false
-        }
-        return end(cluster, trialClient) && isGone(cluster)
+        return reached("deliver messages \(truth.undelivered), and settle all: \(state(of: cluster))", isEmpty)
     }
 
     /// Pauses the members' processes for longer than a session lease, or moves the clocks of all hosts forward by that

@@ -36,6 +36,7 @@ extension World {
         case .lonelyRepair: tryLonelyRepair(nodes, trialClient, &random)
         case .oldQuestion: tryOldQuestion(nodes, trialClient, &random)
         case .copy: tryCopy(nodes, trialClient, &random)
+        case .replacement: tryReplacement(nodes, trialClient, &random)
         case .survivor: trySurvivor(nodes, trialClient, &random)
         case .laggard: tryLaggard(nodes, trialClient, &random)
         case .damage: tryDamage(nodes, trialClient, &random)
@@ -68,6 +69,7 @@ extension World {
         case .ownReads: tryOwnReads(nodes, trialClient, &random)
         case .mistakes: tryMistakes(nodes, trialClient, &random)
         case .consumers: tryConsumers(nodes, trialClient, &random)
+        case .backlog: tryBacklog(nodes, trialClient, &random)
         case .vainCommands: tryVainCommands(nodes, trialClient, &random)
         case .newerCode: tryNewerCode(nodes, trialClient, &random)
         case .administrators: tryAdministrators(nodes, trialClient, &random)
@@ -217,7 +219,7 @@ extension World {
         var missing = Array(0..<count)
         var open: [(command: Int, ticket: UInt64)] = []
         var asked: Int?
-        let isFull = advance(for: 2 * Self.healLimit) { [self] in
+        func isFinished() -> Bool {
             // Stop waiting for replies if the leader has changed. A former leader that stepped down because it cannot
             // apply its commands replies only after it has recovered.
             guard
@@ -235,7 +237,12 @@ extension World {
             open = missing.prefix(Self.burst).map { ($0, send($0, leader.server, leader.host)) }
             return false
         }
-        return reached("take commands, \(missing.count) left: \(state(of: cluster))", isFull)
+        // Each step has its own time limit, so that a slow cluster passes as long as it makes progress.
+        while !missing.isEmpty {
+            let count = missing.count
+            guard advance(for: 2 * Self.healLimit, until: { isFinished() || missing.count < count }) else { break }
+        }
+        return reached("take commands, \(missing.count) left: \(state(of: cluster))", missing.isEmpty)
     }
 
     private static var burst: Int { 20 }

@@ -25,6 +25,7 @@ enum Advice {
     /// The advice for an unreadable `SettingsFile`.
     static let settingsFile =
         "Nothing needs to be done: the next start recreates the file, and other nodes supply its contents."
+    static let restoresFile = "The next start deletes these restores and copies. Restore them from their backups again."
     /// The advice for a file that belongs to another node.
     static let otherNode = "Put the files of each node back into its own directories."
     /// The advice for a file with an unsupported format version.

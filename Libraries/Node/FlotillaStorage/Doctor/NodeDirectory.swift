@@ -26,13 +26,15 @@ struct NodeDirectory {
     private var approvals: SettingsFile<[Approval]> { SettingsFile(.approvals, in: path, files: files) }
     private var roster: SettingsFile<Roster> { SettingsFile(.roster, in: path, files: files) }
     private var treeNames: SettingsFile<UsedTreeNames> { SettingsFile(.treeNames, in: path, files: files) }
+    private var distrusted: SettingsFile<[ServerUID: Distrust]> { SettingsFile(.distrusted, in: path, files: files) }
+    private var restores: SettingsFile<[ServerUID: RestoreDecision]> { SettingsFile(.restores, in: path, files: files) }
 
     /// Returns whether a node creates a file or directory with this name in its data directory.
     static func isKnown(_ name: String) -> Bool {
         [
             lockName, NodeIdentity.Place.data.fileName, logName, serversName, ApplyMark.fileName,
             DiscardedFiles.directoryName, SettingsFile.Format.approvals.name, SettingsFile.Format.roster.name,
-            SettingsFile.Format.treeNames.name,
+            SettingsFile.Format.treeNames.name, SettingsFile.Format.distrusted.name, SettingsFile.Format.restores.name,
         ].contains(name)
     }
 
@@ -94,6 +96,8 @@ struct NodeDirectory {
         await report(approvals, of: "the approved state machine versions", &log)
         await report(roster, of: "the roster of the fleet", &log)
         await report(treeNames, of: "the names that trees have used", &log)
+        await report(distrusted, of: "the members that have diverged", &log)
+        await report(restores, of: "the unfinished restores and frozen copies", advice: Advice.restoresFile, &log)
         let own = await read(.data, in: path, &log)
         let owner = walNames == nil ? .unknown : await read(.writeAheadLog, in: walPath, &log)
         switch (own, owner) {
@@ -157,7 +161,8 @@ struct NodeDirectory {
         for name in names where !Self.isKnown(name) {
             let isTemporary = [
                 NodeIdentity.Place.data.fileName + ".tmp", approvals.format.unfinishedName,
-                roster.format.unfinishedName, treeNames.format.unfinishedName,
+                roster.format.unfinishedName, treeNames.format.unfinishedName, distrusted.format.unfinishedName,
+                restores.format.unfinishedName,
             ].contains(name)
             log.note(
                 "\(path)/\(name)", isTemporary ? "a file that was never finished" : "not created by a node",
@@ -165,17 +170,18 @@ struct NodeDirectory {
         }
     }
 
-    /// Checks a settings file. Corruption is reported only as a note, because other nodes can supply the file's
-    /// contents.
-    private func report<Contents>(_ file: SettingsFile<Contents>, of what: String, _ log: inout FindingLog) async {
+    /// Checks a settings file. Corruption is reported only as a note, because the node starts without the file.
+    private func report<Contents>(
+        _ file: SettingsFile<Contents>, of what: String, advice: String = Advice.settingsFile, _ log: inout FindingLog
+    ) async {
         guard names.contains(file.format.name) else { return }
         // Ignore an error here, because reading the file below reports the cause.
         if let size = try? await files.size(file.path) { log.count(bytes: size) }
         do throws(StorageError) {
             guard try await file.read().damage != nil else { return }
-            log.note(file.path, "\(what) can't be read", advice: Advice.settingsFile)
+            log.note(file.path, "\(what) can't be read", advice: advice)
         } catch {
-            log.add(error, file: file.path, at: 8, advice: Advice.settingsFile)
+            log.add(error, file: file.path, at: 8, advice: advice)
         }
     }
 

@@ -74,6 +74,15 @@ package final class ApplyMark {
     /// Returns the member's entries that have crashed the node twice and must not be applied; `nil` if there are none.
     package func poison(of uid: ServerUID) -> ClosedRange<LogIndex>? { poisoned.first { $0.uid == uid }?.indexes }
 
+    /// Returns the last entry of a batch from `first` through `last` that the member may apply. Entries that have crashed
+    /// the node are applied one at a time, so that a second crash names the entry that causes it.
+    package func endOfBatch(from first: LogIndex, through last: LogIndex, of uid: ServerUID) -> LogIndex {
+        guard let suspected = suspects.first(where: { $0.uid == uid && $0.isOfEntries })?.indexes,
+            first <= suspected.upperBound
+        else { return last }
+        return min(last, max(first, suspected.lowerBound.previous))
+    }
+
     /// Returns whether the node last terminated in a call of the given kind by this member.
     package func isSuspected(_ call: MachineCall, of uid: ServerUID) -> Bool {
         suspects.contains { $0.uid == uid && $0.call == call }

@@ -35,12 +35,23 @@ package enum MachineCall: UInt8, CaseIterable, Sendable, CustomStringConvertible
 }
 
 /// A range that starts at index 0, where no entry exists, describes a call instead of entries. Its last index is the raw
-/// value of the call, plus `overdueFlag` if the call exceeded the time limit.
+/// value of the call, plus `overdueFlag` if the call exceeded the time limit. The bits from `entryShift` on hold the entry
+/// that an overdue call was applying.
 extension ApplyMark.Range {
     private static let overdueFlag: UInt64 = 256
+    private static let entryShift: UInt64 = 16
 
-    package init(_ call: MachineCall, of uid: ServerUID, isOverdue: Bool = false) {
-        self.init(uid: uid, indexes: .zero...LogIndex(UInt64(call.rawValue) | (isOverdue ? Self.overdueFlag : 0)))
+    package init(_ call: MachineCall, of uid: ServerUID, isOverdue: Bool = false, entry: LogIndex = .zero) {
+        let entry = entry.rawValue <= .max >> Self.entryShift ? entry.rawValue << Self.entryShift : 0
+        self.init(
+            uid: uid, indexes: .zero...LogIndex(UInt64(call.rawValue) | (isOverdue ? Self.overdueFlag : 0) | entry))
+    }
+
+    /// The entries that were being applied, or `nil` for another call.
+    package var entries: ClosedRange<LogIndex>? {
+        guard !isOfEntries else { return indexes }
+        let entry = LogIndex(indexes.upperBound.rawValue >> Self.entryShift)
+        return entry > .zero ? entry...entry : nil
     }
 
     package var isOfEntries: Bool { indexes.lowerBound > .zero }

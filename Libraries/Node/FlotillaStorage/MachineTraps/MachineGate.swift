@@ -12,6 +12,8 @@ package final class MachineGate: Sendable {
         package var uid: ServerUID
         package var kind: MachineCall
         package var blocksEventLoop: Bool
+        /// The system's ID of the thread of a background call.
+        package var thread: UInt64 = 0
         /// The entries that a worker thread is applying.
         var entries: ApplyMark.Range?
     }
@@ -35,6 +37,8 @@ package final class MachineGate: Sendable {
         var slowCalls: [ServerUID: SlowCall] = [:]
     }
 
+    /// The entry that the event loop is applying to an application's state machine.
+    package let progress = ApplyProgress()
     private let page: ApplyMarkPage
     private let state = Mutex(State())
 
@@ -74,7 +78,8 @@ package final class MachineGate: Sendable {
     /// block on the disk.
     package func recordOverdue(_ call: RunningCall) {
         guard call.kind != .query else { return }
-        var blame = page.blame(for: ApplyMark.Range(call.kind, of: call.uid, isOverdue: true))
+        let entry = call.kind == .apply ? progress.index : .zero
+        var blame = page.blame(for: ApplyMark.Range(call.kind, of: call.uid, isOverdue: true, entry: entry))
         flotilla_write_blame(&blame)
     }
 
@@ -86,6 +91,7 @@ package final class MachineGate: Sendable {
             state.lastNumber += 1
             let call = RunningCall(
                 number: state.lastNumber, uid: range.uid, kind: range.call, blocksEventLoop: false,
+                thread: flotilla_thread_id(),
                 entries: range.isOfEntries ? range : nil)
             state.backgroundCalls.append(call)
             return call.number
@@ -97,6 +103,11 @@ package final class MachineGate: Sendable {
             defer { flotilla_set_blame(nil) }
             return body()
         }
+    }
+
+    /// Ends the background call of a thread that a trap has stopped.
+    package func endBackgroundCall(on thread: UInt64) {
+        state.withLock { $0.backgroundCalls.removeAll { $0.thread == thread } }
     }
 
     /// The number of background calls that encode or decode a state.

@@ -20,6 +20,10 @@ package struct RecoveredNode {
     package var roster: Roster?
     /// The names that the fleet's trees have used; `nil` if none were saved or the file can't be read.
     package var treeNames: UsedTreeNames?
+    /// The members whose state cannot be trusted; `nil` if none were saved or the file can't be read.
+    package var distrusted: [ServerUID: Distrust]?
+    /// The contents of the file `restores`, or `nil` if the file is missing or corrupted.
+    package var restores: [ServerUID: RestoreDecision]?
     /// The format level that is recorded in the data directory's identity file.
     package var formatLevel = FormatLevel.original
     /// For each full write-ahead log file, the members that have entries in the file. The oldest file is first.

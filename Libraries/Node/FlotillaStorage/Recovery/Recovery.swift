@@ -60,6 +60,8 @@ package struct Recovery {
         node.approvals = try await read(SettingsFile(.approvals, in: dataDirectory, files: files), &node.report)
         node.roster = try await read(SettingsFile(.roster, in: dataDirectory, files: files), &node.report)
         node.treeNames = try await read(SettingsFile(.treeNames, in: dataDirectory, files: files), &node.report)
+        node.distrusted = try await read(SettingsFile(.distrusted, in: dataDirectory, files: files), &node.report)
+        node.restores = try await read(SettingsFile(.restores, in: dataDirectory, files: files), &node.report)
         node.formatLevel = try await NodeIdentity.read(.data, in: dataDirectory, files: files)?.level ?? .original
         return node
     }

@@ -44,6 +44,12 @@ package final class SegmentReader: Sendable {
     private static let keptBytes = (1 << 20) + (64 << 10)
     private static let keptPieces = 4
     private static let leastBytes = 64 << 10
+    /// The limits of a single read of several requested entries: their number, the bytes that are read, and the
+    /// unwanted entries and bytes between two of them. Skipping more bytes would cost more than a further read.
+    static let runEntriesMax = 256
+    private static let runBytesMax = 256 << 10
+    private static let gapEntriesMax = 32
+    private static let gapBytesMax = 4 << 10
 
     private let servers: String
     private let files: AsyncFiles
@@ -105,6 +111,37 @@ package final class SegmentReader: Sendable {
             return found.map { .entry($0) } ?? .missing
         } catch {
             return .unreadable(error)
+        }
+    }
+
+    /// Reads the entry at the first of `indexes`. The same read covers the next indexes for as long as their entries
+    /// follow closely in the file.
+    ///
+    /// - Returns: The entries for a prefix of `indexes`, which is empty if the segment lacks the first entry.
+    /// - Throws: the reason why the first entry can't be read.
+    func entries(at indexes: [LogIndex], in segment: Segment) async throws(SegmentReadError) -> [ByteBuffer] {
+        let followers = zip(indexes, indexes.dropFirst()).prefix { $0 < $1 && $1 - $0 <= Self.gapEntriesMax }
+        let run = indexes.prefix(followers.count + 1)
+        guard let low = run.first, let high = run.last else { return [] }
+        return try await with(low...high, of: segment) { (file) async throws(SegmentReadError) -> [ByteBuffer] in
+            var places: [(position: Int, bytes: Range<Int>)] = []
+            for index in run {
+                guard let position = file.index.position(of: index) else { break }
+                let bytes = file.index.record(at: position).offset..<file.index.end(of: position)
+                if let first = places.first, let last = places.last,
+                    bytes.lowerBound - last.bytes.upperBound > Self.gapBytesMax
+                        || bytes.upperBound - first.bytes.lowerBound > Self.runBytesMax
+                {
+                    break
+                }
+                places.append((position, bytes))
+            }
+            guard let first = places.first, let last = places.last else { return [] }
+            // The result ends before a corrupted entry, so the entries from there on have no slice.
+            let read = try await self.read(first.position, through: last.position, of: file).bytes
+            return places.compactMap {
+                read.getSlice(at: $0.bytes.lowerBound - first.bytes.lowerBound, length: $0.bytes.count)
+            }
         }
     }
 

@@ -11,7 +11,7 @@ package struct DiscardedFiles: Sendable {
 
     /// The path of the `discarded` directory, which has one subdirectory per day.
     package let path: String
-    private let files: AsyncFiles
+    let files: AsyncFiles
 
     /// Creates an accessor for the deleted members' data in a node's data directory.
     package init(of dataDirectory: String, files: AsyncFiles) {

@@ -38,9 +38,6 @@ package struct DiscardedServer: Sendable {
         creation = head.creation
         time = head.time
         self.files = files
-        guard directory.hasSuffix("/\(uid)") else {
-            throw StorageError(.gone, "\(directory) must be named \(uid), which is its member ID")
-        }
         reader = SegmentReader(servers: String(directory.dropLast("/\(uid)".count)), files: files)
         let place = SnapshotDirectory(path: directory, server: uid, cluster: creation.clusterID)
         // Lock the file `server`, so that the node does not delete the directory while this process runs.
@@ -54,6 +51,10 @@ package struct DiscardedServer: Sendable {
         _ = segments.dropInstalled(
             exceptFor: snapshot?.index ?? .zero, term: snapshot?.term ?? .zero, damaged: snapshots.damaged)
         segments.truncate(from: head.firstInMemory)
+        // The reader derives the paths of segments from the member's ID.
+        guard segments.segments.isEmpty || directory.hasSuffix("/\(uid)") else {
+            throw StorageError(.gone, "\(directory) must be named \(uid), which is its member ID")
+        }
         self.segments = segments
         tail = (head.firstInMemory, try await Self.entries(in: directory, from: head.firstInMemory, files))
         let floor = snapshot?.index ?? .zero

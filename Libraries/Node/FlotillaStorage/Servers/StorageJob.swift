@@ -75,6 +75,12 @@ package struct StorageJob: Sendable {
         case noteRoster(Roster)
         /// Saves the names that the fleet's trees have used.
         case noteTreeNames(UsedTreeNames)
+        /// Saves the members whose state cannot be trusted.
+        case noteDistrusted([ServerUID: Distrust])
+        /// Replaces the file `restores`.
+        case noteRestores([ServerUID: RestoreDecision])
+        /// Copies a snapshot with fields that the node is about to discard, and ends with `restored`.
+        case keepSnapshot(SnapshotFile, DiscardOrder, fields: [String])
         /// Records a format level in the data directory's identity file.
         case markDirectory(FormatLevel)
     }
@@ -82,7 +88,8 @@ package struct StorageJob: Sendable {
     /// Whether a request is waiting for the job's result. An urgent job should not be queued after long-running jobs.
     package var isUrgent: Bool {
         switch work {
-        case .read, .lookUp, .readChunk, .noteRoster, .noteTreeNames, .markDirectory: true
+        case .read, .lookUp, .readChunk, .noteRoster, .noteTreeNames, .noteDistrusted, .noteRestores, .markDirectory:
+            true
         default: false
         }
     }
@@ -129,6 +136,8 @@ package struct SnapshotOrder: Sendable {
     package var pieces: @Sendable () throws -> ByteBuffer?
     /// Returns the indexes of the log entries that the snapshot's state still needs.
     package var live: @Sendable () -> LiveIndexes
+    /// If set, replaces `pieces`, and returns all blocks after checking them.
+    package var verified: (@Sendable () throws -> (pieces: [ByteBuffer], fields: DeclaredFields?))?
 
     package init(
         metadata: SnapshotMetadata, kind: SnapshotKind, salt: UInt64, sessions: @escaping @Sendable () -> [ByteBuffer],
@@ -254,8 +263,8 @@ package struct StorageOutcome: Sendable {
         case snapshot(SnapshotFile)
         /// The checksum of a member's state, and the size of the serialized state machine.
         case summedUp(UInt32, bytes: Int)
-        /// The version of the state machine in the snapshot.
-        case restored(MachineVersion)
+        /// The state machine version and the declared fields of a snapshot, or the directory to which it was copied.
+        case restored(MachineVersion, declared: DeclaredFields? = nil, copy: String? = nil)
         case compacted(CompactionOutcome)
         case examined([LogIndex])
         /// The segment that replaces the corrupted segment; `nil` if none of the corrupted segment's entries is needed.

@@ -72,7 +72,11 @@ package final class StorageWorker: Sendable {
             return .summedUp(checksum, bytes: bytes)
         case .promote(let checkpoint): return .snapshot(try await checkpoint.durablyPromote(files))
         case .restore(let file, let handlePiece):
-            return .restored(try await restore(file, handlePiece, code))
+            let metadata = try await restore(file, handlePiece, code)
+            return .restored(metadata.machineVersion, declared: metadata.declaredFields)
+        case .keepSnapshot(let file, let order, let fields):
+            let (path, version) = try await discards.keep(file, of: order, fields: fields)
+            return .restored(version, copy: path)
         case .compact(let order): return .compacted(try await compact(order, of: uid, limits))
         case .examine(let order): return .examined(try await repair(order, of: uid).missing())
         case .repair(let order, let found): return .repaired(try await repair(order, of: uid).write(found))
@@ -118,6 +122,8 @@ package final class StorageWorker: Sendable {
         case .noteApprovals(let approvals): return try await save(approvals, .approvals)
         case .noteRoster(let roster): return try await save(roster, .roster)
         case .noteTreeNames(let names): return try await save(names, .treeNames)
+        case .noteDistrusted(let members): return try await save(members, .distrusted)
+        case .noteRestores(let decisions): return try await save(decisions, .restores)
         case .markDirectory(let level):
             try await NodeIdentity.raise(to: level, in: dataDirectory, files: files)
             return .done
@@ -192,18 +198,24 @@ package final class StorageWorker: Sendable {
     ) async throws(StorageError) -> [ByteBuffer?] {
         var entries: [ByteBuffer?] = []
         var bytes = 0
-        for (index, segment) in wanted {
-            if bytes >= maxBytes, entries.count >= least { break }
-            guard let segment else {
+        var isBelowLimit: Bool { bytes < maxBytes || entries.count < least }
+        while entries.count < wanted.count, isBelowLimit {
+            guard let segment = wanted[entries.count].segment else {
                 entries.append(nil)
                 continue
             }
-            switch await reader.entry(at: index, in: segment) {
-            case .entry(let entry):
-                entries.append(entry)
-                bytes += entry.readableBytes
-            case .missing, .unreadable(.removed): entries.append(nil)
-            case .unreadable(let error): throw StorageError(error)
+            let run = wanted[entries.count...].prefix(SegmentReader.runEntriesMax)
+                .prefix { $0.segment?.number == segment.number }.map(\.index)
+            do throws(SegmentReadError) {
+                let found = try await reader.entries(at: run, in: segment)
+                if found.isEmpty { entries.append(nil) }
+                for entry in found where isBelowLimit {
+                    entries.append(entry)
+                    bytes += entry.readableBytes
+                }
+            } catch {
+                guard case .removed = error else { throw StorageError(error) }
+                entries.append(nil)
             }
         }
         return entries
@@ -217,10 +229,16 @@ package final class StorageWorker: Sendable {
         let directory = SnapshotDirectory(
             path: try await directory(of: uid).directory, server: uid, cluster: order.metadata.cluster)
         do {
+            var metadata = order.metadata
+            var verified: ArraySlice<ByteBuffer>?
+            if let verify = order.verified {
+                let (pieces, fields) = try await code.run(.encoding, verify)
+                (verified, metadata.declaredFields) = (pieces[...], fields)
+            }
             return try await SnapshotWriter(directory: directory, files: files).write(
-                order.metadata, kind: order.kind, live: code.run(.encoding, order.live), sessions: order.sessions(),
+                metadata, kind: order.kind, live: code.run(.encoding, order.live), sessions: order.sessions(),
                 salt: order.salt,
-                pieces: { try await code.run(.encoding, order.pieces) })
+                pieces: { verified == nil ? try await code.run(.encoding, order.pieces) : verified?.popFirst() })
         } catch let error as StorageError {
             throw error
         } catch {
@@ -231,14 +249,14 @@ package final class StorageWorker: Sendable {
     private func restore(
         _ file: SnapshotFile, _ handlePiece: @escaping @Sendable (SnapshotPiece?) throws -> Void,
         _ code: any MachineCodeRunner
-    ) async throws(StorageError) -> MachineVersion {
+    ) async throws(StorageError) -> SnapshotMetadata {
         try await SnapshotReader.with(file, files: files) { (reader) async throws(StorageError) in
             while true {
                 let piece = try await reader.nextPiece()
                 do { try await code.run(.decoding) { try handlePiece(piece) } } catch {
                     throw StorageError(.machine, "the state machine rejects it: \(error)")
                 }
-                if piece == nil { return reader.metadata.machineVersion }
+                if piece == nil { return reader.metadata }
             }
         }
     }

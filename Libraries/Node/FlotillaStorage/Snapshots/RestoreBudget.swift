@@ -3,22 +3,16 @@ import Synchronization
 /// Limits the total memory of the state machines that background jobs are restoring from snapshots. The size of a state
 /// is not known in advance, so a job reports the size after each chunk, and fails if the state exceeds the budget.
 package final class RestoreBudget: Sendable {
-    /// A lower limit for one job: once its state exceeds `exemptBytes`, the job must leave `spareBytes` of the budget
-    /// unused.
-    package struct Limit: Sendable {
-        fileprivate let spareBytes: Int
-        fileprivate let exemptBytes: Int
-    }
-
     /// The share of the memory budget that one restore job holds.
     package final class Claim: Sendable {
         private let budget: RestoreBudget
         private let fileBytes: Int
-        private let limit: Limit?
+        /// The part of the budget that this job must leave unused.
+        private let spareBytes: Int
         private let state = Mutex((bytes: 0, read: 0, lacking: Int?.none))
 
-        package init(for fileBytes: Int, in budget: RestoreBudget, limit: Limit? = nil) {
-            self.limit = limit
+        package init(for fileBytes: Int, in budget: RestoreBudget, spareBytes: Int = 0) {
+            self.spareBytes = spareBytes
             self.budget = budget
             self.fileBytes = fileBytes
         }
@@ -40,8 +34,9 @@ package final class RestoreBudget: Sendable {
                 let claimed = budget.claimed.add(bytes - state.bytes, ordering: .relaxed).newValue
                 state.bytes = bytes
                 state.read += count
-                let spare = limit.map { bytes > $0.exemptBytes ? $0.spareBytes : 0 } ?? 0
-                if bytes <= budget.smallBytes || claimed + spare <= budget.free.load(ordering: .relaxed) { return true }
+                if bytes <= budget.smallBytes || claimed + spareBytes <= budget.free.load(ordering: .relaxed) {
+                    return true
+                }
                 // Estimate the total size by assuming that the unread part of the file needs at least its own size in
                 // memory.
                 state.lacking = bytes + max(0, fileBytes - state.read)
@@ -62,8 +57,8 @@ package final class RestoreBudget: Sendable {
     /// Sets the number of bytes that all restore jobs together may use.
     package func setFree(_ bytes: Int) { free.store(bytes, ordering: .relaxed) }
 
-    /// Returns the limit for a job that may add only `bytes` to the memory that is in use now.
-    package func limit(toAdding bytes: Int, above exemptBytes: Int) -> Limit {
-        Limit(spareBytes: max(0, free.load(ordering: .relaxed) - claimedBytes - bytes), exemptBytes: exemptBytes)
+    /// Returns the part of the budget that a job must leave unused if it may add only `bytes` to the memory in use now.
+    package func spareBytes(afterAdding bytes: Int) -> Int {
+        max(0, free.load(ordering: .relaxed) - claimedBytes - bytes)
     }
 }

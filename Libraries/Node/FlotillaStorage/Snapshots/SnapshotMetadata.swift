@@ -20,6 +20,7 @@ import NIOCore
 /// | n | the configuration |
 /// | 4 + n | digest of the state: its length, 64 at most, and its bytes; reserved, length 0 |
 /// | 0 or 34 | format level and move of the configuration, from level 1 on |
+/// | 0 or n | the tag 0x1a and the declared fields |
 package struct SnapshotMetadata: Sendable, Equatable {
     /// The ID of the cluster that the snapshot belongs to.
     package var cluster: ClusterID
@@ -39,6 +40,8 @@ package struct SnapshotMetadata: Sendable, Equatable {
     package var configurationIndex: LogIndex
     /// A digest of the state, 1 to 64 bytes long. The field is reserved, and no release writes a digest yet.
     package var stateDigest: ByteBuffer?
+    /// The fields that an application's code declared, or `nil` if they are not known.
+    package var declaredFields: DeclaredFields?
 
     private static let digestBytesMax = 64
 
@@ -65,11 +68,12 @@ extension SnapshotMetadata: WireCodable {
         buffer.writeLittle(term.rawValue)
         buffer.writeLittle(time)
         buffer.writeLittle(machineVersion.rawValue)
-        buffer.writeText(machine)
+        buffer.writeTruncatedText(machine)
         buffer.writeLittle(configurationIndex.rawValue)
         configuration.encode(into: &buffer)
         buffer.writeBlock(stateDigest ?? ByteBuffer())
         configuration.encodeAdditions(into: &buffer)
+        declaredFields?.encodeTagged(into: &buffer)
     }
 
     package init(from reader: inout WireReader) throws(WireError) {
@@ -84,6 +88,7 @@ extension SnapshotMetadata: WireCodable {
         let digest = try reader.block(limit: Self.digestBytesMax)
         stateDigest = digest.readableBytes > 0 ? digest : nil
         try configuration.readAdditions(from: &reader)
+        declaredFields = try DeclaredFields(taggedIn: &reader)
         guard index > .zero, configurationIndex <= index else {
             throw WireError(.malformed, "a snapshot at \(index) with the configuration of \(configurationIndex)")
         }

@@ -2,8 +2,8 @@ import NIOCore
 
 /// A request from an archiver, which backs up and restores clusters.
 ///
-/// A backup uses `watch`, `readSnapshot` and `readLog`. A restore creates the first member of a new cluster with
-/// `restoreServer`, and uploads the data with `restorePart` and `restoreEntries`.
+/// A backup uses `watch`, `readSnapshot` and `readLog`. A restore creates a staged member with `restoreServer`, uploads
+/// the data with `restorePart` and `restoreEntries`, and ends with `decideRestore`.
 package enum ArchiveRequest: Equatable, Sendable {
     /// Polls for new snapshots of the node's members. The node numbers its announcements of new snapshots, and `after`
     /// is the number from the previous response. The node responds with `announced` as soon as a later snapshot exists,
@@ -17,17 +17,19 @@ package enum ArchiveRequest: Equatable, Sendable {
     /// Reads committed entries of a member's Raft log, starting at an index. The node responds with `log` as soon as an
     /// entry is available, or without entries at the timeout.
     case readLog(ServerUID, from: LogIndex, timeoutMilliseconds: UInt32)
-    /// Creates a member that waits for a snapshot. The response is `done` once the member's creation is durable.
+    /// Creates a staged member, which clients cannot see. The response is `done` once the member's creation is durable.
     case restoreServer(RestoreServer)
     /// Uploads a snapshot chunk to a member that `restoreServer` created. The response is `restored`, which gives the
     /// position of the next chunk.
     case restorePart(ServerUID, SnapshotName, SnapshotPosition, SnapshotPart.Content)
     /// Appends consecutive log entries that follow the restored snapshot. The response is `done` once the entries are
     /// applied.
-    ///
-    /// The last entry of a restore must be a configuration that makes the member a voter. The member can then become
-    /// leader.
     case restoreEntries(ServerUID, ByteBuffer, timeoutMilliseconds: UInt32)
+    /// Makes the node carry out a decision. The response is `done` when it has been carried out, `noLeader` if the node
+    /// has dropped it and nothing was deleted, and `timeout` while it is open. The request can be repeated.
+    case decideRestore(ServerUID, RestoreDecision, timeoutMilliseconds: UInt32)
+    /// Makes a frozen copy an ordinary cluster. The response is `done` once it has a leader.
+    case unfreeze(ServerUID, timeoutMilliseconds: UInt32)
 
     /// A request to create the first member of a cluster that is restored from an archive.
     package struct RestoreServer: Equatable, Sendable {
@@ -43,9 +45,9 @@ package enum ArchiveRequest: Equatable, Sendable {
         package var machineConfiguration: ByteBuffer
         /// The time allowed for the member's creation to become durable.
         package var timeoutMilliseconds: UInt32
-        /// If set, the node deletes the member as soon as it exceeds this size and would keep other clusters from
-        /// growing. Otherwise the member may use the node's reserve, as a repair does.
-        package var exemptSize: MemberSize?
+        /// Whether the member may use the node's reserve, as a repair does. Otherwise the node deletes the member as soon
+        /// as it would keep other clusters from growing.
+        package var mayUseReserve = false
 
         /// Creates a request to restore a cluster's first member.
         package init(
@@ -69,6 +71,8 @@ package enum ArchiveRequest: Equatable, Sendable {
         case .restoreServer: .restoreServer
         case .restorePart: .restorePart
         case .restoreEntries: .restoreEntries
+        case .decideRestore: .decideRestore
+        case .unfreeze: .unfreeze
         }
     }
 
@@ -95,6 +99,13 @@ package enum ArchiveRequest: Equatable, Sendable {
             buffer.writeIdentifier(server)
             buffer.writeBlock(entries)
             buffer.writeLittle(timeout)
+        case .decideRestore(let server, let decision, let timeout):
+            buffer.writeIdentifier(server)
+            decision.encode(into: &buffer)
+            buffer.writeLittle(timeout)
+        case .unfreeze(let server, let timeout):
+            buffer.writeIdentifier(server)
+            buffer.writeLittle(timeout)
         }
     }
 
@@ -120,6 +131,10 @@ package enum ArchiveRequest: Equatable, Sendable {
             return .restoreEntries(
                 try reader.identifier(), try reader.block(limit: Limits.frameBytes),
                 timeoutMilliseconds: try reader.integer())
+        case .decideRestore:
+            return .decideRestore(
+                try reader.identifier(), try RestoreDecision(from: &reader), timeoutMilliseconds: try reader.integer())
+        case .unfreeze: return .unfreeze(try reader.identifier(), timeoutMilliseconds: try reader.integer())
         default: return nil
         }
     }
@@ -130,12 +145,10 @@ extension ArchiveRequest.RestoreServer: WireCodable {
         buffer.writeIdentifier(cluster)
         buffer.writeText(name.description)
         buffer.writeIdentifier(uid)
-        buffer.writeText(machine)
+        buffer.writeTruncatedText(machine)
         buffer.writeBlock(machineConfiguration)
         buffer.writeLittle(timeoutMilliseconds)
-        guard let exemptSize else { return }
-        buffer.write(.restoreLimit)
-        exemptSize.encode(into: &buffer)
+        buffer.writeBool(mayUseReserve)
     }
 
     package init(from reader: inout WireReader) throws(WireError) {
@@ -144,6 +157,6 @@ extension ArchiveRequest.RestoreServer: WireCodable {
             machine: try reader.string(),
             machineConfiguration: try reader.block(limit: Limits.machineConfigurationBytes),
             timeoutMilliseconds: try reader.integer())
-        if reader.consumeTag(.restoreLimit) { exemptSize = try MemberSize(from: &reader) }
+        mayUseReserve = try reader.bool()
     }
 }

@@ -69,7 +69,7 @@ struct CompactMemberWriter {
     private mutating func write(_ text: String, into buffer: inout ByteBuffer) {
         if let number = texts[text] { return buffer.writeVariableLength(UInt64(number)) }
         buffer.writeVariableLength(UInt64(texts.count))
-        buffer.writeText(text, limit: Limits.errorMessageBytes)
+        buffer.writeTruncatedText(text, limit: Limits.errorMessageBytes)
         texts[text] = texts.count
     }
 }

@@ -50,7 +50,7 @@ public struct Located: Equatable, Sendable, WireCodable {
 
     public func encode(into buffer: inout ByteBuffer) {
         buffer.writeIdentifier(cluster)
-        buffer.writeText(machine)
+        buffer.writeTruncatedText(machine)
         buffer.writeIdentifier(local)
         buffer.writeIdentifier(optional: leader)
         buffer.writeLittle(term.rawValue)

@@ -116,6 +116,8 @@ public struct NodeOverview: Equatable, Sendable, WireCodable {
     public var release: Release?
     /// The node's free memory and disk space.
     package var freeCapacity = FreeCapacity()
+    /// The staged members and frozen copies, which `servers` omits. Only the first page of an overview lists them.
+    package var restores: [Server] = []
     /// The level of detail if the members are in the compact encoding, which requires a `release`. `nil` for the plain
     /// encoding.
     package var detail: OverviewDetail?
@@ -155,21 +157,21 @@ public struct NodeOverview: Equatable, Sendable, WireCodable {
             buffer.writeText(server.state)
             buffer.writeBool(server.leader != nil)
             if let leader = server.leader { buffer.writeServerID(leader) }
-            buffer.writeText(server.note, limit: Limits.errorMessageBytes)
+            buffer.writeTruncatedText(server.note, limit: Limits.errorMessageBytes)
             buffer.writeValues(server.values)
         }
         buffer.writeList(histograms) { $1.encode(into: &$0) }
         buffer.writeBool(more)
         guard !dataDirectory.isEmpty || release != nil else { return }
         buffer.writeBool(true)
-        buffer.writeText(dataDirectory, limit: Limits.errorMessageBytes)
+        buffer.writeTruncatedText(dataDirectory, limit: Limits.errorMessageBytes)
         buffer.writeList(servers) { buffer, server in
             buffer.writeBool(server.vote != nil)
             if let vote = server.vote { buffer.writeServerID(vote) }
         }
         guard let release else { return }
         buffer.writeBool(true)
-        buffer.writeText(zone)
+        buffer.writeTruncatedText(zone)
         release.encode(into: &buffer)
         if freeCapacity != FreeCapacity() {
             buffer.write(.room)
@@ -179,6 +181,9 @@ public struct NodeOverview: Equatable, Sendable, WireCodable {
         guard let detail else { return }
         buffer.write(.compactMembers)
         CompactMemberWriter.write(self.servers, detail, into: &buffer)
+        guard !restores.isEmpty else { return }
+        buffer.write(.restores)
+        CompactMemberWriter.write(restores, detail, into: &buffer)
     }
 
     public init(from reader: inout WireReader) throws(WireError) {
@@ -215,6 +220,7 @@ public struct NodeOverview: Equatable, Sendable, WireCodable {
         if reader.consumeTag(.room) { freeCapacity = try FreeCapacity(from: &reader) }
         try freeCapacity.readAdditions(from: &reader)
         if reader.consumeTag(.compactMembers) { (servers, detail) = try CompactMemberReader.read(from: &reader) }
+        if reader.consumeTag(.restores) { restores = try CompactMemberReader.read(from: &reader).0 }
     }
 }
 
@@ -236,7 +242,7 @@ extension NodeOverview.Server {
 extension ByteBuffer {
     fileprivate mutating func writeValues(_ values: [NamedValue]) {
         writeList(values) { buffer, value in
-            buffer.writeText(value.name)
+            buffer.writeTruncatedText(value.name)
             buffer.writeLittle(value.value)
         }
     }

@@ -44,7 +44,7 @@ extension NodeVersions: WireCodable {
         release.encode(into: &buffer)
         buffer.writeBool(isManual)
         buffer.writeList(machines) { buffer, machine in
-            buffer.writeText(machine.name)
+            buffer.writeTruncatedText(machine.name)
             buffer.writeLittle(machine.lowest.rawValue)
             buffer.writeLittle(machine.highest.rawValue)
             buffer.writeLittle(machine.approved.rawValue)

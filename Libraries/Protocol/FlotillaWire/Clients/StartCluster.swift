@@ -52,7 +52,7 @@ extension ClientRequest.StartCluster: WireCodable {
     package func encode(into buffer: inout ByteBuffer) {
         buffer.writeIdentifier(cluster)
         buffer.writeText(name.description)
-        buffer.writeText(machine)
+        buffer.writeTruncatedText(machine)
         buffer.writeBlock(machineConfiguration)
         buffer.writeList(nodes) { $0.writeText($1.description) }
         buffer.writeLittle(timeoutMilliseconds)

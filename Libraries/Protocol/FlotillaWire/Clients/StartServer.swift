@@ -45,7 +45,7 @@ extension ClientRequest {
         package func encode(into buffer: inout ByteBuffer) {
             buffer.writeIdentifier(cluster)
             buffer.writeText(name.description)
-            buffer.writeText(machine)
+            buffer.writeTruncatedText(machine)
             buffer.writeBlock(machineConfiguration)
             buffer.writeList(members) { buffer, member in
                 buffer.writeText(member.node.description)

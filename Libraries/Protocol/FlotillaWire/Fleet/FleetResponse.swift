@@ -72,7 +72,7 @@ package struct ClusterSearch: Equatable, Sendable, WireCodable {
         buffer.writeLittle(UInt8(clamping: upCount))
         // An unused flag.
         buffer.writeBool(false)
-        buffer.writeText(obstacle, limit: Limits.errorMessageBytes)
+        buffer.writeTruncatedText(obstacle, limit: Limits.errorMessageBytes)
         guard isRegistered || isFromBlankNode || !fleets.isEmpty || hadEarlierTree else { return }
         buffer.writeBool(true)
         buffer.writeBool(isRegistered)
@@ -124,12 +124,12 @@ package struct ServerPage: Equatable, Sendable, WireCodable {
         for server in servers {
             buffer.writeBool(server.intent != nil)
             server.intent?.encode(into: &buffer)
-            buffer.writeText(server.shortage, limit: Limits.errorMessageBytes)
+            buffer.writeTruncatedText(server.shortage, limit: Limits.errorMessageBytes)
             buffer.writeBool(server.isRestored)
         }
         guard servers.contains(where: { !$0.obstacle.isEmpty }) else { return }
         buffer.write(.obstacles)
-        for server in servers { buffer.writeText(server.obstacle, limit: Limits.errorMessageBytes) }
+        for server in servers { buffer.writeTruncatedText(server.obstacle, limit: Limits.errorMessageBytes) }
     }
 
     package init(from reader: inout WireReader) throws(WireError) {

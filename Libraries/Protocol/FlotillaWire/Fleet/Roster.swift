@@ -181,7 +181,7 @@ extension Roster.Node: WireCodable {
     public func encode(into buffer: inout ByteBuffer) {
         Hello.Node(id: id, name: name, incarnation: incarnation, address: address).encode(into: &buffer)
         buffer.writeBool(zone != nil)
-        if let zone { buffer.writeText(zone) }
+        if let zone { buffer.writeTruncatedText(zone) }
         buffer.writeBool(isUsed)
         buffer.writeLittle(offeredLevel.rawValue)
         buffer.writeLittle(level.rawValue)

@@ -88,6 +88,9 @@ public struct ServerSummary: Equatable, Sendable {
 
     /// Whether the cluster is fully created and the member can serve clients, either now or after a restart.
     public var isAlive: Bool { isEstablished && state.rawValue <= State.stopped.rawValue }
+
+    /// Whether this is the staged member of a restore that is about to take the name.
+    package var isStaged: Bool { !isEstablished && configuration.voters.isEmpty }
 }
 
 extension ServerSummary: WireCodable {
@@ -96,7 +99,7 @@ extension ServerSummary: WireCodable {
         buffer.writeText(node.description)
         buffer.writeIdentifier(cluster)
         buffer.writeIdentifier(uid)
-        buffer.writeText(machine)
+        buffer.writeTruncatedText(machine)
         buffer.writeLittle(state.rawValue)
         configuration.encode(into: &buffer)
         buffer.writeBool(isEstablished)

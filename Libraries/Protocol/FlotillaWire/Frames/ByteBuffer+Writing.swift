@@ -60,13 +60,24 @@ extension ByteBuffer {
         writeString(text)
     }
 
-    /// Appends a 16-bit length followed by the string in UTF-8, truncated to at most `limit` bytes.
+    /// Appends a 16-bit length followed by the string in UTF-8.
     ///
-    /// A longer string is silently truncated at a character boundary, so use `writeWholeText(_:)` for application data.
-    /// Read the string with `WireReader.string(limit:)`.
+    /// Read the string with `WireReader.string(limit:)`. A command that contains a string beyond the limit is rejected, and
+    /// a snapshot with such a string fails. For strings of any length, use `writeWholeText(_:)`.
     ///
     /// - Parameter limit: the maximum length in bytes, 255 by default. The limit must be less than 65,536.
     public mutating func writeText(_ text: String, limit: Int = Limits.nameBytes) {
+        let count = text.utf8.count
+        if count > Swift.min(limit, 65_535) {
+            EncodingFailures.report(WireError(.limit, "writeText got a text of \(count) bytes, the limit is \(limit)"))
+        }
+        writeLittle(UInt16(clamping: count))
+        // A length that does not fit is followed by invalid UTF-8, so that every reader rejects the text.
+        if count <= 65_535 { writeString(text) } else { writeRepeatingByte(0xff, count: 65_535) }
+    }
+
+    /// Like `writeText(_:limit:)`, but truncates the string at a character boundary. Only for text that people read.
+    package mutating func writeTruncatedText(_ text: String, limit: Int = Limits.nameBytes) {
         var kept = text[...]
         if text.utf8.count > limit {
             // Search backwards from the limit for a character boundary. Counting characters would be slow, because the

@@ -11,8 +11,10 @@ enum FieldTag: UInt8 {
     case compactMembers = 0x15
     case usage = 0x16
     case optionalMove = 0x17
-    case restoreLimit = 0x18
     case earlierTree = 0x19
+    case declaredFields = 0x1a
+    case divergence = 0x1b
+    case restores = 0x1c
 }
 
 extension ByteBuffer {

@@ -2,7 +2,8 @@
 ///
 /// Each direction of a connection is a sequence of frames. A frame consists of a 16-byte `FrameHeader` and a body, and
 /// all integers are little-endian. Receivers ignore extra bytes at the end of a body, so that a newer minor version can
-/// add fields. docs/internals/client-protocol.md and Libraries/NodeProtocol.md describe every body.
+/// add fields. docs/internals/client-protocol.md and Libraries/NodeProtocol.md describe the bodies, except
+/// for the requests of operators and the archiver, which their types document.
 ///
 /// The side that opened the connection sends `hello`, and the other side responds with `welcome` (see `Hello`). A node
 /// serves three kinds of traffic on a single port:
@@ -114,7 +115,6 @@ public enum FrameType: UInt8, Sendable, CaseIterable {
     case snapshotRead = 114
     case readLog = 115
     case logRead = 116
-    case restoreServer = 117
     case restorePart = 118
     case restored = 119
     case restoreEntries = 120
@@ -137,6 +137,10 @@ public enum FrameType: UInt8, Sendable, CaseIterable {
     case drainNode = 137
     case controlServerByUID = 138
     case approveFormatLevel = 139
+    // `HealingRequest` has the number 140, and `SlowQueryNotice` has 141.
+    case restoreServer = 142
+    case decideRestore = 143
+    case unfreeze = 144
 }
 
 extension FrameType {

@@ -10,9 +10,7 @@ import NIOCore
 /// fields there.
 public struct WireReader: Sendable {
     @usableFromInline var unread: ByteBuffer
-    /// Whether the bytes are a logged command that the leader did not validate, which is always the case below format
-    /// level 1. Such a command must be decoded by the rules that applied when the command was appended.
-    package var isOfUncheckedEntry = false
+    package var rules = DecodingRules.current
     package var unknownFields = UnknownFields.skipped
 
     /// How a `FlotillaCodable` type handles encoded fields that the type does not declare.
@@ -29,9 +27,9 @@ public struct WireReader: Sendable {
 
     /// Creates a reader for a command from the Raft log.
     @usableFromInline
-    package init(command: ByteBuffer, isChecked: Bool) {
+    package init(command: ByteBuffer, rules: DecodingRules) {
         unread = command
-        isOfUncheckedEntry = !isChecked
+        self.rules = rules
     }
 
     /// Creates a reader for a query. Unknown fields are rejected, because an answer that ignores part of its query

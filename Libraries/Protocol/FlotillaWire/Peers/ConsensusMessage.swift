@@ -21,18 +21,20 @@ package enum ConsensusMessage: Equatable, Sendable {
 
 /// Asks a follower to append entries after a position at which both logs must agree (Raft, section 5.3). A message
 /// without entries only checks whether the logs agree at that position.
+@usableFromInline
 package struct AppendEntries: Equatable, Sendable {
     /// The leader's term.
-    package var term: Term
+    @usableFromInline package var term: Term
     /// The index before the first entry.
-    package var previousIndex: LogIndex
+    @usableFromInline package var previousIndex: LogIndex
     /// The term of the entry at `previousIndex`.
-    package var previousTerm: Term
+    @usableFromInline package var previousTerm: Term
     /// The leader's commit index.
-    package var commitIndex: LogIndex
+    @usableFromInline package var commitIndex: LogIndex
     /// How many entries follow. Their indexes are consecutive, from `previousIndex + 1` on.
-    package var count: Int
+    @usableFromInline package var count: Int
 
+    @inlinable
     package init(term: Term, previousIndex: LogIndex, previousTerm: Term, commitIndex: LogIndex, count: Int) {
         self.term = term
         self.previousIndex = previousIndex
@@ -46,7 +48,9 @@ package struct AppendEntries: Equatable, Sendable {
 }
 
 /// A follower's response to `AppendEntries`.
+@usableFromInline
 package struct AppendReply: Equatable, Sendable {
+    @usableFromInline
     package enum Outcome: Equatable, Sendable {
         /// The follower's log matches the leader's log up to this index, and those entries are durable.
         case matched(LogIndex)
@@ -59,9 +63,10 @@ package struct AppendReply: Equatable, Sendable {
     }
 
     /// The follower's term.
-    package var term: Term
-    package var outcome: Outcome
+    @usableFromInline package var term: Term
+    @usableFromInline package var outcome: Outcome
 
+    @inlinable
     package init(term: Term, outcome: Outcome) {
         self.term = term
         self.outcome = outcome
@@ -70,12 +75,14 @@ package struct AppendReply: Equatable, Sendable {
 
 /// Sends the commit index to a follower when the leader has no entries to send, so that the follower applies the last
 /// entries before the cluster becomes idle. The follower does not respond.
+@usableFromInline
 package struct CommitNotice: Equatable, Sendable {
     /// The leader's term.
-    package var term: Term
+    @usableFromInline package var term: Term
     /// The leader's commit index. A follower commits only as far as its log is known to match the leader's.
-    package var commitIndex: LogIndex
+    @usableFromInline package var commitIndex: LogIndex
 
+    @inlinable
     package init(term: Term, commitIndex: LogIndex) {
         self.term = term
         self.commitIndex = commitIndex

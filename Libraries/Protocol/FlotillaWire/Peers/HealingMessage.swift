@@ -28,6 +28,11 @@ package enum HealingMessage: Equatable, Sendable {
     case starved(StarvationReport)
     /// Names that trees have used. Sent after connecting, and for each new tree. Release 0.6 ignores this message.
     case treeNames(UsedTreeNames)
+    /// Asks the leader of the given term to delete its cluster for a restore, or, without `isWanted`, asks only whether it
+    /// has done so. The response is `clustersDeleted`, `clusterKept` or nothing.
+    case replaceCluster(ClusterID, Term, isWanted: Bool, attempt: UInt64)
+    /// Promises that no `replaceCluster` message of this attempt has deleted the cluster or will delete it.
+    case clusterKept(attempt: UInt64)
 
     /// The frame type of all these messages. The first byte of the body is the message's kind.
     package static let frameType: UInt8 = 56
@@ -46,6 +51,8 @@ package enum HealingMessage: Equatable, Sendable {
         case .catalogueReply: 9
         case .starved: 10
         case .treeNames: 11
+        case .replaceCluster: 12
+        case .clusterKept: 13
         }
     }
 
@@ -55,6 +62,12 @@ package enum HealingMessage: Equatable, Sendable {
         case .report(let report): report.encode(into: &buffer)
         case .starved(let report): report.encode(into: &buffer)
         case .treeNames(let names): names.encode(into: &buffer)
+        case .replaceCluster(let cluster, let term, let isWanted, let attempt):
+            buffer.writeIdentifier(cluster)
+            buffer.writeLittle(term.rawValue)
+            buffer.writeBool(isWanted)
+            buffer.writeLittle(attempt)
+        case .clusterKept(let attempt): buffer.writeLittle(attempt)
         case .chosenLeader(let server, let term):
             buffer.writeIdentifier(server)
             buffer.writeLittle(term.rawValue)
@@ -114,6 +127,10 @@ package enum HealingMessage: Equatable, Sendable {
             return .catalogueReply(stamp, rows)
         case 10: return .starved(try StarvationReport(from: &reader))
         case 11: return .treeNames(try UsedTreeNames(from: &reader))
+        case 12:
+            return .replaceCluster(
+                try reader.identifier(), try reader.term(), isWanted: try reader.bool(), attempt: try reader.integer())
+        case 13: return .clusterKept(attempt: try reader.integer())
         default: return nil
         }
     }

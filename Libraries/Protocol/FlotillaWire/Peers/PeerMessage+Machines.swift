@@ -28,7 +28,7 @@ extension PeerMessage {
 
 extension PeerMessage.Machine: WireCodable {
     package func encode(into buffer: inout ByteBuffer) {
-        buffer.writeText(name)
+        buffer.writeTruncatedText(name)
         buffer.writeLittle(lowest.rawValue)
         buffer.writeLittle(highest.rawValue)
     }

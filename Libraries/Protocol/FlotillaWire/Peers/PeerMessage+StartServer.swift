@@ -74,7 +74,7 @@ extension PeerMessage.StartServer: WireCodable {
     package func encode(into buffer: inout ByteBuffer) {
         buffer.writeIdentifier(cluster)
         buffer.writeText(name.description)
-        buffer.writeText(machine)
+        buffer.writeTruncatedText(machine)
         buffer.writeBlock(machineConfiguration)
         initial.encode(into: &buffer)
         buffer.writeBool(joining != nil)

@@ -5,8 +5,13 @@ import NIOCore
 /// The member's log and vote are still valid, so the member keeps voting until the replacement is committed.
 package struct Replacement: Equatable, Sendable {
     package var address: ConsensusAddress
+    /// For a diverged member, the lowest index of a snapshot from which the new member may start.
+    package var snapshotIndex: LogIndex?
 
-    package init(address: ConsensusAddress) { self.address = address }
+    package init(address: ConsensusAddress, snapshotIndex: LogIndex? = nil) {
+        self.address = address
+        self.snapshotIndex = snapshotIndex
+    }
 }
 
 extension Replacement: WireCodable {
@@ -14,10 +19,14 @@ extension Replacement: WireCodable {
         address.encode(into: &buffer)
         // An unused flag.
         buffer.writeBool(false)
+        guard let snapshotIndex else { return }
+        buffer.write(.divergence)
+        buffer.writeLittle(snapshotIndex.rawValue)
     }
 
     package init(from reader: inout WireReader) throws(WireError) {
         self.init(address: try ConsensusAddress(from: &reader))
         _ = try reader.bool()
+        if reader.consumeTag(.divergence) { snapshotIndex = try reader.index() }
     }
 }

@@ -24,7 +24,7 @@ public struct Approval: Equatable, Sendable {
 
 extension Approval: WireCodable {
     public func encode(into buffer: inout ByteBuffer) {
-        buffer.writeText(machine)
+        buffer.writeTruncatedText(machine)
         buffer.writeLittle(version.rawValue)
         buffer.writeBool(isAssumed)
     }

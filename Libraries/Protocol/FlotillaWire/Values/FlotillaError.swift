@@ -241,7 +241,7 @@ public struct FlotillaError: Error, Equatable, CustomStringConvertible {
 extension FlotillaError: WireCodable {
     public func encode(into buffer: inout ByteBuffer) {
         buffer.writeLittle(code.rawValue)
-        buffer.writeText(message, limit: Limits.errorMessageBytes)
+        buffer.writeTruncatedText(message, limit: Limits.errorMessageBytes)
         buffer.writeBool(leader != nil)
         if let leader { buffer.writeServerID(leader) }
     }

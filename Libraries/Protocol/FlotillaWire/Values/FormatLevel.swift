@@ -30,11 +30,13 @@ public struct FormatLevel: Hashable, Comparable, Sendable, CustomStringConvertib
     /// The configuration of a recovered cluster contains a history ID, and so does the record of the cluster's
     /// deletion.
     public static let histories = FormatLevel(3)
+    /// Level 4, at which commands are decoded as the documentation of `Decoder` specifies.
+    package static let conformingDecoder = FormatLevel(4)
     /// The level of a new data directory. The previous release must support it, so that a node that was added during an
     /// upgrade can be rolled back.
     package static let ofNewDirectories = histories
     /// The highest level that this release supports.
-    public static let highest = histories
+    public static let highest = conformingDecoder
 
     public static func < (left: FormatLevel, right: FormatLevel) -> Bool { left.rawValue < right.rawValue }
 

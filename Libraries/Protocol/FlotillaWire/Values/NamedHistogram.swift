@@ -34,7 +34,7 @@ public struct NamedHistogram: Equatable, Sendable, WireCodable {
     }
 
     public func encode(into buffer: inout ByteBuffer) {
-        buffer.writeText(name)
+        buffer.writeTruncatedText(name)
         buffer.writeList(bounds) { $0.writeLittle($1) }
         buffer.writeList(counts) { $0.writeLittle($1) }
         buffer.writeLittle(sum)

@@ -28,7 +28,13 @@ public struct Release: Comparable, Sendable, CustomStringConvertible {
 
     /// The highest format level that both this release and the current release know.
     package var formatLevel: FormatLevel {
-        major > 0 || minor >= 5 ? .histories : minor == 4 ? .healing : minor == 3 ? .moves : .original
+        switch major > 0 ? .max : minor {
+        case 7...: .conformingDecoder
+        case 5...: .histories
+        case 4: .healing
+        case 3: .moves
+        default: .original
+        }
     }
 
     public static func < (left: Release, right: Release) -> Bool {

@@ -87,12 +87,11 @@ extension FlotillaClient {
         guard case .done = response else { throw response.unexpected }
     }
 
-    /// Creates the first member of a cluster that is being restored from an archive.
+    /// Creates the staged member of a restore.
     ///
-    /// Next, send the member a snapshot with `restorePart` and log entries with `restoreEntries`.
+    /// Next, send the member a snapshot with `restorePart` and log entries with `restoreEntries`, and call `decideRestore`.
     ///
-    /// - Throws: `FlotillaError` with the code `clusterExists` if the name is in use, or `unknownMachine` if the state
-    ///   machine is not registered on the node.
+    /// - Throws: `FlotillaError` with the code `unknownMachine` if the state machine is not registered on the node.
     package func restoreServer(
         _ request: ArchiveRequest.RestoreServer, at address: NodeAddress, timeout: Duration? = nil
     ) async throws {
@@ -121,9 +120,6 @@ extension FlotillaClient {
 
     /// Sends log entries that follow the snapshot to a member that is being restored, and waits until they are applied.
     ///
-    /// The final entry of the restore must be a configuration in which the member is a voter. The member can then
-    /// become the leader.
-    ///
     /// - Parameter entries: Concatenated encoded entries, with consecutive indexes and non-decreasing terms.
     /// - Throws: `FlotillaError` with the code `halted` if the state machine fails. If the code is `busy`, the member
     ///   accepted none of the entries.
@@ -134,6 +130,32 @@ extension FlotillaClient {
         let request = ArchiveRequest.restoreEntries(
             server.uid, entries, timeoutMilliseconds: deadline.millisecondsLeft)
         let response = try await send(.archive(request), to: server.address, of: server.id.node, deadline)
+        guard case .done = response else { throw response.unexpected }
+    }
+
+    /// Makes a node carry out a decision about its staged member, and waits until it has done so.
+    ///
+    /// - Throws: `FlotillaError` with the code `noLeader` if the node has dropped the decision and nothing was deleted.
+    ///   After a `timeout`, the node continues.
+    package func decideRestore(_ decision: RestoreDecision, of server: ServerPlace, timeout: Duration) async throws {
+        // The node responds first, because its error says what it is waiting for.
+        let request = ArchiveRequest.decideRestore(
+            server.uid, decision, timeoutMilliseconds: deadline(timeout).millisecondsLeft)
+        let response = try await send(.archive(request), to: server.address, of: server.id.node, deadline(timeout * 2))
+        guard case .done = response else { throw response.unexpected }
+    }
+
+    /// Returns the status of a staged member, or `nil` if its node has no such member.
+    package func status(ofStaged server: ServerPlace, timeout: Duration) async throws -> NodeOverview.Server? {
+        try await firstPageOfOverview(at: server.address, timeout: timeout).restores.first { $0.uid == server.uid }
+    }
+
+    /// Makes a frozen copy an ordinary cluster, and waits until it has a leader. Does nothing to any other cluster.
+    package func unfreezeCluster(_ name: ClusterName) async throws {
+        let deadline = deadline(nil)
+        let response = try await anyCluster(name).askLeader(deadline) {
+            .archive(.unfreeze($0, timeoutMilliseconds: deadline.millisecondsLeft))
+        }
         guard case .done = response else { throw response.unexpected }
     }
 

@@ -76,7 +76,7 @@ extension FlotillaClient {
         var unknown: FlotillaError?
         while !isLed {
             do {
-                _ = try await cluster(name, of: Counter.self).location(timeout: timeLeft(until: limit) / 2)
+                _ = try await anyCluster(name).location(timeout: timeLeft(until: limit) / 2)
                 return
             } catch let error as FlotillaError {
                 let isEndpointSilent = try await silentNodes().contains { $0.isEndpoint }
@@ -137,7 +137,7 @@ extension FlotillaClient {
             if attempt.mayHappen, let found = attempt.found, await isDeleted(found, attempt) { return true }
             // Limit the wait if the cluster may already be deleted, because a deleted cluster never elects a leader.
             let searchEnd = attempt.mayHappen ? min(deadline, .now() + Self.searchTime) : deadline
-            let located = try await cluster(attempt.name, of: Counter.self).locateForChange(searchEnd)
+            let located = try await anyCluster(attempt.name).locateForChange(searchEnd)
             // Check that the name still refers to the same cluster ID once a leader may have accepted the deletion. A
             // different ID then belongs to a new cluster that must not be deleted. Before that point, the ID may
             // change, because the client may have cached an earlier cluster with the same name.

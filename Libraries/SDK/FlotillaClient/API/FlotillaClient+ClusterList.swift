@@ -58,6 +58,11 @@ extension FlotillaClient {
             servers[cluster]?.first { $0.state == .leading && !$0.shortage.isEmpty }?.shortage
         }
 
+        /// Returns whether a cluster is a frozen copy of a backup, which has no voters and only answers queries.
+        package func isFrozen(_ cluster: ClusterID) -> Bool {
+            servers[cluster]?.contains { $0.leader == $0.id && $0.configuration.voters.isEmpty } ?? false
+        }
+
         /// Returns the reason why the cluster's leader recently cancelled copying the cluster's data to a new member,
         /// or why no node accepts the leader's next membership change.
         package func obstacle(of cluster: ClusterID) -> String? {

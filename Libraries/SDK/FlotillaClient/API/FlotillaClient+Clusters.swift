@@ -137,7 +137,7 @@ extension FlotillaClient {
                 name, machine: machine, settings: settings, nodes: nodes, timeout: timeLeft(until: deadline))
         }
         do {
-            let located = try await cluster(name, of: Counter.self)
+            let located = try await anyCluster(name)
                 .location(waiting: true, timeout: timeLeft(until: deadline))
             guard let leader = located.leader.flatMap({ located.configuration.member($0)?.id }) else {
                 throw FlotillaError(.noLeader, "\(name) has no leader")

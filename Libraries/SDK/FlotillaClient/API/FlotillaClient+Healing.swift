@@ -53,7 +53,14 @@ extension FlotillaClient {
     package func lostClusters(besides seen: [ClusterName]) async throws -> [ClusterName] {
         try await lostClusters(besides: seen) {
             let list = try await clusterList()
-            return list.silent.isEmpty ? list.clusters.map(\.name) : nil
+            guard list.silent.isEmpty else { return nil }
+            // The list omits a staged member that is about to take the name of a deleted cluster.
+            var names = list.clusters.map(\.name)
+            for node in try await nodes() where list.nodes.contains(node.name) {
+                names += try await firstPageOfOverview(at: node.address, timeout: configuration.timeout).restores.map(
+                    \.cluster)
+            }
+            return names
         }
     }
 

@@ -51,7 +51,7 @@ extension FlotillaClient {
     /// observation.
     package func addLostClusters(to observation: inout FleetObservation) async {
         func names(in observation: FleetObservation) -> [ClusterName] {
-            observation.nodes.flatMap(\.servers).filter { $0.state != "removed" }.map(\.cluster)
+            observation.nodes.flatMap { $0.servers + $0.restores }.filter { $0.state != "removed" }.map(\.cluster)
         }
         guard !observation.nodes.isEmpty else { return }
         guard observation.silent.isEmpty else {

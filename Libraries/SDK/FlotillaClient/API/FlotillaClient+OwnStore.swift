@@ -40,7 +40,7 @@ extension FlotillaClient {
     ///
     /// - Throws: A `FlotillaError` that describes the unmet condition.
     package func checkServing(_ store: ClusterName, at address: NodeAddress) async throws {
-        _ = try await cluster(store, of: Counter.self).members(timeout: .seconds(1))
+        _ = try await anyCluster(store).members(timeout: .seconds(1))
         try await perform(.awaitReadiness(store: store), at: address, .now() + .seconds(1))
     }
 }

@@ -190,7 +190,7 @@ extension FlotillaClient {
         _ server: ServerID, _ timeout: Duration?, _ action: ServerControl, toBe word: String
     ) async throws -> MemberChanged? {
         let deadline = deadline(timeout)
-        let cluster = self.cluster(try ClusterName(server.name), of: Counter.self)
+        let cluster = self.anyCluster(try ClusterName(server.name))
         let meant = try await cluster.locateForChange(deadline).cluster
         func remove() async throws -> MemberChanged? {
             do { return try await cluster.removeMember(server, timeout: timeLeft(until: deadline)) } catch let error

@@ -1,4 +1,5 @@
 import FlotillaMachine
+import FlotillaMachines
 import FlotillaSecurity
 import FlotillaWire
 import NIOCore
@@ -109,12 +110,12 @@ public final class FlotillaClient: Sendable {
     ///
     /// - Parameters:
     ///   - name: The name of the cluster.
-    ///   - machine: The type of the cluster's state machine. The client does not verify the type. A cluster that runs a
-    ///     different state machine rejects the commands as `malformed`, or misinterprets them.
+    ///   - machine: The type of the cluster's state machine. If the cluster's state machine does not have the type's
+    ///     `registryName`, commands and queries throw `invalidArgument`.
     public func cluster<Machine: StateMachine>(
         _ name: ClusterName, of machine: Machine.Type = Machine.self
     ) -> ClusterClient<Machine> {
-        cluster(name, running: nil)
+        cluster(name, running: machine.registryName)
     }
 
     /// Returns a handle that checks the cluster's state machine. If the cluster runs a different state machine, all
@@ -127,6 +128,9 @@ public final class FlotillaClient: Sendable {
         let route = submissions.route(RouteKey(cluster: name, lane: 0, machine: machine))
         return ClusterClient(client: self, name: name, route: route, machine: machine)
     }
+
+    /// Returns a handle for the requests that do not depend on the cluster's state machine.
+    package func anyCluster(_ name: ClusterName) -> ClusterClient<Counter> { cluster(name, running: nil) }
 
     /// Returns the object that is attached to the client under `name`, and creates the object on first use. The object
     /// lives as long as the client, and must not retain the client.

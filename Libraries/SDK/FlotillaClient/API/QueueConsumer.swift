@@ -29,7 +29,7 @@ public struct QueueConsumer: AsyncSequence, Sendable {
         let number: UInt64
 
         init?(in subscription: QueueSubscription, prefetch: UInt32) {
-            guard let number = subscription.addConsumer(prefetch: prefetch) else { return nil }
+            guard let number = subscription.addConsumer(prefetch: Swift.max(prefetch, 1)) else { return nil }
             self.subscription = subscription
             self.number = number
         }
@@ -106,11 +106,23 @@ public struct QueueConsumer: AsyncSequence, Sendable {
         try await registration.subscription.waitUntilSent()
     }
 
-    /// Stops a consumer that has only inspected its messages without processing them. If this is the client's last
-    /// consumer, the queue does not increase the delivery counts of those messages.
-    package func stopLooking() async throws {
-        registration.subscription.state.withLock { $0.hasOnlyLooked = true }
-        try await stop()
+    /// Returns the next message if that needs no wait.
+    package func nextIfPresent() -> Queue.Delivery? {
+        registration.subscription.nextIfPresent(for: registration.number)
+    }
+
+    /// Lowers the prefetch limit by one until `restorePlace()` is called, because a job occupies a place although its
+    /// message is given back.
+    package func withholdPlace() async {
+        registration.subscription.state.withLock { $0.withheld += 1 }
+        // After a temporary failure, the client keeps retrying in the background. Any other error also ends the job's
+        // next command.
+        try? await registration.subscription.waitUntilSent()
+    }
+
+    package func restorePlace() {
+        registration.subscription.state.withLock { $0.withheld -= 1 }
+        registration.subscription.startSending()
     }
 
     /// Stops this consumer without waiting for the queue's confirmation.

@@ -76,7 +76,7 @@ public struct Store: Sendable {
 
     /// A handle for the store's cluster, for calls that do not depend on the state machine. The type `Counter` is only
     /// a placeholder.
-    var cluster: ClusterClient<Counter> { client.cluster(id, of: Counter.self) }
+    var cluster: ClusterClient<Counter> { client.anyCluster(id) }
 
     // MARK: Starting and stopping
 

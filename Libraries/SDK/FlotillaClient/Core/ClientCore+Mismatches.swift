@@ -13,7 +13,7 @@ extension ClientCore {
         guard let machine = expected.machine, machine != located.machine else { return nil }
         return FlotillaError(
             .invalidArgument,
-            "cluster \(cluster.name) has the state machine '\(located.machine)', and this is for '\(machine)'")
+            "cluster \(cluster.name) has the state machine '\(located.machine)', but the handle is for '\(machine)'")
     }
 
     /// Fails newly submitted operations that expect a different cluster ID or state machine, if their cluster is

@@ -97,23 +97,27 @@ struct HeldMessages {
     }
 
     /// Returns the latest delivery count of each known message in `ids`.
-    func deliveries(of ids: [UInt64]) -> [UInt64: UInt32] {
-        Dictionary(ids.compactMap { id in messages[id].map { (id, $0.count) } }) { first, _ in first }
+    func deliveries(of ids: [UInt64]) -> [Queue.Receipt] {
+        ids.compactMap { id in messages[id].map { Queue.Receipt(id: id, count: $0.count) } }
     }
 
     /// Marks messages as settled, rejected or given back.
     ///
     /// - Parameter deliveries: The ID of each message, with the delivery count that the message had when the command
     ///   was sent. A message whose count has changed was redelivered in the meantime, and is not marked.
-    mutating func release(_ deliveries: [UInt64: UInt32]) {
-        for (id, count) in deliveries {
-            guard let message = messages[id], message.count == count, message.place != .released else { continue }
-            unlist(id, at: message.place)
-            messages[id]?.place = .released
-            released.append(id)
+    mutating func release(_ deliveries: [Queue.Receipt]) {
+        for delivery in deliveries {
+            guard let index = messages.index(forKey: delivery.id) else { continue }
+            let message = messages.values[index]
+            guard message.count == delivery.count, message.place != .released else { continue }
+            messages.values[index].place = .released
+            unlist(delivery.id, at: message.place)
+            released.append(delivery.id)
         }
         while released.count > Self.releasedMax, let id = released.popFirst() {
-            if messages[id]?.place == .released { messages[id] = nil }
+            if let index = messages.index(forKey: id), messages.values[index].place == .released {
+                messages.remove(at: index)
+            }
         }
     }
 

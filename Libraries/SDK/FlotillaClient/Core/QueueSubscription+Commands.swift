@@ -89,13 +89,13 @@ extension QueueSubscription {
             state.isUncertain = isUncertain || state.subscribed != nil
             guard state.isUncertain else { return nil }
             state.isLeaving = true
-            let working = state.hasOnlyLooked ? 0 : UInt32(clamping: state.messages.inHand)
-            return PendingCommand(command: .leave(working: working), epoch: state.epoch)
+            return PendingCommand(command: .leave(working: UInt32(clamping: state.messages.inHand)), epoch: state.epoch)
         }
         // Send `resume` before `consume`. In the opposite order, the queue would send the newly assigned messages
         // twice.
         if state.needsResume, state.subscribed == nil, !isUncertain { return resume(&state) }
-        let wanted = Subscription(prefetch: state.prefetch, working: state.working)
+        let wanted = Subscription(
+            prefetch: state.prefetch - min(state.withheld, state.prefetch), working: state.working)
         if state.subscribed != wanted || isUncertain {
             state.isUncertain = true
             return PendingCommand(
@@ -134,7 +134,7 @@ extension QueueSubscription {
                 state.isUncertain = false
                 state.isLeaving = false
                 state.messages = HeldMessages()
-            default: state.messages.release(pending.returned)
+            default: state.messages.release(pending.returned.map { Queue.Receipt(id: $0.key, count: $0.value) })
             }
         }
     }

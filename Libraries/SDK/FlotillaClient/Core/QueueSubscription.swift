@@ -20,8 +20,8 @@ final class QueueSubscription: Sendable {
         /// The number of messages that the consumers may process concurrently, as reported to the queue. If the client
         /// crashes, the queue increases the delivery count of only this many messages.
         var working: UInt32 = 1
-        /// Whether the last consumer only inspected its messages, so that the queue must not count their deliveries.
-        var hasOnlyLooked = false
+        /// The number of places by which `prefetch` is lowered for now.
+        var withheld: UInt32 = 0
         /// Incremented for each new session, so that replies to commands of earlier sessions can be ignored.
         var epoch = 0
         /// The subscription settings that the queue has confirmed, or `nil` if the client is not subscribed.
@@ -156,7 +156,6 @@ final class QueueSubscription: Sendable {
             if state.lastNumber == 0 { state.needsResume = true }
             state.lastNumber += 1
             state.consumers.insert(state.lastNumber)
-            state.hasOnlyLooked = false
             return state.lastNumber
         }
     }
@@ -183,6 +182,7 @@ final class QueueSubscription: Sendable {
     /// the task is cancelled, or a graceful shutdown has begun.
     func next(for consumer: UInt64) async throws -> Queue.Delivery? {
         guard acceptsNewWork else { return nil }
+        if !Task.isCancelled, let delivery = nextIfPresent(for: consumer) { return delivery }
         let number = state.withLock { state in
             state.lastNumber += 1
             return state.lastNumber
@@ -209,6 +209,14 @@ final class QueueSubscription: Sendable {
         }
     }
 
+    /// Returns the next message of a consumer if that needs no wait.
+    func nextIfPresent(for consumer: UInt64) -> Queue.Delivery? {
+        state.withLock { state in
+            guard state.end == nil, state.waiting.isEmpty, state.consumers.contains(consumer) else { return nil }
+            return state.assignNext(for: consumer)
+        }
+    }
+
     /// Resumes a waiter without a message, unless the waiter was already resumed.
     private func endWait(_ number: UInt64) {
         let waiter = state.withLock { state in
@@ -222,11 +230,13 @@ extension QueueSubscription.State {
     /// Removes and returns the first waiting consumer with the message assigned to it, or returns `nil` if no message
     /// can be delivered now.
     fileprivate mutating func nextPair() -> (QueueSubscription.Waiter, Queue.Delivery)? {
-        guard !isLeaving, let waiter = waiting.first, messages.hasNext, mayWorkOnMore(),
-            let delivery = messages.assignNext(for: waiter.consumer)
-        else { return nil }
+        guard let waiter = waiting.first, let delivery = assignNext(for: waiter.consumer) else { return nil }
         waiting.removeFirst()
         return (waiter, delivery)
+    }
+
+    fileprivate mutating func assignNext(for consumer: UInt64) -> Queue.Delivery? {
+        !isLeaving && messages.hasNext && mayWorkOnMore() ? messages.assignNext(for: consumer) : nil
     }
 
     /// Returns whether the consumers may process one more message under `working`, the concurrency limit that the queue

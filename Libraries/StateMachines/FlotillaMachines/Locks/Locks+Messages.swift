@@ -66,7 +66,7 @@ extension Locks {
             case .claim(let lock, let ticket, let name):
                 write(3, lock)
                 buffer.writeLittle(ticket)
-                buffer.writeText(name, limit: Locks.holderBytes)
+                buffer.writeTruncatedText(name, limit: Locks.holderBytes)
             case .withdraw(let lock, let ticket):
                 write(4, lock)
                 buffer.writeLittle(ticket)

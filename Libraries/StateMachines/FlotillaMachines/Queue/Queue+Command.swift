@@ -7,7 +7,7 @@ extension Queue {
     public enum Command: WireCodable, Equatable {
         /// Adds a message. The reply is `enqueued` or `full`.
         ///
-        /// The message is not added if `key` is among the last 16,384 deduplication keys.
+        /// The message is not added if the queue remembers the deduplication key `key`.
         ///
         /// A message of more than 16,777,196 bytes exceeds the size limit of session messages and cannot be delivered.
         /// Nodes accept up to 7 bytes more if `command-max-bytes` has its highest value.
@@ -15,7 +15,7 @@ extension Queue {
         /// Makes the client's session a consumer, or changes the limit of an existing consumer. `prefetch` is the
         /// maximum number of unacknowledged messages that the consumer may hold.
         ///
-        /// The reply is `done` or `noSession`, as for all commands other than `enqueue` and `enqueueLater`.
+        /// The reply is `done` or `noSession`, as for all commands that do not describe another reply.
         case subscribe(prefetch: UInt32)
         /// Removes the session from the consumers, and requeues its messages.
         case unsubscribe
@@ -40,6 +40,7 @@ extension Queue {
         ///
         /// When the consumer leaves, only the messages that it was processing count towards the delivery limit, and
         /// prefetched messages do not. Version 0 treats this command as `subscribe`, for which all deliveries count.
+        /// From version 4 on, a `prefetch` of 0 pauses the consumer.
         case consume(prefetch: UInt32, working: UInt32)
         /// Unsubscribes a consumer that is processing `working` messages. Only those messages count towards the
         /// delivery limit, and prefetched messages do not.
@@ -57,6 +58,44 @@ extension Queue {
         case retry([UInt64])
         /// Returns messages that the session holds to the queue, for redelivery after a delay. Requires version 3.
         case retryLater([UInt64], milliseconds: UInt64)
+
+        // The following commands require version 4 of the state machine.
+
+        /// Adds up to 256 messages, which can have groups and attributes. Several messages can have 2 MiB together. The
+        /// reply is `added`, or `full` if no message was added because they do not all fit.
+        case add([Submission])
+        /// Delivers up to `count` ready messages, and hides them for the given time. `count` is at most 256. The reply
+        /// is `taken`, and the query `messages` returns the bodies.
+        ///
+        /// When the time ends, a message is ready again, or a dead letter if it has reached the delivery limit.
+        case take(count: UInt32, milliseconds: UInt64)
+        /// Changes for how long up to 256 taken messages stay hidden. The reply is `outcomes`.
+        case hide([Hiding])
+        /// Deletes up to 256 messages. The reply is `outcomes`.
+        case remove([Removal])
+        /// Deletes up to 10,000 messages in the given states whose IDs are at most `through`, and forgets their
+        /// deduplication keys. The reply is `purged`.
+        case purge(States, through: UInt64 = .max)
+        /// Changes options of the queue. The reply is `done` with a count of 1, or of 0 if the revision differs. It is
+        /// `full` if the labels would exceed their limits.
+        case changeOptions(OptionChanges)
+
+        /// The messages that the command adds.
+        var submissions: [Submission] {
+            switch self {
+            case .enqueue(let body, let key), .enqueueLater(let body, let key, _): [Submission(body, key: key)]
+            case .add(let submissions): submissions
+            default: []
+            }
+        }
+    }
+
+    /// Recognises an `enqueue` without a key, so that the leader need not decode the commonest command.
+    public static func recognizesEncoded(_ command: UnsafeRawBufferPointer) -> Bool {
+        guard command.count >= 9, command[0] == 1 else { return false }
+        let length = Int(UInt32(littleEndian: command.loadUnaligned(fromByteOffset: 1, as: UInt32.self)))
+        return length == command.count - 9 && length <= Limits.commandBytesMax
+            && command.loadUnaligned(fromByteOffset: 5 + length, as: UInt32.self) == 0
     }
 
     /// Decodes a command, and rejects commands that `version` does not support.
@@ -64,77 +103,6 @@ extension Queue {
         from reader: inout WireReader, at version: MachineVersion
     ) throws(WireError) -> Command {
         try Command(from: &reader, at: version)
-    }
-
-    /// The result of a command.
-    public enum Reply: WireCodable, Equatable {
-        /// The ID of the message. `isNew` is `false` if a message with the same key was enqueued earlier.
-        case enqueued(id: UInt64, isNew: Bool)
-        /// The command succeeded. `count` is the number of messages or consumers that the command affected.
-        case done(count: Int)
-        /// The queue is full.
-        case full
-        /// The command needs a client session.
-        case noSession
-    }
-
-    /// A message that is delivered to a consumer.
-    public struct Delivery: WireCodable, Equatable, Sendable {
-        /// The message's ID.
-        public var id: UInt64
-        /// How often the message was delivered, including this time.
-        public var count: UInt32
-        /// The message body.
-        public var body: ByteBuffer
-
-        /// Creates a delivery from a message's ID, delivery count and body.
-        public init(id: UInt64, count: UInt32, body: ByteBuffer) {
-            self.id = id
-            self.count = count
-            self.body = body
-        }
-
-        public func encode(into buffer: inout ByteBuffer) {
-            buffer.writeLittle(id)
-            buffer.writeLittle(count)
-            buffer.writeBlock(body)
-        }
-
-        public init(from reader: inout WireReader) throws(WireError) {
-            self.init(
-                id: try reader.integer(), count: try reader.integer(),
-                body: try reader.block(limit: Limits.commandBytesMax))
-        }
-    }
-
-    /// The messages that are sent to a consumer together.
-    public struct Deliveries: WireCodable, Equatable, Sendable {
-        /// The deliveries, in order.
-        public var list: [Delivery]
-        /// The log index at which the newest message was assigned to the consumer, or zero if the index is unknown. The
-        /// deliveries are stale if the consumer left the queue after this index.
-        public var since = LogIndex.zero
-
-        /// Creates a batch of deliveries.
-        public init(list: [Delivery]) { self.list = list }
-
-        /// Compares only `list`, and ignores `since`.
-        public static func == (left: Self, right: Self) -> Bool { left.list == right.list }
-
-        public func encode(into buffer: inout ByteBuffer) {
-            let start = buffer.writerIndex
-            buffer.writeList(list) { $1.encode(into: &$0) }
-            // Omit `since` if it is unknown, or if a maximum-size message leaves no space for it within the size limit.
-            guard since > .zero, buffer.writerIndex - start + 8 <= Limits.commandBytesMax else { return }
-            buffer.writeLittle(since.rawValue)
-        }
-
-        public init(from reader: inout WireReader) throws(WireError) {
-            list = try reader.list(limit: Int(Settings.prefetchMax)) { (reader) throws(WireError) -> Delivery in
-                try Delivery(from: &reader)
-            }
-            if reader.remaining >= 8 { since = try reader.index() }
-        }
     }
 }
 
@@ -145,11 +113,15 @@ extension Queue.Command {
     /// bytes, and message IDs form a list. `enqueueLater` has tag 10 and ends with the delay (8 bytes). `changeLimits`
     /// has tag 11. `consume` and `leave` use the tags 2 and 3 with 4 additional bytes, which version 0 ignores. `retry`
     /// uses tag 5 with an additional byte of 1, which versions before 3 ignore. `retryLater` has tag 12 and ends with
-    /// the delay (8 bytes).
+    /// the delay (8 bytes). The tags 13 to 18 are `add` to `changeOptions`.
     public func encode(into buffer: inout ByteBuffer) {
         func write(_ tag: UInt8, _ ids: [UInt64]) {
             buffer.writeLittle(tag)
             buffer.writeList(ids) { $0.writeLittle($1) }
+        }
+        func write(_ tag: UInt8, items: [some WireCodable]) {
+            buffer.writeLittle(tag)
+            buffer.writeList(items) { $1.encode(into: &$0) }
         }
         switch self {
         case .enqueue(let body, let key):
@@ -187,6 +159,16 @@ extension Queue.Command {
         case .retryLater(let ids, let milliseconds):
             write(12, ids)
             buffer.writeLittle(milliseconds)
+        case .add(let submissions): write(13, items: submissions)
+        case .take(let count, let milliseconds):
+            buffer.writeMultipleIntegers(UInt8(14), count, milliseconds, endianness: .little)
+        case .hide(let hidings): write(15, items: hidings)
+        case .remove(let removals): write(16, items: removals)
+        case .purge(let states, let last):
+            buffer.writeMultipleIntegers(UInt8(17), states.rawValue, last, endianness: .little)
+        case .changeOptions(let changes):
+            buffer.writeLittle(UInt8(18))
+            changes.encode(into: &buffer)
         }
     }
 
@@ -229,33 +211,33 @@ extension Queue.Command {
             self = .enqueueLater(body, key: key, milliseconds: try reader.integer())
         case 11 where version > 0: self = .changeLimits(try Queue.LimitChanges(from: &reader))
         case 12 where version >= 3: self = .retryLater(try reader.messageIDs(), milliseconds: try reader.integer())
+        case 13...18 where version >= 4: try self.init(ofVersion4: tag, from: &reader)
         default: throw WireError(.malformed, "unknown command \(tag) of a queue")
         }
     }
-}
 
-extension Queue.Reply {
-    public func encode(into buffer: inout ByteBuffer) {
-        switch self {
-        case .enqueued(let id, let isNew):
-            buffer.writeLittle(UInt8(1))
-            buffer.writeLittle(id)
-            buffer.writeBool(isNew)
-        case .done(let count):
-            buffer.writeLittle(UInt8(2))
-            buffer.writeLittle(UInt32(clamping: count))
-        case .full: buffer.writeLittle(UInt8(3))
-        case .noSession: buffer.writeLittle(UInt8(4))
-        }
-    }
-
-    public init(from reader: inout WireReader) throws(WireError) {
-        switch try reader.integer(as: UInt8.self) {
-        case 1: self = .enqueued(id: try reader.integer(), isNew: try reader.bool())
-        case 2: self = .done(count: Int(try reader.integer(as: UInt32.self)))
-        case 3: self = .full
-        case 4: self = .noSession
-        case let tag: throw WireError(.malformed, "unknown reply \(tag) of a queue")
+    private init(ofVersion4 tag: UInt8, from reader: inout WireReader) throws(WireError) {
+        let batchMax = Queue.Settings.batchMax
+        switch tag {
+        case 13:
+            let submissions: [Queue.Submission] = try reader.values(limit: batchMax)
+            try Queue.Submission.check(submissions)
+            self = .add(submissions)
+        case 14:
+            let count: UInt32 = try reader.integer()
+            guard count <= batchMax else {
+                throw WireError(.limit, "a take of \(count) messages, the limit is \(batchMax)")
+            }
+            self = .take(count: count, milliseconds: try reader.integer())
+        case 15: self = .hide(try reader.values(limit: batchMax))
+        case 16: self = .remove(try reader.values(limit: batchMax))
+        case 17:
+            let states = Queue.States(rawValue: try reader.integer())
+            guard states.isSubset(of: [.ready, .delayed, .held, .dead]) else {
+                throw WireError(.malformed, "unknown states \(states.rawValue) of messages")
+            }
+            self = .purge(states, through: try reader.integer())
+        default: self = .changeOptions(try Queue.OptionChanges(from: &reader))
         }
     }
 }

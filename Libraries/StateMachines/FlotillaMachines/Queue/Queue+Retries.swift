@@ -1,8 +1,7 @@
-import DequeModule
 import FlotillaMachine
 import FlotillaWire
 
-/// Delayed redelivery of messages that a consumer returns to the queue. Requires version 3 of the state machine.
+/// Returns messages from workers to the queue.
 extension Queue {
     /// How long a message that was given back waits for its redelivery.
     enum RetryDelay {
@@ -15,20 +14,19 @@ extension Queue {
     /// messages. A message that has reached the delivery limit becomes a dead letter immediately.
     mutating func giveBack(_ ids: [UInt64], after delay: RetryDelay, at context: ApplyContext) -> Int {
         guard let session = context.session else { return 0 }
-        var count = 0
-        var waiting: [Delayed] = []
-        for id in ids {
-            guard let entry = entries[id], entry.holder == session else { continue }
-            count += 1
-            release(id)
-            if !hasReachedDeliveryLimit(entry), let due = Self.due(delay.length(for: entry), after: context.time) {
-                waiting.append(Delayed(due: due, id: id))
-            } else {
-                requeue(id)
-            }
+        return ids.count { id in
+            guard let entry = messages[id], entry.holder == session else { return false }
+            move(id, entry, to: stateOnReturn(of: entry, due: Self.due(delay.length(for: entry), after: context.time)))
+            return true
         }
-        self.delay(waiting)
-        return count
+    }
+
+    /// Returns the state of a message that a worker has not settled.
+    ///
+    /// - Parameter due: The earliest time of the redelivery, or `nil` for no delay.
+    func stateOnReturn(of entry: Entry, due: LeaderTime? = nil) -> Entry.State {
+        guard entry.countedDeliveries < settings.deliveriesMax else { return .dead }
+        return due.map { .delayed(until: $0) } ?? .ready(since: messages.clock)
     }
 }
 

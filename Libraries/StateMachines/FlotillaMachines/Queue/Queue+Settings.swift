@@ -5,15 +5,30 @@ import NIOCore
 extension Queue {
     /// The limits of a queue. They are chosen when its cluster is started, and can be changed later.
     public struct Settings: WireCodable, Equatable {
-        /// How often a message is delivered before it becomes a dead letter.
+        /// How often a message is delivered before it becomes a dead letter. `UInt32.max` means no limit.
         public var deliveriesMax: UInt32 = 20
         /// The maximum number of messages, including delayed messages and dead letters.
-        public var messagesMax = 1_000_000
-        /// The maximum total size of all messages in bytes. The queue keeps all messages in memory.
-        public var bytesMax = 256 << 20
+        public var messagesMax = 10_000_000
+        /// The maximum total size of all messages in bytes.
+        public var bytesMax = 16 << 30
 
-        /// The number of recent deduplication keys that the queue retains.
+        /// The limits of a cluster whose configuration has none. Other values would change the meaning of its log.
+        static var unstored: Settings {
+            var settings = Settings()
+            (settings.deliveriesMax, settings.messagesMax, settings.bytesMax) = (20, 1_000_000, 256 << 20)
+            return settings
+        }
+
+        /// The number of recent deduplication keys that a queue without a deduplication window retains.
         static let keysKept = 16_384
+        /// The number of keys within a deduplication window at which the queue is full.
+        static let keysMax = 1_000_000
+        /// The most messages that one command may add, take, hide or remove.
+        package static let batchMax = 256
+        /// The size of the messages at which a take stops.
+        static let takeBytes = 16 << 20
+        /// The size of the messages at which a consumer receives no more, whatever its concurrency.
+        static let heldBytesMax = 256 << 20
         /// The most messages that a consumer may hold.
         package static let prefetchMax: UInt32 = 4_096
         /// The prefetch limit in bytes. A consumer that holds this many bytes receives only the messages that it can
@@ -23,10 +38,10 @@ extension Queue {
         /// each batch of deliveries.
         static let pageMax: UInt32 = 1_000
         static let messageBytes = 1 << 20
-        /// The maximum length of a deduplication key in bytes.
+        /// The maximum length of a deduplication key or of a group's name in bytes.
         static let keyBytes = 255
 
-        /// Creates settings with the default limits.
+        /// Creates settings with the default limits of a new queue.
         public init() {}
 
         /// Writes `deliveriesMax` (4 bytes), `messagesMax` (8 bytes) and `bytesMax` (8 bytes).

@@ -13,179 +13,191 @@ import NIOCore
 /// number of deliveries that are exempt from the limit (4), a dead-letter flag (1), the session that holds it (8, or 0
 /// for none), and its length-prefixed body.
 ///
-/// From state machine version 1 on, the tags are 3 and 4, and three parts are added. Each consumer is followed by the
+/// In state machine versions 1 to 3, the tags are 3 and 4, and three parts are added. Each consumer is followed by the
 /// number of messages that it processes concurrently, plus 1 (4, or 0 if undeclared). The header chunk ends with the
 /// changed limits (`LimitChanges`). Each message body is followed by the log index of its delivery (8) and its due time
 /// (8, or 0 for none).
+///
+/// From version 4 on, the tags are 5 and 6. The header has no keys, and continues with the `Options`, the times of the
+/// upgrade and of the last delivery, and the numbers of messages and of keys (8 each). After its exempt deliveries, a
+/// message has its state (1: ready, blocked, delayed, taken, held or dead, counted from 0), that state's time or
+/// session (8), the log index of its delivery and the times of its enqueue and first delivery (8 each), its
+/// length-prefixed group, and the log index of its body (8). If that index is 0, the length-prefixed body follows.
+/// Otherwise the sizes of the message and its command (4 each) and its position in the command (1) follow. The last
+/// chunks have the tag 7 and a list of keys, each followed by its time (8).
 extension Queue {
-    /// The estimated snapshot size: the message bodies, plus about 48 bytes for each message, consumer and
-    /// deduplication key.
-    public var estimatedLiveBytes: Int? { bytes + (entries.count + consumers.count + recentKeys.count) * 48 }
+    /// The layout of a snapshot. The raw value is the tag of the header chunk.
+    enum SnapshotFormat: UInt8 {
+        case version0 = 1
+        case version1 = 3
+        case version4 = 5
+
+        static let keysTag: UInt8 = 7
+        var messagesTag: UInt8 { rawValue + 1 }
+    }
+
+    /// The next chunk of a snapshot that is being encoded.
+    private enum Cursor: Sendable {
+        case header
+        case messages(from: UInt64)
+        case keys(from: UInt64)
+    }
+
+    var snapshotFormat: SnapshotFormat { version >= 4 ? .version4 : version > 0 ? .version1 : .version0 }
+
     public static var hasComparableSnapshots: Bool { true }
 
     public func snapshot() -> StateSnapshot? {
-        // The cursor is the lowest message ID for the next chunk, or 0 if the header chunk has not been written yet.
-        StateSnapshot(from: UInt64(0)) { [self] next in
-            guard next == 0 else { return piece(from: &next) }
-            next = 1
-            return firstPiece()
+        StateSnapshot(from: Cursor.header) { [self] cursor in
+            piece(at: &cursor)
+        } liveIndexes: { [messages] in
+            var indexes: [LogIndex] = []
+            indexes.reserveCapacity(messages.loggedCount)
+            messages.visit(from: 0) { _, entry in
+                if let location = entry.body.location { indexes.append(location.index) }
+                return indexes.count < messages.loggedCount
+            }
+            return LiveIndexes(indexes)
         }
     }
 
-    private func firstPiece() -> ByteBuffer {
+    private func piece(at cursor: inout Cursor) -> ByteBuffer? {
+        switch cursor {
+        case .header:
+            cursor = .messages(from: 0)
+            return header()
+        case .messages(let start):
+            var piece = ListPiece(tag: snapshotFormat.messagesTag)
+            cursor = .keys(from: 0)
+            messages.visit(from: start) { id, entry in
+                let inlineBytes = entry.body.location == nil ? entry.body.size : 0
+                let fits = piece.add(ofSize: inlineBytes) { write(id, entry, to: &$0) }
+                if !fits { cursor = .messages(from: id) }
+                return fits
+            }
+            return piece.finish() ?? self.piece(at: &cursor)
+        case .keys(let start):
+            guard snapshotFormat == .version4 else { return nil }
+            var piece = ListPiece(tag: SnapshotFormat.keysTag)
+            cursor = .keys(from: .max)
+            keys.visit(from: start) { record in
+                let fits = piece.add(ofSize: record.name.bytes.count) { write(record, to: &$0) }
+                if !fits { cursor = .keys(from: record.key) }
+                return fits
+            }
+            return piece.finish()
+        }
+    }
+
+    private func header() -> ByteBuffer {
+        let format = snapshotFormat
         var piece = ByteBuffer()
-        piece.writeLittle(version > 0 ? UInt8(3) : 1)
-        piece.writeLittle(lastID)
-        piece.writeLittle(UInt32(turn))
-        piece.writeList(consumers) { piece, consumer in
+        piece.writeMultipleIntegers(format.rawValue, lastID, UInt32(consumers.turnPosition), endianness: .little)
+        piece.writeList(consumers.all) { piece, consumer in
             consumer.session.encode(into: &piece)
             piece.writeLittle(consumer.prefetch)
-            if version > 0 { piece.writeLittle(consumer.working.map { $0 + 1 } ?? 0) }
+            if format != .version0 { piece.writeLittle(consumer.working.map { $0 + 1 } ?? 0) }
         }
-        piece.writeList(Array(recentKeys)) { piece, key in
-            piece.writeBlock(key)
-            piece.writeLittle(idsByKey[key] ?? 0)
+        if format != .version4 {
+            piece.writeLittle(UInt32(keys.count))
+            keys.visit(from: 0) { record in
+                write(record, to: &piece)
+                return true
+            }
         }
-        if version > 0 { changes.encode(into: &piece) }
+        if format != .version0 { changes.encode(into: &piece) }
+        guard format == .version4 else { return piece }
+        options.encode(into: &piece)
+        piece.writeMultipleIntegers(
+            upgradedAt.nanosecondsSince1970, lastDeliveryAt.nanosecondsSince1970, UInt64(messages.count),
+            UInt64(keys.count), endianness: .little)
         return piece
     }
 
-    private func piece(from next: inout UInt64) -> ByteBuffer? {
-        var piece = ByteBuffer()
-        piece.writeLittle(version > 0 ? UInt8(4) : 2)
-        piece.writeLittle(UInt32(0))
-        var count: UInt32 = 0
-        entries.visit(from: next) { id, entry in
-            guard count == 0 || piece.writerIndex + entry.body.count <= StateSnapshot.pieceBytes else { return false }
-            next = id + 1
-            piece.writeLittle(id)
-            piece.writeLittle(entry.deliveries)
-            piece.writeLittle(entry.forgiven)
-            piece.writeBool(dead.place(of: id) != nil)
+    private func write(_ record: Keys.Record, to piece: inout ByteBuffer) {
+        piece.writeCounted(record.name.bytes)
+        piece.writeLittle(record.key)
+        if snapshotFormat == .version4 { piece.writeLittle(record.time.nanosecondsSince1970) }
+    }
+
+    private func write(_ id: UInt64, _ entry: Entry, to piece: inout ByteBuffer) {
+        piece.writeMultipleIntegers(id, entry.deliveries, entry.forgiven, endianness: .little)
+        if snapshotFormat != .version4, case .inline(let body) = entry.body {
+            piece.writeBool(entry.state == .dead)
             piece.writeLittle(entry.holder?.rawValue ?? 0)
-            piece.writeLittle(UInt32(entry.body.count))
-            piece.writeBytes(entry.body)
-            if version > 0 {
-                piece.writeLittle(entry.since.rawValue)
-                piece.writeLittle(dueTimes[id]?.nanosecondsSince1970 ?? 0)
-            }
-            count += 1
-            return true
+            piece.writeCounted(body)
+            guard snapshotFormat == .version1 else { return }
+            piece.writeLittle(entry.assignedAt.rawValue)
+            return piece.writeLittle(entry.due?.nanosecondsSince1970 ?? 0)
         }
-        piece.setInteger(count, at: 1, endianness: .little)
-        return count > 0 ? piece : nil
+        let (tag, value) = entry.state.stored
+        piece.writeMultipleIntegers(
+            tag, value, entry.assignedAt.rawValue, entry.enqueuedAt.nanosecondsSince1970,
+            entry.firstDeliveredAt.nanosecondsSince1970, endianness: .little)
+        piece.writeCounted(entry.group?.bytes ?? [])
+        switch entry.body {
+        case .inline(let body):
+            piece.writeLittle(UInt64(0))
+            piece.writeCounted(body)
+        case .logged(let place):
+            piece.writeMultipleIntegers(
+                place.index.rawValue, place.size, place.commandSize, place.position, endianness: .little)
+        }
+    }
+}
+
+extension Queue.Entry.State {
+    /// The state's tag and value in a snapshot.
+    fileprivate var stored: (tag: UInt8, value: UInt64) {
+        switch self {
+        case .ready(let time): (0, time.nanosecondsSince1970)
+        case .blocked: (1, 0)
+        case .delayed(let time): (2, time.nanosecondsSince1970)
+        case .taken(let time): (3, time.nanosecondsSince1970)
+        case .held(let session): (4, session.rawValue)
+        case .dead: (5, 0)
+        }
     }
 
-    public mutating func restore(_ piece: ByteBuffer) throws(WireError) {
-        var reader = WireReader(piece)
-        let tag: UInt8 = try reader.integer()
-        switch (tag, version) {
-        case (1, _): try restoreFirst(&reader, of: 0)
-        case (3, _): try restoreFirst(&reader, of: 1)
-        case (2, 0), (4, 1):
-            let version = version
-            let messages = try reader.list(limit: Limits.frameBytes) { (reader) throws(WireError) in
-                try Self.message(from: &reader, of: version)
-            }
-            for message in messages { try add(message) }
-        default: throw WireError(.malformed, "unknown piece \(tag) of a queue of version \(version)")
+    init(storedTag tag: UInt8, value: UInt64) throws(WireError) {
+        let time = LeaderTime(nanosecondsSince1970: value)
+        switch tag {
+        case 0: self = .ready(since: time)
+        case 1: self = .blocked
+        case 2: self = .delayed(until: time)
+        case 3: self = .taken(until: time)
+        case 4: self = .held(by: SessionID(value))
+        case 5: self = .dead
+        default: throw WireError(.malformed, "unknown state \(tag) of a message")
         }
-        guard reader.remaining == 0 else { throw WireError(.malformed, "bytes behind a piece of a queue") }
+    }
+}
+
+/// A snapshot chunk that consists of a tag and a list.
+private struct ListPiece {
+    private var bytes = ByteBuffer()
+    private var count: UInt32 = 0
+
+    init(tag: UInt8) { bytes.writeMultipleIntegers(tag, count) }
+
+    /// Appends an element, unless its variable part of `size` bytes does not fit. The first element always fits.
+    mutating func add(ofSize size: Int, _ write: (inout ByteBuffer) -> Void) -> Bool {
+        guard count == 0 || bytes.writerIndex + size <= StateSnapshot.pieceBytes else { return false }
+        write(&bytes)
+        count += 1
+        return true
     }
 
-    /// Sorts the delayed messages by due time, because the snapshot lists them by ID.
-    public mutating func finishRestore() throws(WireError) { delayed.sort() }
-
-    private mutating func restoreFirst(_ reader: inout WireReader, of version: MachineVersion) throws(WireError) {
-        guard lastID == 0, consumers.isEmpty, entries.isEmpty else {
-            throw WireError(.malformed, "the first piece of a queue comes later")
-        }
-        self.version = version
-        lastID = try reader.integer()
-        turn = Int(try reader.integer(as: UInt32.self))
-        guard lastID <= Limits.position else {
-            throw WireError(.limit, "message \(lastID) of a queue, the limit is \(Limits.position)")
-        }
-        consumers = try reader.list(limit: Limits.frameBytes) { (reader) throws(WireError) -> Consumer in
-            var consumer = Consumer(session: try SessionID(from: &reader), prefetch: try reader.integer())
-            let working: UInt32 = version > 0 ? try reader.integer() : 0
-            if working > 0 { consumer.working = working - 1 }
-            return consumer
-        }
-        guard
-            consumers.allSatisfy({
-                (1...Settings.prefetchMax).contains($0.prefetch) && $0.working ?? 0 <= Settings.prefetchMax
-            })
-        else {
-            throw WireError(.limit, "a consumer of a queue that holds none, or more than \(Settings.prefetchMax)")
-        }
-        guard turn == 0 || turn < consumers.count else { throw WireError(.malformed, "nobody's turn in a queue") }
-        let known = try reader.list(limit: Settings.keysKept) { (reader) throws(WireError) -> (ByteBuffer, UInt64) in
-            (try reader.block(limit: Settings.keyBytes), try reader.integer())
-        }
-        for (key, number) in known { remember(key, number) }
-        guard version > 0 else { return }
-        changes = try LimitChanges(from: &reader)
-        settings.apply(changes)
+    /// Returns the chunk, or `nil` if the list is empty.
+    mutating func finish() -> ByteBuffer? {
+        bytes.setInteger(count, at: 1, endianness: .little)
+        return count > 0 ? bytes : nil
     }
+}
 
-    private struct Restored {
-        var id: UInt64
-        var entry: Entry
-        var isDead: Bool
-        /// The due time of a delayed message, or zero if the message is not delayed.
-        var due = LeaderTime(nanosecondsSince1970: 0)
-    }
-
-    private static func message(
-        from reader: inout WireReader, of version: MachineVersion
-    ) throws(WireError) -> Restored {
-        let id: UInt64 = try reader.integer()
-        let deliveries: UInt32 = try reader.integer()
-        let forgiven: UInt32 = try reader.integer()
-        guard forgiven <= deliveries, deliveries <= Entry.deliveriesMax else {
-            throw WireError(.malformed, "message \(id) was delivered \(deliveries) times, and is forgiven \(forgiven)")
-        }
-        let isDead = try reader.bool()
-        let holder: UInt64 = try reader.integer()
-        let body = try reader.block(limit: Limits.commandBytesMax)
-        var restored = Restored(
-            id: id,
-            entry: Entry(
-                body: Array(buffer: body), deliveries: deliveries, forgiven: forgiven,
-                holder: holder == 0 ? nil : SessionID(holder)),
-            isDead: isDead)
-        if version > 0 {
-            restored.entry.since = LogIndex(try reader.integer())
-            restored.due = LeaderTime(nanosecondsSince1970: try reader.integer())
-        }
-        return restored
-    }
-
-    private mutating func add(_ message: Restored) throws(WireError) {
-        // Require ascending IDs, so that appending keeps `ready`, `dead` and `held` sorted.
-        guard message.id > lastRestored else {
-            throw WireError(.malformed, "message \(message.id) stands behind \(lastRestored)")
-        }
-        lastRestored = message.id
-        guard message.id <= lastID, entries[message.id] == nil, !message.isDead || message.entry.holder == nil else {
-            throw WireError(.malformed, "message \(message.id) can't stand in this queue")
-        }
-        entries[message.id] = message.entry
-        bytes += message.entry.body.count
-        if message.isDead {
-            dead.append(message.id)
-        } else if let holder = message.entry.holder {
-            guard let position = position(of: holder) else {
-                throw WireError(.malformed, "message \(message.id) is held by \(holder), which is no consumer")
-            }
-            consumers[position].held.append(message.id)
-            consumers[position].heldBytes += message.entry.body.count
-        } else if message.due.nanosecondsSince1970 > 0 {
-            dueTimes[message.id] = message.due
-            delayed.append(Delayed(due: message.due, id: message.id))
-        } else {
-            ready.append(message.id)
-        }
+extension ByteBuffer {
+    fileprivate mutating func writeCounted(_ bytes: [UInt8]) {
+        writeLittle(UInt32(bytes.count))
+        writeBytes(bytes)
     }
 }

@@ -23,9 +23,6 @@ uint32_t flotilla_crc32c(uint32_t crc, const void *bytes, size_t count);
 /// Names the calling thread, for debuggers and `top -H`; at most 15 bytes are kept.
 void flotilla_name_thread(const char *name);
 
-/// Gives a running thread, as named by `flotilla_thread`, the lowest priority if the system allows that.
-void flotilla_lower_priority(uint64_t thread);
-
 /// Lets other threads that are waiting for the calling thread's processor run first.
 void flotilla_yield(void);
 
@@ -82,22 +79,47 @@ void flotilla_release_traps(void);
 /// goes with the thread. Without memory for it the thread goes on as it is.
 void flotilla_take_signal_stack(void);
 
-/// A thread on which a trap does not end the process.
-struct flotilla_spare;
+/// A thread that runs an application's code.
+struct flotilla_machine_thread;
 
-/// Starts such a thread; NULL if the system refuses.
-struct flotilla_spare *flotilla_start_spare(void);
+/// A trap that has stopped a thread for ever.
+struct flotilla_trap {
+    uint64_t thread;
+    void *instruction;
+};
 
-/// Runs a function on the thread, and waits for it. False if it has trapped. The thread then sleeps for ever, and the spare is
-/// released, and `trap` gets the address of the instruction. The caller runs `waiting` after every 50 ms of waiting.
-bool flotilla_run_on_spare(struct flotilla_spare *spare, void (*body)(void *), void (*waiting)(void *), void *context,
-                           void **trap);
+/// The two ends of a pipe for traps; both are -1 if the system refuses.
+struct flotilla_trap_pipe {
+    int reader, writer;
+};
 
-/// Ends the thread, and releases the spare.
-void flotilla_stop_spare(struct flotilla_spare *spare);
+/// The system's ID of the calling thread.
+uint64_t flotilla_thread_id(void);
 
-/// For the handler of traps. If the calling thread runs a function as a spare, reports the trap and never returns.
-void flotilla_park_if_spare(void *instruction);
+/// Prepares the calling thread for an application's code. The result is valid while the thread lives, and can be NULL.
+struct flotilla_machine_thread *flotilla_become_machine_thread(void);
+
+/// Makes an idle thread wake on the caller's processor, which the caller is about to leave.
+void flotilla_wake_here(struct flotilla_machine_thread *thread);
+
+/// Opens a pipe for traps, and installs the handlers of traps.
+struct flotilla_trap_pipe flotilla_open_trap_pipe(void);
+
+/// Makes a trap stop only the calling thread, and report that to a pipe. With -1, a trap ends the process. Also undoes
+/// `flotilla_wake_here`.
+void flotilla_report_traps_to(int pipe);
+
+/// For the handler of traps. Never returns if the calling thread reports its traps.
+void flotilla_park_if_reporting(void *instruction);
+
+/// Waits for the report of a trap; false after the timeout.
+bool flotilla_await_trap(int pipe, int milliseconds, struct flotilla_trap *trap);
+
+/// The nanoseconds for which a thread has used a processor, and has waited for one; false if the system does not say.
+bool flotilla_thread_times(uint64_t thread, uint64_t *running, uint64_t *waiting);
+
+/// Gives the thread with the system's ID `thread` a third of the usual share of a busy processor.
+void flotilla_lower_priority(uint64_t thread);
 
 /// The messages of all fatal errors that Swift has printed so far; NULL if there is none, or the runtime does not keep them.
 const char *flotilla_fatal_messages(void);

@@ -82,7 +82,7 @@ struct ArchiverCommand: ParsableCommand {
         version: Release.currentVersion,
         subcommands: [
             RunCommand.self, ListCommand.self, VerifyCommand.self, PruneCommand.self, RemoveCommand.self,
-            ExportCommand.self,
+            ExportCommand.self, ShowCommand.self,
             RestoreCommand.self, DiscardedCommand.self,
         ])
 }

@@ -8,13 +8,14 @@ struct PruneCommand: ControlCommand {
         commandName: "prune",
         abstract: "Removes old snapshots from an archive, and the log entries that precede the remaining snapshots.",
         discussion: """
-            The newest snapshot of each cluster is always kept; use `remove` to delete it. Pruning works even when the \
+            With both --keep and --keep-days, a snapshot is removed if either option excludes it. The newest snapshot of each cluster is always kept; use `remove` to delete it. Pruning works even when the \
             disk is full.
             """
     )
 
-    @Option(help: "The number of snapshots to keep for each cluster (default 10).") var keep: String?
-    @Option(help: "The maximum number of days of history to keep (default: no limit).") var keepDays: String?
+    @Option(help: "The number of snapshots to keep for each cluster.") var keep: String?
+    @Option(help: "The number of days of history to keep.") var keepDays: String?
+    @Flag(help: "Print what would be removed, and change nothing.") var dryRun = false
     @OptionGroup var archive: ArchiveOptions
 
     private struct View: Encodable {
@@ -24,16 +25,20 @@ struct PruneCommand: ControlCommand {
 
     func execute(_ context: ControlContext) async throws {
         let settings = ServiceSettings(environment: context.environment)
-        let count = try settings.number("keep", keep, in: 1...1_000_000) ?? Retention.defaultCount
+        let count = try settings.number("keep", keep, in: 1...1_000_000)
         let days = try settings.number("keep-days", keepDays, in: 0.0...36_500)
-        try await archive.withDatabase(context, for: .changing) { database in
-            let before = days.map { Date.now.addingTimeInterval(-$0 * 86_400).milliseconds }
-            let pruned = try database.prune(Retention(count: count, archivedBefore: before))
-            while try database.shrink() {}
+        guard count != nil || days != nil else { throw ValidationError("--keep or --keep-days is needed") }
+        let before = days.map { Date.now.addingTimeInterval(-$0 * 86_400).milliseconds }
+        let retention = Retention(count: count ?? .max, archivedBefore: before)
+        try await archive.withDatabase(context, for: dryRun ? .reading : .changing) { database in
+            let pruned = dryRun ? try database.superfluous(by: retention) : try database.prune(retention)
+            while !dryRun, try database.shrink() {}
             switch archive.output {
             case .json: try context.json(View(snapshots: pruned.snapshots, logs: pruned.logs))
             case .text:
-                context.output.line("removed \(pruned.snapshots) snapshots and \(pruned.logs) stretches of logs")
+                context.output.line(
+                    "\(dryRun ? "would remove" : "removed") \(pruned.snapshots) snapshots and \(pruned.logs) stretches of logs"
+                )
             }
         }
     }

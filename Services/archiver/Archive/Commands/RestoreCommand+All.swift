@@ -1,6 +1,5 @@
 import ArgumentParser
 import FlotillaCommandLine
-import FlotillaMachines
 import FlotillaText
 import FlotillaWire
 import Synchronization
@@ -25,17 +24,11 @@ extension RestoreCommand {
         let names = try wantedNames()
         var moment: UInt64?
         if toTime != nil, case .time(let time) = try target() { moment = time }
-        let hasTrees = try backups.snapshots(of: nil).contains { snapshot in
-            snapshot.machine == Tree.registryName && names?.contains { $0.description == snapshot.cluster } ?? true
-        }
-        if hasTrees, !raise {
-            context.note("without --raise, trees continue at their archived revisions. Gateways need --raise")
-        }
         let count = Mutex(0)
         let isText = archive.output == .text
         let outcomes = try await withClient(context) { client in
             try await FleetRestoration(
-                client: client, backups: backups, moment: moment, raisesRevision: raise, replaces: replace,
+                client: client, backups: backups, moment: moment, options: options,
                 isDryRun: dryRun,
                 report: { context.errors.line($0) }
             ).run(names, on: try members.isEmpty ? nil : nodes()) { outcome, total in

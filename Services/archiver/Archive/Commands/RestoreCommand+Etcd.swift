@@ -42,9 +42,6 @@ struct EtcdOptions: ParsableArguments {
 
 /// The implementation of `restore --etcd-snapshot`.
 extension RestoreCommand {
-    /// The target size of a cluster for which no nodes are named.
-    private static let managedSize = 3
-
     private struct Imported: Encodable {
         var cluster: String
         var members: [String]
@@ -68,20 +65,19 @@ extension RestoreCommand {
         let source = try ImportedSource(conversion)
         let contents =
             "\(source.summary.keys) keys and \(source.summary.leases) leases of revision \(source.summary.revision)"
+        let nodes = try nodes()
         try await withClient(context) { client in
-            let nodes = try await chooseNodes(for: name, client)
-            let restoration = Restoration(
-                client: client, source: source, name: name, nodes: nodes, raisesRevision: raise, replaces: replace,
-                managedSize: members.isEmpty ? Self.managedSize : nil,
-                report: { context.errors.line($0) })
-            guard !dryRun else {
-                let needs = try await restoration.dryRun().needs
-                context.note("the import has \(contents)")
-                return try show(needs, on: nodes, context)
+            let restoration = Restoration(client: client, source: source, name: name, options: options) {
+                context.errors.line($0)
             }
-            let voters = try await restoration.run().voters.map(\.description)
-            if members.isEmpty, voters.count < Self.managedSize {
-                context.note("\(name) gets \(Self.managedSize) voters as soon as enough nodes are available")
+            guard !dryRun else {
+                let setting = try await restoration.dryRun(on: nodes)
+                context.note("the import has \(contents)")
+                return try show(setting, context)
+            }
+            let voters = try await restoration.run(on: nodes).voters.map(\.description)
+            if nodes.isEmpty, voters.count < RestoreSite.defaultSize {
+                context.note("\(name) gets \(RestoreSite.defaultSize) voters as soon as enough nodes are available")
             }
             switch archive.output {
             case .json:
@@ -92,31 +88,5 @@ extension RestoreCommand {
             case .text: context.output.line("imported \(contents) into \(name), on \(voters.joined(separator: ", "))")
             }
         }
-    }
-
-    /// Returns the nodes of `--members`, or else chooses among the active nodes that respond.
-    private func chooseNodes(for name: ClusterName, _ client: FlotillaClient) async throws -> [NodeName] {
-        var candidates = try nodes()
-        if members.isEmpty {
-            let roster = try await client.roster(timeout: .seconds(10))
-            for name in try await client.clusterList(timeout: .seconds(10)).nodes {
-                let id = try await client.overview(of: name, timeout: .seconds(10)).node.id
-                // A node that has lost its data directory runs under another ID.
-                if roster.currentDisk(of: name).map({ $0.mark == .active && $0.id == id }) ?? true {
-                    candidates.append(name)
-                }
-            }
-            guard !candidates.isEmpty else {
-                throw FlotillaError(.refused, "nothing was imported: no node accepts members")
-            }
-        }
-        let site = try await RestoreSite(
-            client, nodes: candidates, leaders: Array(candidates.prefix(1)), raisesRevision: false)
-        guard site.hasFloors else {
-            throw FlotillaError(
-                .unsupported,
-                "nothing was imported: the upgrade of all nodes must be finished (flotilla upgrade finish)")
-        }
-        return members.isEmpty ? site.voters(of: name, size: Self.managedSize) : candidates
     }
 }

@@ -23,8 +23,11 @@ struct RestoreCommand: ControlCommand {
             state or to its state at --to-time. If the command is interrupted or some clusters fail, run it again. To correct a \
             restore to the wrong point, run it again with --replace.
 
-            With --etcd-snapshot, the keys and leases of etcd are imported. Without --members, the fleet chooses the \
-            nodes, and the cluster heals.
+            With --etcd-snapshot, the keys and leases of etcd are imported.
+
+            A backup is loaded on one node before anything is deleted, so an interrupted restore either completes by \
+            itself or changes nothing. A copy of an application's state machine under another name is frozen: it only \
+            answers queries until you run `flotilla cluster unfreeze`.
             """)
 
     @Option(help: "The nodes to connect to, separated by commas (default 127.0.0.1:7401).") var endpoints: [String] = []
@@ -43,8 +46,10 @@ struct RestoreCommand: ControlCommand {
     var toTime: String?
     @Option(help: "The name of the new cluster.") var cluster: String?
     @Option(
-        help:
-            "The nodes for the new members, separated by commas. With --all, the nodes to choose from (default all).")
+        help: """
+            Pin the new members to these nodes, separated by commas. By default, a replacement is placed like the old \
+            cluster, and the fleet places any other cluster. With --all, the nodes to choose from.
+            """)
     var members: [String] = []
     @Flag(help: "Restore all clusters.") var all = false
     @Option(help: "With --all, restore only these clusters, separated by commas.") var clusters: [String] = []
@@ -55,16 +60,21 @@ struct RestoreCommand: ControlCommand {
     var copies: String?
     @Flag(
         help: """
-            Advance a tree's revision beyond any revision that it may have had, which discards its history. Required \
-            for clusters that an etcd gateway serves.
+            Advance a tree's revision beyond any revision that it may have had, which discards its history. This is the \
+            default unless the tree is restored under a new name.
             """)
     var raise = false
+    @Flag(help: "Keep a tree's archived revision and history. Its clients may then see a revision twice.")
+    var keepRevisions = false
     @Flag(
         help: """
-            Delete a cluster that already has the name, after trying the restore under another name. With --all, also \
-            restore clusters whose earlier restore was deleted.
+            Replace a cluster that already has the name, once the backup is loaded beside it. With --all, also restore \
+            clusters whose earlier restore was deleted.
             """)
     var replace = false
+    @Flag(help: "With --replace, delete the old cluster before the backup is loaded, if both do not fit.")
+    var deleteFirst = false
+    @Flag(help: "Let a copy under another name take commands, fire timers and call handlers at once.") var live = false
     @Flag(help: "Verify the backup, check the nodes with estimated sizes, and change nothing.") var dryRun = false
     @OptionGroup(title: "Importing from etcd") var etcd: EtcdOptions
     @OptionGroup var archive: ArchiveOptions
@@ -90,6 +100,8 @@ struct RestoreCommand: ControlCommand {
         guard toIndex == nil || toTime == nil else {
             throw ValidationError("--to-index can't be used with --to-time")
         }
+        guard !raise || !keepRevisions else { throw ValidationError("--raise can't be used with --keep-revisions") }
+        guard replace || !deleteFirst else { throw ValidationError("--delete-first requires --replace") }
         guard copies == nil || archive.database == nil && discarded == nil else {
             throw ValidationError("--copies can't be used with --database or --discarded")
         }
@@ -120,7 +132,6 @@ struct RestoreCommand: ControlCommand {
             throw ValidationError("--snapshot, --from, --discarded or --all is needed")
         }
         guard clusters.isEmpty else { throw ValidationError("--clusters requires --all") }
-        guard !members.isEmpty else { throw ValidationError("--members is needed") }
         _ = try newName()
     }
 
@@ -130,6 +141,12 @@ struct RestoreCommand: ControlCommand {
     }
 
     func nodes() throws -> [NodeName] { try TypedText.list(members.joinedList ?? "").map { try NodeName($0) } }
+
+    var options: Restoration.Options {
+        Restoration.Options(
+            raisesRevision: raise || keepRevisions ? raise : nil, replaces: replace, deletesFirst: deleteFirst,
+            isLive: live)
+    }
 
     func target() throws -> RestoreTarget {
         if let toIndex {
@@ -184,19 +201,24 @@ struct RestoreCommand: ControlCommand {
         // Inside the closure, these two calls crash the optimiser of Swift 6.3.1.
         let (name, nodes) = (try newName(), try nodes())
         try await withClient(context) { client in
-            let restoration = Restoration(
-                client: client, source: source, name: name, nodes: nodes, raisesRevision: raise, replaces: replace,
-                report: { context.errors.line($0) })
-            guard dryRun else { return try show(try await restoration.run(), of: source, snapshot: snapshot, context) }
-            try show(try await restoration.dryRun().needs, on: nodes, context)
+            let restoration = Restoration(client: client, source: source, name: name, options: options) {
+                context.errors.line($0)
+            }
+            guard !dryRun else { return try show(try await restoration.dryRun(on: nodes), context) }
+            try show(try await restoration.run(on: nodes), of: source, snapshot: snapshot, context)
+            guard restoration.isFrozen else { return }
+            context.note(
+                "\(name) is frozen, and only answers queries. To make it live, run \(command: "flotilla cluster unfreeze \(name)")"
+            )
         }
     }
 
     static let dryRunNote =
         "nothing was changed. The sizes are estimates, and a state often needs more memory than its snapshot"
 
-    func show(_ needs: RestoreNeeds, on nodes: [NodeName], _ context: ControlContext) throws {
-        let (cluster, members) = (try newName().description, nodes.map(\.description))
+    func show(_ setting: Restoration.Setting, _ context: ControlContext) throws {
+        let (cluster, members) = (try newName().description, setting.placement.nodes.map(\.description))
+        let needs = setting.verified.needs
         switch archive.output {
         case .json:
             try context.json(

@@ -34,7 +34,7 @@ struct RunCommand: ControlCommand {
             of the last day as far as it fits into half of the available disk space).
             """)
     var keep: String?
-    @Option(help: "The maximum number of days of history to keep (default: no limit).") var keepDays: String?
+    @Option(help: "The number of days of history to keep (default 1). With --keep, the maximum.") var keepDays: String?
     @Option(help: "The zlib compression level, from 1 (fastest) to 9 (smallest) (default 3).") var level: String?
     @Flag(help: "Archive only snapshots, without the Raft log between them.") var snapshotsOnly = false
     @Option(

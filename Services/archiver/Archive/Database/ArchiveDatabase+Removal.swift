@@ -38,6 +38,22 @@ extension ArchiveDatabase {
         return (snapshots, logs)
     }
 
+    /// Counts what `prune` would remove.
+    func superfluous(by retention: Retention) throws -> Removed {
+        try identities().reduce((0, 0)) { sum, cluster in
+            let snapshots = try candidates(of: cluster)
+            let gone = Set(retention.superfluous(among: snapshots))
+            let logs = try reader.read { db in
+                try Int.fetchOne(
+                    db,
+                    sql:
+                        "SELECT count(*) FROM logChunk WHERE clusterID = ? AND lastIndex <= (SELECT logIndex FROM snapshot WHERE id = ?)",
+                    arguments: [cluster, snapshots.first { !gone.contains($0.id) }?.id])
+            }
+            return (sum.snapshots + gone.count, sum.logs + (logs ?? 0))
+        }
+    }
+
     /// Removes all archived data of the cluster with the given ID.
     func remove(identity cluster: String) throws -> Removed {
         // Delete the log before the snapshots. If the removal is interrupted, the cluster still has a snapshot and so

@@ -7,7 +7,7 @@ import Foundation
 package struct Retention: Equatable, Sendable {
     /// The number of snapshots to keep if `keep` is not set.
     static let defaultCount = 10
-    /// How far back a restore can go if `keep` is not set: 24 hours.
+    /// How far back a restore can go if neither `keep` nor `keep-days` is set: 24 hours.
     private static let defaultWindow: Int64 = 86_400_000
     /// The minimum time between snapshots that are kept only because of `extendedSince`. The archived log covers the
     /// time between them.
@@ -39,9 +39,8 @@ package struct Retention: Equatable, Sendable {
     /// Creates the retention policy of a running archiver that takes up to one snapshot per `interval`.
     ///
     /// - Parameters:
-    ///   - keep: the number of snapshots to keep; `nil` to keep the default number and also the last 24 hours of
-    ///     history.
-    ///   - days: the maximum number of days of history to keep; `nil` for no limit.
+    ///   - keep: the number of snapshots to keep; `nil` to keep the default number and also the history of `days`.
+    ///   - days: the number of days of history to keep; `nil` for one day, or for no limit if `keep` is set.
     init(count keep: Int?, interval: Duration, days: Double?, now: Date = .now) {
         let count = keep ?? Self.defaultCount
         let milliseconds = interval / .milliseconds(1)
@@ -51,7 +50,7 @@ package struct Retention: Equatable, Sendable {
             count: count, spacing: Int64(milliseconds * 0.9),
             promisedSince: now.milliseconds - Int64(milliseconds * Double(count - 1)),
             archivedBefore: days.map { now.addingTimeInterval(-$0 * 86_400).milliseconds })
-        if keep == nil { extendedSince = now.milliseconds - Self.defaultWindow }
+        if keep == nil { extendedSince = archivedBefore ?? now.milliseconds - Self.defaultWindow }
     }
 
     /// The properties of a snapshot that determine whether the snapshot is kept.

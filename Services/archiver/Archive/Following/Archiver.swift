@@ -172,7 +172,9 @@ struct Archiver: Service {
     private func limitSize() async throws {
         let limit = SizeLimit(database: database, logger: logger)
         while true {
-            do { try await limit.enforce(on: configuration.retention) } catch {
+            do {
+                if try await limit.enforce(on: configuration.retention) { counters.update { $0.shortenings += 1 } }
+            } catch {
                 try Task.checkCancellation()
                 counters.noteFailure(error)
                 logger.warning("can't apply the archive's size limit: \(error)")

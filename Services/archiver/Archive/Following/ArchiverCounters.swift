@@ -16,6 +16,8 @@ final class ArchiverCounters: Sendable {
         var diskFull: UInt64 = 0
         var logEntries: UInt64 = 0
         var gaps: UInt64 = 0
+        /// How often the size limit has removed history from the restore window.
+        var shortenings: UInt64 = 0
         /// The number of off-site copies that the copy command has uploaded.
         var copies: UInt64 = 0
         /// The time since which the oldest pending off-site copy has been due; `nil` if no copy is pending.

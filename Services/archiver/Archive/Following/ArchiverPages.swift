@@ -59,6 +59,9 @@ struct ArchiverPages: Sendable {
         text.add(
             "flotilla_archiver_copy_wait_seconds", .gauge, "The longest time that a copy has been due.",
             age(now.copyWaitsSince))
+        text.add(
+            "flotilla_archiver_window_shortenings_total", .counter,
+            "Times that the size limit removed history that should have been kept.", Double(now.shortenings))
         let freshness = now.clusters.map(\.freshness)
         guard !freshness.isEmpty else { return }
         text.add(

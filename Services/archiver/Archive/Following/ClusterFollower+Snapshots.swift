@@ -71,8 +71,8 @@ extension ClusterFollower {
             return .zero
         }
         do { source = try await archiveSnapshot(including: view.goal, after: source) } catch {
-            // If the cluster has no backup at all, fall back to an outdated snapshot, after which the log can be
-            // archived.
+            // If the cluster has no backup at all, fall back to an outdated snapshot or an origin, after which the log
+            // can be archived.
             if newest == nil, error is FlotillaError { try await archiveAnySnapshot() }
             throw error
         }
@@ -177,7 +177,8 @@ extension ClusterFollower {
             spoolDirectory: ArchiveDatabase.directory(of: configuration.database))
         try await limiters[server.id.node].withPermit {
             try Task.checkCancellation()
-            let (snapshot, spool) = try await pull.run(including: goal)
+            let origin = goal.index == .zero ? try await pull.origin() : nil
+            let (snapshot, spool) = if let origin { origin } else { try await pull.run(including: goal) }
             // `add` returns `nil` if another archiver has already stored this snapshot.
             guard let number = try await database.writing({ try $0.add(snapshot, spool) }) else { return }
             counters.update { $0.snapshots += 1 }

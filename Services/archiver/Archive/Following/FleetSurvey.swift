@@ -40,7 +40,7 @@ struct FleetSurvey: Sendable {
         let views = wanted.compactMap { cluster -> ClusterView? in
             let reports =
                 list.servers[cluster.id, default: []].compactMap { MemberReport($0, among: nodes) }
-            // Skip a cluster without voters, because it is being restored and has only part of its data.
+            // Skip a cluster without voters, which is a frozen copy of a backup.
             guard reports.isEmpty || reports.contains(where: { $0.voters > 0 }) else { return nil }
             let ordered = reports.sorted { $0.place.id < $1.place.id }
             return ClusterView(cluster, reports: ordered, at: time, previous: previous(cluster.id))

@@ -1,6 +1,6 @@
 import Logging
 
-/// Shortens the default restore window while the archive uses more than half of the disk space available to it.
+/// Shortens the restore window while the archive uses more than half of the disk space available to it.
 ///
 /// The oldest history is deleted first, regardless of its cluster. The snapshots that `Retention.count` requires are
 /// never removed, so the archive can still exceed the limit.
@@ -9,11 +9,14 @@ struct SizeLimit {
     let logger: Logger
 
     /// Removes history that only `retention.extendedSince` keeps, until the archive is within the limit.
-    func enforce(on retention: Retention) async throws {
-        guard retention.extendedSince != nil else { return }
+    ///
+    /// - Returns: Whether any history was removed.
+    @discardableResult
+    func enforce(on retention: Retention) async throws -> Bool {
+        guard retention.extendedSince != nil else { return false }
         var bytes = try await usedBytes()
         let limit = try await database.reading { try $0.reserve.space().free } / 2 + bytes / 2
-        guard bytes > limit else { return }
+        guard bytes > limit else { return false }
         var removed = 0
         for step in try await steps(of: retention) where bytes > limit {
             try Task.checkCancellation()
@@ -24,11 +27,12 @@ struct SizeLimit {
             }
             bytes = try await usedBytes()
         }
-        guard removed > 0 else { return }
+        guard removed > 0 else { return false }
         while try await database.writing({ try $0.shrink() }) { try Task.checkCancellation() }
         logger.warning(
             "shortened the restore window, because the archive uses more than half of the available disk space",
             metadata: ["removed_snapshots": "\(removed)", "bytes": "\(bytes)", "limit": "\(limit)"])
+        return true
     }
 
     private func usedBytes() async throws -> Int { try await database.reading { try $0.size().bytes } }

@@ -41,8 +41,16 @@ struct SnapshotPull {
             throw ArchiveError(
                 .badSource, "\(label): it says of itself that it is \(metadata.index) of term \(metadata.term)")
         }
+        return (try row(metadata, first.machineConfiguration, length, check, spool, began), spool)
+    }
+
+    /// Returns the database row for a snapshot whose file has `length` bytes.
+    func row(
+        _ metadata: SnapshotMetadata, _ configuration: ByteBuffer, _ length: UInt64, _ check: SnapshotVerifier,
+        _ spool: ChunkSpool, _ began: ContinuousClock.Instant
+    ) throws -> ArchivedSnapshot {
         var snapshot = try ArchivedSnapshot(
-            metadata, of: cluster.description, configuration: Data(first.machineConfiguration.readableBytesView),
+            metadata, of: cluster.description, configuration: Data(configuration.readableBytesView),
             source: server.id)
         snapshot.fileBytes = Int64(length)
         snapshot.entryBytes = Int64(check.entryBytes)
@@ -53,7 +61,7 @@ struct SnapshotPull {
         snapshot.archivedAt = Date.now.milliseconds
         snapshot.seconds = (ContinuousClock.now - began) / .seconds(1)
         snapshot.rowChecksum = try snapshot.computedRowChecksum()
-        return (snapshot, spool)
+        return snapshot
     }
 
     private func readFile(

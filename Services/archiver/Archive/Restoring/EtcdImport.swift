@@ -39,6 +39,12 @@ struct EtcdImport {
                     "authentication is enabled, but users and roles are not imported, so the keys would lose their "
                         + "protection. Set up client certificates for the gateway, and add --without-auth")
             }
+            if !file.hasHash {
+                report(
+                    "warning: if etcd was killed or its host failed, its last writes are only in its write-ahead log, and are "
+                        + "not imported. In that case, start etcd once, stop it with SIGTERM, and import again with --replace"
+                )
+            }
             return try convert(file, progress)
         } catch let error as EtcdFileError {
             throw ArchiveError(

@@ -51,9 +51,7 @@ struct FleetRestoration: Sendable {
     let backups: any Backups
     /// The point in time to restore, in nanoseconds since 1970; `nil` for the latest state.
     let moment: UInt64?
-    let raisesRevision: Bool
-    /// Whether an existing cluster that has the name of a cluster to restore may be deleted (`--replace`).
-    let replaces: Bool
+    let options: Restoration.Options
     /// Whether to run only the preliminary checks, and change nothing.
     var isDryRun = false
     /// Prints a progress message, for example during a long wait.
@@ -77,7 +75,7 @@ struct FleetRestoration: Sendable {
         guard !all.isEmpty else { throw ArchiveError(.notFound, "there is no snapshot of any cluster") }
         let list = try await client.clusterList(timeout: Self.timeout)
         let nodes = if let nodes { nodes } else { try await activeNodes(in: list) }
-        let site = try await RestoreSite(client, nodes: nodes, leaders: nodes, raisesRevision: raisesRevision)
+        let (site, replaces) = (try await RestoreSite(client, nodes: nodes, in: list), options.replaces)
         let capabilities = replaces || isDryRun ? try await NodeCapabilities(client, nodes: nodes) : nil
         let hasOthers = site.hasOtherClusters(in: list) { cluster in
             let ids = snapshots[cluster.name.description, default: []].compactMap { ClusterID($0.clusterID) }
@@ -92,7 +90,9 @@ struct FleetRestoration: Sendable {
         return try await inParallel(all, atOnce: Self.atOnce) { name in
             var outcome = Outcome(cluster: name.description, result: .failed)
             do {
-                let present = holders[name, default: []].map { RestoreChoice.Holder($0, in: list) }
+                let present = holders[name, default: []].map {
+                    RestoreChoice.Holder(id: $0.id, hasLeader: $0.leader != nil)
+                }
                 let archived = try await clusters(of: snapshots[name.description] ?? [], named: name, site)
                 let choice = RestoreChoice(
                     name, archived: archived, holders: present, moment: moment.map { Int64(clamping: $0) },
@@ -154,8 +154,7 @@ struct FleetRestoration: Sendable {
         case .blocked(let id, let advice):
             _ = try await verify(name, id)
             outcome.note = advice
-        case .restore(let id, let remains):
-            try await restore(name, from: id, among: archived, fleet, isTaken: remains != nil, &outcome)
+        case .restore(let id): try await restore(name, from: id, among: archived, fleet, isTaken: false, &outcome)
         case .replace(let id): try await restore(name, from: id, among: archived, fleet, isTaken: true, &outcome)
         case .finish(let id, _) where isDryRun:
             (outcome.archivedID, outcome.result) = (id.description, .restoredEarlier)
@@ -163,7 +162,6 @@ struct FleetRestoration: Sendable {
             outcome.archivedID = id.description
             try checkLeader(of: name, list.servers[holder] ?? [], site)
             try await finish(name, from: id, as: holder, site, &outcome)
-            if raisesRevision { try await raiseIfMissed(name, from: id, &outcome) }
             if holder.restorePoint == .chosenSingly {
                 outcome.add(note: "it was restored individually, and keeps the restore point that was chosen then")
             }
@@ -197,13 +195,15 @@ struct FleetRestoration: Sendable {
         outcome.archivedID = id.description
         let (source, verified, old) = try await verify(name, id)
         let (site, nodes) = (fleet.site, fleet.site.voters(of: name, as: old))
-        let replacement = Replacement(client: client, name: name, list: fleet.list, report: report)
+        let placement = RestorePlacement(
+            nodes: nodes, size: old.isManaged ? old.wantedVoters : nodes.count, isManaged: old.isManaged)
         let setting = Restoration.Setting(
-            site: site, admission: fleet.admission, verified: verified,
-            replacement: isTaken && !replacement.holders.isEmpty ? replacement : nil, capabilities: fleet.capabilities)
+            site: site, admission: fleet.admission, verified: verified, placement: placement,
+            replacement: isTaken ? try await Replacement(client, of: name, in: fleet.list, isAllowed: true) : nil,
+            capabilities: fleet.capabilities)
         let latest = RestorePoint.latest(through: archived.first { $0.id == id }?.lastIndex ?? 0)
         let restoration = Restoration(
-            client: client, source: source, name: name, nodes: nodes, raisesRevision: raisesRevision,
+            client: client, source: source, name: name, options: options,
             point: moment.map { RestorePoint(Int64(clamping: $0)) } ?? latest, reportsSteps: false, report: report)
         guard !isDryRun else {
             try await restoration.dryRun(in: setting)
@@ -212,10 +212,11 @@ struct FleetRestoration: Sendable {
             )
             return
         }
-        defer { fleet.admission.release(name) }
-        let end = try await restoration.startFirstMember(in: setting)
-        (outcome.index, outcome.time) = (end.index.rawValue, TimestampFormat.text(Int64(clamping: end.time)))
-        try await complete(name, on: nodes, voters: 1, as: old, site, &outcome)
+        let restored = try await restoration.run(in: setting)
+        (outcome.index, outcome.time) = (
+            restored.end.index.rawValue, TimestampFormat.text(Int64(clamping: restored.end.time))
+        )
+        describe(restored.voters, as: old, &outcome)
         if let original = archived.first(where: { id.isRestored(from: $0.id) && $0.deletedAt == nil }),
             !id.restorePoint.satisfies(nil, ofBackupThrough: original.lastIndex)
         {
@@ -244,15 +245,14 @@ struct FleetRestoration: Sendable {
     private func finish(
         _ name: ClusterName, from id: ClusterID, as holder: ClusterID, _ site: RestoreSite, _ outcome: inout Outcome
     ) async throws {
-        let cluster = client.cluster(name, of: Counter.self)
+        let cluster = client.anyCluster(name)
         let found = try await cluster.location(waiting: true, timeout: Self.timeout).cluster
         guard found == holder else { throw FlotillaError(.clusterExists, "another cluster has this name (\(found))") }
         let configuration = try await cluster.members(timeout: Self.timeout).configuration
         let voters = configuration.voters.map(\.id.node)
         outcome.members = voters.map(\.description).sorted()
-        // Marking the cluster as managed is the last step of a restore. If that step is done, healing adds any missing
-        // members.
-        guard !configuration.isManaged else { return }
+        // Healing adds the missing members of a managed cluster.
+        guard !configuration.isManaged || configuration.members.contains(where: \.isPromotable) else { return }
         let old: ClusterConfiguration
         do { old = try await verify(name, id).old } catch let error as ArchiveError {
             // The cluster is already restored, so an unusable backup only prevents the check of the cluster's size and
@@ -270,57 +270,18 @@ struct FleetRestoration: Sendable {
             }
         }
         let nodes = site.voters(of: name, as: old, present: present)
-        try await complete(name, on: nodes, voters: voters.count, as: old, site, &outcome)
+        let members = RestoredMembers(client: client, name: name, cluster: holder, step: { _ in }, report: report)
+        let size = old.isManaged && site.storesIntent ? max(old.wantedVoters, nodes.count) : nil
+        describe(try await members.complete(on: nodes, managedSize: size), as: old, &outcome)
     }
 
-    /// Advances the revision of a tree that an earlier run restored without `--raise`.
-    private func raiseIfMissed(_ name: ClusterName, from id: ClusterID, _ outcome: inout Outcome) async throws {
-        guard let last = try backups.snapshots(ofOne: name.description, identity: id.description).last,
-            last.machine == Tree.registryName
-        else { return }
-        let tree = client.cluster(name, of: Tree.self)
-        // `--raise` sets the revision to the time of the restore in microseconds, so a revision below the snapshot's
-        // timestamp has not been advanced yet.
-        guard try await tree.query(.revision, timeout: Self.timeout).revision < last.time / 1_000 else { return }
-        let raised = try await tree.process(.raiseRevision(Int64(clamping: FirstMember.floor)), timeout: Self.timeout)
-        if case .refused(let refusal) = raised.reply.outcome { throw FlotillaError(refusal) }
-        outcome.add(note: "its revision is raised now")
-    }
-
-    // MARK: Members
-
-    /// Adds the remaining voters to a restored cluster that has a leader. Makes the cluster managed if the original
-    /// cluster was managed.
-    ///
-    /// - Parameter voters: how many nodes at the start of `nodes` already host a voter.
-    private func complete(
-        _ name: ClusterName, on nodes: [NodeName], voters: Int, as old: ClusterConfiguration, _ site: RestoreSite,
-        _ outcome: inout Outcome
-    ) async throws {
-        let added = try await RestoredMembers(client: client, name: name, step: { _ in }, report: report).add(
-            on: nodes, after: voters)
-        if old.isManaged, site.hasFloors {
-            let cluster = client.cluster(name, of: Counter.self)
-            try await Retrying(report: report).run("the size of \(name) to be stored") {
-                try await cluster.resize(to: max(old.wantedVoters, nodes.count), timeout: Self.timeout)
-            }
-        }
+    /// Notes how a restored cluster with voters on `nodes` differs from the original.
+    private func describe(_ nodes: [NodeName], as old: ClusterConfiguration, _ outcome: inout Outcome) {
         let nonVoters = old.members.count { $0.role == .nonVoter }
-        let lacks = [
-            nodes.count < old.wantedVoters
-                ? "it should have \(old.wantedVoters) voters, but there are too few nodes" : nil,
-            nonVoters > 0 ? "its members without a vote (\(nonVoters)) are left out" : nil,
-        ].compactMap { $0 }
-        outcome.members = added.map(\.description).sorted()
-        outcome.note = lacks.isEmpty ? nil : lacks.joined(separator: "; ")
-    }
-}
-
-extension RestoreChoice.Holder {
-    fileprivate init(_ cluster: ClusterPage.Cluster, in list: FlotillaClient.ClusterList) {
-        let members = list.servers[cluster.id] ?? []
-        self.init(
-            id: cluster.id, hasLeader: cluster.leader != nil,
-            isUnfinished: members.count == 1 && members[0].awaitsRestore)
+        outcome.members = nodes.map(\.description).sorted()
+        if nodes.count < old.wantedVoters {
+            outcome.add(note: "it should have \(old.wantedVoters) voters, but there are too few nodes")
+        }
+        if nonVoters > 0 { outcome.add(note: "its members without a vote (\(nonVoters)) are left out") }
     }
 }

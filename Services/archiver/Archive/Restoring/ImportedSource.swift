@@ -33,7 +33,7 @@ struct ImportedSource: RestoreSource {
             id: ServerID(cluster: try ClusterName("etcd"), node: try NodeName("etcd")), uid: .random(using: &generator),
             nodeID: .random(using: &generator), address: NodeAddress(host: "localhost", port: 2379), role: .voter)
         let metadata = SnapshotMetadata(
-            cluster: identity, index: 1, term: 1, time: FirstMember.floor * 1_000, machineVersion: 1, machine: machine,
+            cluster: identity, index: 1, term: 1, time: StagedMember.floor * 1_000, machineVersion: 1, machine: machine,
             configuration: ClusterConfiguration(members: [member]), configurationIndex: .zero)
         var encoder = SnapshotEncoder(metadata, salt: generator.next())
         let state = tree.snapshot()

@@ -100,18 +100,4 @@ struct LogRewriter {
 
     /// The index of the last entry of the original log that is restored.
     var lastOfOld: LogIndex { LogIndex(last.index.rawValue - added) }
-
-    /// Returns the final entry of a restore: a configuration entry that makes `member` the new cluster's only voter.
-    ///
-    /// - Parameter intent: the cluster's configured size; `nil` unless the fleet has format level 2.
-    func ending(with member: Member, intent: Intent? = nil) -> ByteBuffer {
-        var body = ByteBuffer()
-        var configuration = ClusterConfiguration(members: [member])
-        configuration.formatLevel = intent == nil ? .original : .healing
-        configuration.intent = intent
-        configuration.encodeWhole(into: &body)
-        var entry = ByteBuffer()
-        entry.writeEntry(.configuration, body, at: last.index.next, last.term, time: last.time)
-        return entry
-    }
 }

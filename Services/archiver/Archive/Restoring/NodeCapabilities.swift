@@ -13,6 +13,9 @@ struct RestoreNeeds {
     /// The size of the log after the snapshot, which may add to the member's size.
     var logBytes: Int
 
+    /// The member's size if its whole log adds to its state.
+    var sizeWithLog: MemberSize { size + MemberSize(memoryBytes: logBytes, diskBytes: logBytes) }
+
     /// Describes the sizes for a dry run.
     var estimate: String {
         func mebibytes(_ bytes: Int) -> String { "\((bytes + (1 << 20) - 1) >> 20) MiB" }
@@ -22,8 +25,8 @@ struct RestoreNeeds {
     }
 }
 
-/// Predicts whether nodes can run a restored cluster. The nodes make their own checks only after the cluster's name is
-/// free, and by then `--replace` has already deleted the existing cluster.
+/// Predicts whether nodes can run a restored cluster. All but the staging node make their own checks only after the old
+/// cluster is deleted.
 struct NodeCapabilities: Sendable {
     struct Node: Sendable {
         var mark = NodeMark.active
@@ -63,7 +66,7 @@ extension NodeCapabilities {
         self.init(nodes: nodes)
     }
 
-    /// Checks that the client may restore clusters, which requires more permissions than deleting a cluster. A node
+    /// Checks that the client may restore clusters, so that a dry run fails as the restore would. A node
     /// checks permissions before arguments, so a request with invalid IDs tests the permission without creating
     /// anything.
     private static func checkPermission(of client: FlotillaClient, at address: NodeAddress) async throws {
@@ -71,10 +74,10 @@ extension NodeCapabilities {
             cluster: .none, name: try ClusterName("permission-check"), uid: .none, machine: "kv",
             machineConfiguration: ByteBuffer(), timeoutMilliseconds: 0)
         do { try await client.restoreServer(request, at: address, timeout: .seconds(10)) } catch let error
-            as FlotillaError where error.code == .invalidArgument
+            as FlotillaError where [.invalidArgument, .unsupported].contains(error.code)
         {
             // The node has rejected the deliberately invalid arguments, which proves that the client has passed the
-            // permission check.
+            // permission check. A node of an earlier release does not stage members, so its permissions are not needed.
         }
     }
 }

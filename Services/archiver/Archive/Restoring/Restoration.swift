@@ -1,167 +1,262 @@
 import FlotillaClient
+import FlotillaMachine
+import FlotillaMachines
 import FlotillaWire
 
-/// Creates a new cluster from an archive or from the files of a deleted member.
+/// Creates a new cluster from a backup, beside any cluster that has its name.
 ///
-/// All data is verified, and the nodes are checked, before any data is sent. Then `FirstMember` creates the member on
-/// the first node. The members on the other nodes are added with ordinary membership changes.
+/// All data is verified, and the nodes are checked, before any data is sent. `StagedMember` then uploads the data to one
+/// node. That node deletes the old cluster and starts the other members, even if this program has exited by then.
 struct Restoration {
-    let client: FlotillaClient
-    let source: any RestoreSource
-    let name: ClusterName
-    let nodes: [NodeName]
-    /// Whether a tree's revision is advanced beyond any revision of the original cluster (`--raise`), which discards
-    /// the tree's history.
-    var raisesRevision = false
-    /// Whether `run` deletes a cluster that already has the name.
-    var replaces = false
-    /// The size of a managed cluster, or `nil` to pin the cluster to `nodes`.
-    var managedSize: Int?
-    var point = RestorePoint.chosenSingly
-    /// Whether to report every step. If `false`, only long waits and warnings are reported.
-    var reportsSteps = true
-    let report: (String) -> Void
-
-    private var members: RestoredMembers {
-        RestoredMembers(client: client, name: name, step: step, report: report)
+    /// The operator's choices that apply to every kind of restore.
+    struct Options: Sendable {
+        /// Whether a tree's revision is advanced beyond any revision of the original cluster, which discards the tree's
+        /// history. If it is `nil`, this happens unless the new cluster is a copy under an unused name.
+        var raisesRevision: Bool?
+        /// Whether a cluster that already has the name may be deleted.
+        var replaces = false
+        /// Whether that cluster is deleted before the upload, so that both need not fit.
+        var deletesFirst = false
+        /// Whether a copy of an application's state machine under another name is unfrozen at once.
+        var isLive = false
     }
-
-    func step(_ text: String) { if reportsSteps { report(text) } }
-
-    /// The index and timestamp of the last entry that was restored from the original cluster.
-    typealias End = (index: LogIndex, time: UInt64)
-    /// The last restored entry, and the nodes that host the new cluster's voters.
-    typealias Outcome = (end: End, voters: [NodeName])
 
     /// What is known before anything is changed.
     struct Setting {
         let site: RestoreSite
         let admission: RestoreAdmission
         let verified: VerifiedSource
+        let placement: RestorePlacement
         /// The cluster that has the name and must be deleted, if there is one.
         let replacement: Replacement?
         /// The nodes' state machines. Needed only for a replacement or a dry run.
         let capabilities: NodeCapabilities?
+
+        /// Whether the nodes' capacity is checked in advance. For a tiny cluster that deletes nothing, asking the nodes would
+        /// cost more than the restore, and each node still checks its own member.
+        var checksCapacity: Bool { replacement != nil || verified.needs.sizeWithLog.diskBytes > 16 << 10 }
     }
 
-    /// Restores the cluster.
+    struct Outcome {
+        /// The index and timestamp of the last entry that was restored from the original cluster.
+        let end: (index: LogIndex, time: UInt64)
+        /// The nodes that host the new cluster's voters, or the frozen copy.
+        let voters: [NodeName]
+    }
+
+    /// How long to wait for a node to free the memory and disk space of a deleted cluster.
+    private static let freeingTime = Duration.seconds(120)
+
+    let client: FlotillaClient
+    let source: any RestoreSource
+    let name: ClusterName
+    var options = Options()
+    var point = RestorePoint.chosenSingly
+    /// Whether to report every step. If `false`, only long waits and warnings are reported.
+    var reportsSteps = true
+    let report: (String) -> Void
+
+    /// Whether the new cluster only answers queries. Its timers and handlers would act on the outside world a second time.
+    var isFrozen: Bool {
+        !options.isLive && source.name != name.description
+            && MachineRegistry.shipped.versions(of: source.machine) == nil
+    }
+
+    private func step(_ text: String) { if reportsSteps { report(text) } }
+
+    /// Restores the cluster, and pins it to `nodes` unless that list is empty.
     ///
     /// - Throws: `ArchiveError` or `FlotillaError` before anything is created. After that, `RestoreFailure`, which says
     ///   what remains on the nodes.
-    func run() async throws -> Outcome {
-        let end = try await startFirstMember(in: try await examine(isDryRun: false))
-        guard managedSize == nil else { return (end, try await members.awaitHealing(to: nodes.count)) }
-        return (end, try await members.add(on: nodes))
+    func run(on nodes: [NodeName]) async throws -> Outcome {
+        try await run(in: try await examine(nodes, isDryRun: false))
     }
 
     /// Runs the checks that need no upload, and changes nothing.
-    func dryRun() async throws -> VerifiedSource {
-        let setting = try await examine(isDryRun: true)
+    func dryRun(on nodes: [NodeName]) async throws -> Setting {
+        let setting = try await examine(nodes, isDryRun: true)
         try await dryRun(in: setting)
-        return setting.verified
+        return setting
     }
 
-    private func examine(isDryRun: Bool) async throws -> Setting {
-        let site = try await RestoreSite(client, nodes: nodes, leaders: [nodes[0]], raisesRevision: raisesRevision)
+    private func examine(_ nodes: [NodeName], isDryRun: Bool) async throws -> Setting {
+        let list = try await client.clusterList(timeout: .seconds(10))
+        let site = try await RestoreSite(client, nodes: nodes.isEmpty ? nil : nodes, in: list)
         step("verifying \(source.label)")
         let verified = try await VerifiedSource(source)
-        let list = try await client.clusterList(timeout: .seconds(10))
-        let replacement = Replacement(client: client, name: name, list: list, report: report)
-        let isTaken = !replacement.holders.isEmpty
-        guard replaces || !isTaken else {
+        let replacement = try await Replacement(client, of: name, in: list, isAllowed: options.replaces)
+        guard replacement == nil || !isFrozen else {
             throw FlotillaError(
-                .clusterExists, "there is a cluster named \(name). Choose another name, or delete it with --replace")
+                .refused,
+                "nothing was deleted: a copy of \(source.name) would be frozen, and could not take the place of \(name). Add --live"
+            )
         }
+        let placement =
+            if !nodes.isEmpty {
+                RestorePlacement(nodes: nodes, size: nodes.count, isManaged: false)
+            } else if let replacement {
+                site.placement(of: name, replacing: replacement.configuration)
+            } else {
+                site.placement(of: name, size: verified.configuration?.wantedVoters)
+            }
         let admission = RestoreAdmission(
             client, at: site, sparesOthers: site.hasOtherClusters(in: list) { $0.name == name })
         return Setting(
-            site: site, admission: admission, verified: verified, replacement: isTaken ? replacement : nil,
-            capabilities: isTaken || isDryRun ? try await NodeCapabilities(client, nodes: nodes) : nil)
+            site: site, admission: admission, verified: verified, placement: placement, replacement: replacement,
+            capabilities: replacement != nil || isDryRun
+                ? try await NodeCapabilities(client, nodes: placement.nodes) : nil)
     }
 
     // MARK: Preliminary checks
 
     /// Checks the estimated size as if the earlier dry runs with the same `admission` had been real.
     func dryRun(in setting: Setting) async throws {
-        let (needs, freed) = (setting.verified.needs, setting.site.memberSizes[name] ?? [:])
-        try setting.capabilities?.check(needs, on: nodes)
-        try await setting.replacement?.check()
-        let most = needs.size + MemberSize(memoryBytes: needs.logBytes, diskBytes: needs.logBytes)
-        let doubt = try await setting.admission.refusal(of: most, on: nodes, freed: freed)
-        try await setting.admission.reserve(needs.size, for: name, on: nodes, freed: freed, waits: false)
+        let (needs, nodes) = (setting.verified.needs, setting.placement.nodes)
+        _ = try await stagingNode(in: setting)
+        let doubt = try await setting.admission.refusal(of: needs.sizeWithLog, on: nodes, freed: freed(in: setting))
+        try await setting.admission.reserve(needs.size, for: name, on: nodes, freed: freed(in: setting), waits: false)
         if let doubt { report("warning: \(name) may not fit. If its whole log adds to its state, \(doubt.message)") }
     }
 
-    private func checkEstimates(in setting: Setting) async throws {
-        let (needs, freed) = (setting.verified.needs, setting.site.memberSizes[name] ?? [:])
-        if let replacement = setting.replacement {
-            try setting.capabilities?.check(needs, on: nodes)
-            try await replacement.check()
-        }
-        guard let refusal = try await setting.admission.refusal(of: needs.size, on: nodes, freed: freed) else { return }
-        guard setting.admission.sparesOthers || setting.replacement != nil else {
-            // No other cluster can be affected, and the nodes may still free the space of deleted clusters.
-            return report("warning: \(name) may not fit: \(refusal.message)")
-        }
-        let outcome = setting.replacement == nil ? "nothing was restored" : "nothing was deleted"
-        throw FlotillaError(.refused, "\(outcome): \(refusal.message)")
+    /// The capacity that the deletion of the old cluster frees on each node.
+    private func freed(in setting: Setting) -> [NodeName: MemberSize] {
+        setting.replacement == nil ? [:] : setting.site.memberSizes[name] ?? [:]
     }
 
-    // MARK: The first member
-
-    /// Checks the nodes, frees the name, creates the cluster's first member, and waits until the member is the leader.
-    /// The caller must release the cluster's reservation in `setting.admission` when all members are added.
-    func startFirstMember(in setting: Setting) async throws -> End {
-        if let replacement = setting.replacement { try await deleteTrial(before: replacement) }
-        for member in setting.replacement?.members ?? [] where member.state == .stopped && nodes.contains(member.node) {
-            report(
-                "warning: \(member.id) is stopped, so its memory does not count as free. If the restore does not fit, "
-                    + "run `\(command: "flotilla server start \(member.id)")`, and repeat the restore")
+    /// Checks the nodes with the estimated size, and returns the node that receives the data.
+    private func stagingNode(in setting: Setting) async throws -> NodeName {
+        let (needs, nodes, admission) = (setting.verified.needs, setting.placement.nodes, setting.admission)
+        try setting.capabilities?.check(needs, on: nodes)
+        let able = try setting.site.nodesThatStage(among: nodes)
+        let isReplacing = setting.replacement != nil
+        // After `--delete-first`, a backup that does not fit would leave the name without a cluster.
+        let size =
+            needs.size + MemberSize(memoryBytes: 0, diskBytes: isReplacing && options.deletesFirst ? needs.logBytes : 0)
+        if setting.checksCapacity, isReplacing || admission.sparesOthers,
+            let refusal = try await admission.refusal(of: size, on: nodes, freed: freed(in: setting))
+        {
+            throw FlotillaError(.refused, "nothing was \(isReplacing ? "deleted" : "restored"): \(refusal.message)")
         }
-        try await checkEstimates(in: setting)
-        let isReplacing = setting.replacement.map { $0.unfinished == nil } ?? false
-        if isReplacing, let replacement = setting.replacement { try await tryRestore(before: replacement, in: setting) }
-        try await setting.replacement?.freeName()
-        // After a deletion, no further check may refuse the backup.
-        let first = try firstMember(
-            named: name, of: ClusterID(restoredFrom: source.identity, to: point), in: setting,
-            exemptSize: setting.admission.sparesOthers && !isReplacing ? .zero : nil)
-        do {
-            return try await first.start(
-                as: setting.site.hasFloors
-                    ? Intent(voters: managedSize ?? nodes.count, isManaged: managedSize != nil) : nil,
-                nextSteps: members.advice(toAdd: managedSize == nil ? nodes.dropFirst() : [])
-            ) { size in if !isReplacing { try await reserve(size, setting.admission) } }
-        } catch let failure as RestoreFailure where isReplacing {
-            throw RestoreFailure(
-                cause: failure.cause,
-                advice: "\(failure.advice) The previous cluster \(name) was already deleted; see `restore --discarded`."
-            )
-        }
-    }
-
-    func firstMember(
-        named name: ClusterName, of cluster: ClusterID, in setting: Setting, exemptSize: MemberSize?,
-        isQuiet: Bool = false
-    ) throws -> FirstMember {
-        FirstMember(
-            client: client, source: source, verified: setting.verified, name: name, cluster: cluster,
-            node: try setting.site.node(named: nodes[0]), raisesRevision: raisesRevision, exemptSize: exemptSize,
-            step: isQuiet ? { _ in } : step, report: report)
-    }
-
-    /// Reserves capacity for the members on the other nodes. Waits for capacity if no other cluster can be affected.
-    private func reserve(_ size: MemberSize, _ admission: RestoreAdmission) async throws {
-        let giveUp = ContinuousClock.now + (admission.sparesOthers ? .zero : RestoredMembers.freeingTime)
-        while true {
-            do {
-                return try await Retrying(report: report).run("the free capacity of the nodes") {
-                    try await admission.reserve(size, for: name, on: Array(nodes.dropFirst()))
+        guard isReplacing else { return able[0] }
+        var reason = ""
+        for size in [needs.sizeWithLog, size] {
+            for node in able {
+                let freed = options.deletesFirst ? freed(in: setting)[node] ?? .zero : nil
+                guard let refusal = try await admission.refusal(toStage: size, on: node, after: freed) else {
+                    return node
                 }
-            } catch let error as FlotillaError where error.code == .noRoom && .now < giveUp {
+                reason = refusal.message
+            }
+        }
+        throw FlotillaError(
+            .refused, "nothing was deleted: \(reason)" + (options.deletesFirst ? "" : ". \(Self.adviceIfBothDontFit)"))
+    }
+
+    private static let adviceIfBothDontFit =
+        "The backup must fit beside the running cluster on one node. Free some space, or add --delete-first"
+
+    private var alreadyDeleted: String {
+        "The previous cluster \(name) was already deleted; see `restore --discarded`. "
+    }
+
+    // MARK: Restoring
+
+    func run(in setting: Setting) async throws -> Outcome {
+        defer { setting.admission.release(name) }
+        let node = try await stagingNode(in: setting)
+        let isBeside = setting.replacement != nil && !options.deletesFirst
+        let member = StagedMember(
+            client: client, source: source, verified: setting.verified, name: name,
+            cluster: ClusterID(restoredFrom: source.identity, to: point), node: try setting.site.node(named: node),
+            raisesRevision: options.raisesRevision ?? (source.name == name.description || setting.replacement != nil),
+            step: step, report: report)
+        let log = try await stage(member, in: setting, isBeside: isBeside)
+        let end = (index: log.lastOfOld, time: log.last.time)
+        let members = try setting.site.configuration(of: setting.placement, with: member.member)
+        do {
+            try await decide(
+                RestoreDecision(lastIndex: log.last.index, members: members, isFrozen: isFrozen), on: member,
+                replacing: isBeside ? setting.replacement : nil)
+        } catch let failure as RestoreFailure where setting.replacement != nil && !isBeside {
+            throw RestoreFailure(cause: failure.cause, advice: alreadyDeleted + failure.advice)
+        }
+        guard !isFrozen else { return Outcome(end: end, voters: [node]) }
+        let restored = RestoredMembers(client: client, name: name, cluster: member.cluster, step: step, report: report)
+        let size = setting.placement.isManaged && setting.site.storesIntent ? setting.placement.size : nil
+        return Outcome(end: end, voters: try await restored.complete(on: setting.placement.nodes, managedSize: size))
+    }
+
+    /// Uploads the backup, and reserves its real size on the other nodes.
+    private func stage(_ member: StagedMember, in setting: Setting, isBeside: Bool) async throws -> LogRewriter {
+        let (admission, node) = (setting.admission, member.node.name)
+        var outcome = setting.replacement == nil ? "" : "\(name) was not deleted. "
+        do {
+            try await member.create(mayUseReserve: !admission.sparesOthers && !isBeside)
+            if let replacement = setting.replacement, !isBeside {
+                try await decide(RestoreDecision(lastIndex: .zero, members: nil), on: member, replacing: replacement)
+                outcome = alreadyDeleted
+            }
+            let waits = !isBeside && (setting.replacement != nil || !admission.sparesOthers)
+            if waits, setting.checksCapacity {
+                try await awaitingCapacity {
+                    if let refusal = try await admission.refusal(
+                        toStage: setting.verified.needs.size, on: node, after: .zero)
+                    {
+                        throw refusal
+                    }
+                }
+            }
+            let log = try await member.upload()
+            guard !isFrozen, setting.checksCapacity else { return log }
+            let size = try await member.size()
+            try await awaitingCapacity(waits) {
+                let others = setting.placement.nodes.filter { $0 != node }
+                try await admission.reserve(size, for: name, on: others, freed: isBeside ? freed(in: setting) : [:])
+            }
+            return log
+        } catch let failure as RestoreFailure {
+            throw failure
+        } catch {
+            if isBeside, (error as? FlotillaError)?.code == .noRoom { outcome += "\(Self.adviceIfBothDontFit). " }
+            throw RestoreFailure(cause: error, advice: outcome + (await member.discard()))
+        }
+    }
+
+    /// Repeats `body` while a node lacks capacity, which it may still be freeing.
+    private func awaitingCapacity(_ waits: Bool = true, _ body: () async throws -> Void) async throws {
+        let giveUp = ContinuousClock.now + (waits ? Self.freeingTime : .zero)
+        while true {
+            do { return try await body() } catch let error as FlotillaError where error.code == .noRoom && .now < giveUp
+            {
                 report("waiting, because \(error.message)")
                 // Nodes do not notify clients of free capacity, so the restore polls.
-                try await Task.sleep(for: .seconds(2))
+                try await Task.sleep(for: .seconds(1))
+            }
+        }
+    }
+
+    /// Lets the node carry out a decision. Decides again if the old cluster was kept because its leader has changed.
+    private func decide(_ decision: RestoreDecision, on member: StagedMember, replacing old: Replacement?) async throws
+    {
+        var decision = decision
+        for attempt in 1...5 {
+            do {
+                decision.replaced = try await old?.prepareDeletion()
+                if let pause = decision.replaced?.pauseMilliseconds, pause > 0 {
+                    report(
+                        "replacing \(name) now. It grants no lock for \((pause + 999) / 1_000) seconds, until the old leases have run out"
+                    )
+                }
+                try await member.decide(decision)
+                if let deleted = decision.replaced {
+                    report("deleted \(name) (\(deleted.cluster)) in order to replace it")
+                }
+                return
+            } catch let error as FlotillaError where error.code == .noLeader && decision.replaced != nil && attempt < 5
+            {
+                decision.replaced = nil
+            } catch let error as FlotillaError {
+                throw RestoreFailure(cause: error, advice: await member.discard())
             }
         }
     }

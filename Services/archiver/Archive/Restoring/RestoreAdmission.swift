@@ -21,13 +21,20 @@ final class RestoreAdmission: Sendable {
 
     /// Returns the error for the first of `nodes` on which a member does not fit, or `nil` if it fits on all.
     ///
-    /// - Parameters:
-    ///   - freed: the size of the member that will be deleted on each node.
-    ///   - isBeside: whether a cluster that is being replaced must be spared too.
+    /// - Parameter freed: the size of the member that will be deleted on each node.
     func refusal(
-        of size: MemberSize, on nodes: [NodeName], freed: [NodeName: MemberSize] = [:], isBeside: Bool = false
+        of size: MemberSize, on nodes: [NodeName], freed: [NodeName: MemberSize] = [:]
     ) async throws -> FlotillaError? {
-        Self.refusal(of: size, on: try await facts(about: nodes), freed: freed, sparesOthers: sparesOthers || isBeside)
+        Self.refusal(of: size, on: try await facts(about: nodes), freed: freed, sparesOthers: sparesOthers)
+    }
+
+    /// Returns the error with which a node would reject a staged member, or `nil` if the member fits.
+    ///
+    /// - Parameter freed: the size of the member that is deleted first, or `nil` if the old cluster keeps running.
+    func refusal(toStage size: MemberSize, on node: NodeName, after freed: MemberSize?) async throws -> FlotillaError? {
+        let share: Eligibility.Share = sparesOthers || freed == nil ? .restore : .reserve
+        let check = Eligibility(for: .request, size: size, counted: freed ?? .zero, share: share)
+        return try await facts(about: [node]).compactMap(check.shortfall).first?.error(on: node)
     }
 
     /// Reserves capacity for the members of a cluster until `release` is called.
@@ -65,18 +72,18 @@ final class RestoreAdmission: Sendable {
 
     func release(_ cluster: ClusterName) { reserved.withLock { $0[cluster] = nil } }
 
-    /// Returns the error for the first node that lacks capacity. The first of `nodes` receives the first member.
+    /// Returns the error for the first node that lacks capacity.
     static func refusal(
         of size: MemberSize, on nodes: [Eligibility.Node], freed: [NodeName: MemberSize], sparesOthers: Bool
     ) -> FlotillaError? {
-        nodes.enumerated().lazy.compactMap { place, node in
+        nodes.lazy.compactMap { node in
             let freed = freed[node.name] ?? .zero
             let check = Eligibility(for: .request, size: size, counted: freed, share: .reserve)
-            // The leader applies its own limit to the members after the first, even if they replace equally large
-            // members.
+            // A member that is no larger than its predecessor takes nothing from other clusters.
+            let grows = size.memoryBytes > freed.memoryBytes || size.diskBytes > freed.diskBytes
             let shortfall =
-                (sparesOthers ? check.limited(to: .restore(exempt: freed)).shortfall(on: node) : nil)
-                ?? (sparesOthers && place == 0 ? nil : check.shortfall(on: node))
+                (sparesOthers && grows ? check.limited(to: .restore).shortfall(on: node) : nil)
+                ?? check.shortfall(on: node)
             return shortfall?.error(on: node.name)
         }.first
     }

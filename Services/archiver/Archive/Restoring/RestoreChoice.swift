@@ -1,3 +1,4 @@
+import FlotillaCommandLine
 import FlotillaWire
 
 /// The action that `restore --all` takes for one cluster name. The action depends on the archived clusters with that
@@ -27,12 +28,10 @@ enum RestoreChoice: Equatable {
     struct Holder: Equatable {
         var id: ClusterID
         var hasLeader = true
-        /// Whether the cluster's restore was interrupted before its first member became a voter.
-        var isUnfinished = false
     }
 
-    /// Restore the given archived cluster. `remains` is the result of an interrupted restore, which is deleted first.
-    case restore(ClusterID, remains: ClusterID? = nil)
+    /// Restore the given archived cluster.
+    case restore(ClusterID)
     /// The existing cluster `holder` was already restored from the given archived cluster. Add any members that
     /// `holder` still lacks.
     case finish(ClusterID, holder: ClusterID)
@@ -127,11 +126,6 @@ private struct Rules {
 
     private func choose(beside holder: Holder, restoredFrom source: Archived) -> RestoreChoice {
         let isDeleted = moment == nil && source.deletedAt != nil
-        if holder.isUnfinished {
-            return isDeleted
-                ? .fail("a restore of the deleted cluster \(source.id) was interrupted. Repeat it with --replace")
-                : .restore(source.id, remains: holder.id)
-        }
         let point = holder.id.restorePoint
         let isWanted =
             point == .chosenSingly

@@ -1,3 +1,4 @@
+import FlotillaCommandLine
 import FlotillaWire
 import Foundation
 

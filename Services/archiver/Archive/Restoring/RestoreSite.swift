@@ -3,68 +3,94 @@ import FlotillaFleet
 import FlotillaWire
 import NIOCore
 
+/// The members that a restored cluster gets.
+struct RestorePlacement {
+    /// The running nodes that get a voter.
+    var nodes: [NodeName]
+    /// The number of voters that the cluster should have, which may exceed the number of `nodes`.
+    var size: Int
+    var isManaged: Bool
+    /// The voters of a replaced, pinned cluster whose nodes are down. Their successors start when the nodes return.
+    var absent: [Member] = []
+
+    /// Whether a managed cluster is pinned until it has its voters. A managed cluster promotes its second voter only together
+    /// with the third, so writes would be acknowledged by a single node while the third node is down.
+    var startsPinned: Bool { !isManaged || nodes.count == 2 && size > 2 }
+}
+
 /// The nodes that will host the members of restored clusters. The nodes are checked once, before anything is created.
 struct RestoreSite: Sendable {
-    /// Whether all nodes have format level 2, which is required to advance a restored cluster's counters (such as
-    /// revisions) and to store the cluster's configured size.
-    let hasFloors: Bool
+    /// The size of a managed cluster whose backup has no members.
+    static let defaultSize = 3
+
+    /// Whether all nodes have format level 2, which is required to store a cluster's configured size.
+    let storesIntent: Bool
     private let nodes: [NodeName: Hello.Node]
     private let placement: Placement
+    /// The nodes of an earlier release.
+    private var oldNodes: Set<NodeName> = []
     /// The size of each existing member, by cluster and node.
     private(set) var memberSizes: [ClusterName: [NodeName: MemberSize]] = [:]
 
     /// Checks that every node responds and can take part in the restore.
     ///
-    /// - Parameters:
-    ///   - leaders: the nodes that may host a cluster's first member. That member adds the other members, so its node
-    ///     must know all other nodes.
-    ///   - raisesRevision: whether the revisions of trees will be advanced (`--raise`).
-    init(_ client: FlotillaClient, nodes names: [NodeName], leaders: [NodeName], raisesRevision: Bool) async throws {
-        var nodes: [NodeName: Hello.Node] = [:]
-        var peers: [NodeName: Set<NodeName>] = [:]
-        var zones: [NodeName: String] = [:]
-        var sizes: [ClusterName: [NodeName: MemberSize]] = [:]
-        for name in names {
-            do {
-                let overview = try await client.overview(of: name, timeout: .seconds(10))
-                (nodes[name], zones[name]) = (overview.node, overview.zone)
-                peers[name] = Set(overview.peers.map(\.name) + [name])
-                for member in overview.servers where member.state != "lost" {
-                    sizes[member.cluster, default: [:]][name] = MemberSize(of: member)
-                }
-            } catch let error as FlotillaError {
+    /// - Parameter named: The nodes that the operator has named, or `nil` for the active nodes that have responded to `list`.
+    init(_ client: FlotillaClient, nodes named: [NodeName]?, in list: FlotillaClient.ClusterList) async throws {
+        let roster = try await client.roster(timeout: .seconds(10))
+        var overviews: [NodeOverview] = []
+        for name in named ?? list.nodes.sorted()
+        where named != nil || roster.currentDisk(of: name)?.mark ?? .active == .active {
+            do { overviews.append(try await client.overview(of: name, timeout: .seconds(10))) } catch let error
+                as FlotillaError
+            {
                 throw FlotillaError(error.code, "nothing was restored: node \(name) does not respond: \(error.message)")
             }
         }
-        for leader in leaders {
-            guard let stranger = names.first(where: { peers[leader]?.contains($0) != true }) else { continue }
+        let candidates = overviews.map(\.node).filter { roster.candidates.contains($0.id) }.map(\.name)
+        if let name = candidates.min(), named != nil || candidates.count == overviews.count {
+            throw FlotillaError(.refused, "nothing was restored: \(Eligibility.Obstacle.candidate.reason(on: name))")
+        }
+        overviews.removeAll { candidates.contains($0.node.name) }
+        guard !overviews.isEmpty else { throw FlotillaError(.refused, "nothing was restored: all nodes are leaving") }
+        let names = overviews.map(\.node.name)
+        for node in overviews {
+            guard
+                let stranger = names.first(where: { name in
+                    name != node.node.name && !node.peers.contains { $0.name == name }
+                })
+            else { continue }
             throw FlotillaError(
                 .unreachable,
                 """
-                nothing was restored: node \(leader) does not know node \(stranger); their log output says why they \
-                are not connected
-                """
-            )
+                nothing was restored: node \(node.node.name) does not know node \(stranger); their log output says why \
+                they are not connected
+                """)
         }
-        let roster = try await client.roster(timeout: .seconds(10))
-        let candidates = roster.candidates
-        if let name = nodes.values.filter({ candidates.contains($0.id) }).map(\.name).min() {
-            throw FlotillaError(.refused, "nothing was restored: \(Eligibility.Obstacle.candidate.reason(on: name))")
+        self.init(
+            nodes: Dictionary(zip(names, overviews.map(\.node))) { first, _ in first },
+            zones: Dictionary(zip(names, overviews.map(\.zone))) { first, _ in first },
+            storesIntent: names.allSatisfy { roster.currentDisk(of: $0)?.level ?? .original >= .healing })
+        oldNodes = Set(overviews.filter { !$0.stagesRestores }.map(\.node.name))
+        for member in overviews.flatMap(\.servers) where member.state != "lost" {
+            memberSizes[member.cluster, default: [:]][member.id.node] = MemberSize(of: member)
         }
-        let hasFloors = names.allSatisfy { roster.currentDisk(of: $0)?.level ?? .original >= .healing }
-        guard hasFloors || !raisesRevision else {
-            throw FlotillaError(
-                .unsupported,
-                "nothing was restored: --raise needs the upgrade of all nodes to be finished (flotilla upgrade finish)")
-        }
-        self.init(nodes: nodes, zones: zones, hasFloors: hasFloors)
-        memberSizes = sizes
     }
 
-    init(nodes: [NodeName: Hello.Node], zones: [NodeName: String], hasFloors: Bool) {
+    init(nodes: [NodeName: Hello.Node], zones: [NodeName: String], storesIntent: Bool) {
         self.nodes = nodes
-        self.hasFloors = hasFloors
+        self.storesIntent = storesIntent
         placement = Placement(on: Array(nodes.keys), zones: zones)
+    }
+
+    var names: [NodeName] { nodes.keys.sorted() }
+
+    /// Returns those of `names` that can stage a member. The result is not empty.
+    func nodesThatStage(among names: [NodeName]) throws -> [NodeName] {
+        let able = names.filter { !oldNodes.contains($0) }
+        guard able.isEmpty else { return able }
+        let listed = names.map(\.description).joined(separator: ", ")
+        throw FlotillaError(
+            .unsupported, "nothing was restored: upgrade one of the nodes \(listed) to release 0.7 first")
     }
 
     func has(_ node: NodeName) -> Bool { nodes[node] != nil }
@@ -75,7 +101,6 @@ struct RestoreSite: Sendable {
     ) -> Bool {
         list.clusters.contains { cluster in
             list.presence(of: cluster.id) != .lost && cluster.members.contains { has($0.node) } && !isRestored(cluster)
-                && !cluster.name.isOfTrialRestore
         }
     }
 
@@ -93,10 +118,43 @@ struct RestoreSite: Sendable {
         return node
     }
 
-    /// Chooses up to `size` nodes for a cluster that has had no members.
-    func voters(of name: ClusterName, size: Int) -> [NodeName] {
+    /// Places a managed cluster that has had no members in this fleet.
+    func placement(of name: ClusterName, size: Int?) -> RestorePlacement {
         var placement = placement
-        return placement.place(name, size: size)
+        let size = size.flatMap { $0 > 0 ? $0 : nil } ?? Self.defaultSize
+        return RestorePlacement(nodes: placement.place(name, size: size), size: size, isManaged: true)
+    }
+
+    /// Places a cluster like the running cluster that it replaces.
+    func placement(of name: ClusterName, replacing old: ClusterConfiguration) -> RestorePlacement {
+        let present = old.voters.map(\.id.node).filter(has)
+        guard !old.isManaged, !present.isEmpty else {
+            return RestorePlacement(nodes: voters(of: name, as: old), size: old.wantedVoters, isManaged: old.isManaged)
+        }
+        return RestorePlacement(
+            nodes: present, size: old.voters.count, isManaged: false, absent: old.voters.filter { !has($0.id.node) })
+    }
+
+    /// Returns the first configuration of a restored cluster, in which the staged member is the only voter.
+    func configuration(of placement: RestorePlacement, with staged: Member) throws -> ClusterConfiguration {
+        var generator = SystemRandomNumberGenerator()
+        let cluster = try ClusterName(staged.id.name)
+        var voter = staged
+        voter.role = .voter
+        let running = try placement.nodes.filter { $0 != staged.id.node }.map(node(named:)).map {
+            ($0.name, $0.id, $0.address)
+        }
+        let others = (running + placement.absent.map { ($0.id.node, $0.nodeID, $0.address) }).map { name, id, address in
+            Member(
+                id: ServerID(cluster: cluster, node: name), uid: .random(using: &generator), nodeID: id,
+                address: address,
+                role: .promotable(target: .zero))
+        }
+        var configuration = ClusterConfiguration(members: [voter] + others)
+        guard storesIntent else { return configuration }
+        configuration.formatLevel = .healing
+        configuration.intent = Intent(voters: placement.size, isManaged: !placement.startsPinned)
+        return configuration
     }
 
     /// Chooses the nodes for a cluster's voters. Prefers the cluster's original nodes, and spreads any other voters
@@ -112,4 +170,9 @@ struct RestoreSite: Sendable {
         guard present.isEmpty else { return chosen }
         return chosen.sorted { Placement.rank(of: $0, for: name) < Placement.rank(of: $1, for: name) }
     }
+}
+
+extension NodeOverview {
+    /// Whether the node can stage a member, and delete a cluster for another node's staged member.
+    var stagesRestores: Bool { release.map { $0 >= Release(major: 0, minor: 7) } ?? false }
 }

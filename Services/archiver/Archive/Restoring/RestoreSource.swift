@@ -48,8 +48,8 @@ struct ArchivedSource: RestoreSource {
     var identity: ClusterID { ClusterID(plan.snapshot.clusterID) ?? .none }
     var machine: String { plan.snapshot.machine }
     var machineConfiguration: ByteBuffer { ByteBuffer(bytes: plan.snapshot.machineConfiguration) }
-    var snapshot: SnapshotName? { plan.snapshot.name }
-    var target: RestoreTarget { plan.target }
+    var snapshot: SnapshotName? { plan.snapshot.isOrigin ? nil : plan.snapshot.name }
+    var target: RestoreTarget { plan.snapshot.isOrigin && plan.target == .snapshot ? .index(LogIndex(1)) : plan.target }
 
     func readSnapshot(
         _ body: (SnapshotPart.Content, inout SnapshotVerifier) async throws -> Void
@@ -65,6 +65,13 @@ struct ArchivedSource: RestoreSource {
     }
 
     func readLog(_ body: (ByteBuffer) async throws -> Bool) async throws {
+        if plan.snapshot.isOrigin {
+            var first = ByteBuffer()
+            try await ArchiveReader(database: database, snapshot: plan.snapshot).read { kind, bytes, _ in
+                if kind == .entries { first = bytes }
+            }
+            guard try await body(first) else { return }
+        }
         for log in plan.logs { guard try await body(try database.entries(of: log)) else { return } }
     }
 }

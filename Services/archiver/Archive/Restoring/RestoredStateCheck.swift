@@ -1,12 +1,9 @@
-import FlotillaMachine
-import FlotillaMachines
 import FlotillaText
 import FlotillaWire
 
 /// Decides whether the state that a node has loaded from an archived snapshot is complete.
 ///
-/// A built-in state machine always encodes a state in the same way. An application's code may have added or dropped a field
-/// since the backup. A node accepts such a snapshot when it restarts, so a restore accepts it too, with a warning.
+/// An application's `CodableMachine` may have added or dropped a field since the backup. A node accepts such a snapshot when it restarts, so a restore accepts it too, with a warning.
 struct RestoredStateCheck {
     private let machine: String
     private let mayDiffer: Bool
@@ -17,7 +14,7 @@ struct RestoredStateCheck {
     init(machine: String, of member: NodeOverview.Server?) {
         let count = member?["unknown_fields_total"]
         self.machine = machine
-        mayDiffer = count != nil && MachineRegistry.shipped.versions(of: machine) == nil
+        mayDiffer = count != nil
         let names = member.flatMap { $0.note.isEmpty ? nil : $0.note } ?? "the node's log output names them"
         warning =
             count ?? 0 == 0

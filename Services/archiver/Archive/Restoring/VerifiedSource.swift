@@ -29,7 +29,7 @@ struct VerifiedSource {
         }
         self.snapshot = snapshot
         rewriter = start
-        configuration = trial.configuration ?? snapshot?.metadata.configuration
+        configuration = source.importedStateBytes == nil ? trial.configuration ?? snapshot?.metadata.configuration : nil
         needs = RestoreNeeds(
             machine: source.machine, version: trial.version,
             size: MemberSize(memoryBytes: source.importedStateBytes ?? fileBytes, diskBytes: fileBytes + entryBytes),

@@ -21,6 +21,8 @@ struct supervisor_plan {
     /// Both lists end with a null pointer.
     char *const *arguments;
     char *const *environment;
+    /// The file that becomes its standard input.
+    int input;
     /// Whether it gets a process group of its own. If not, it shares the terminal with this program.
     bool has_own_group;
     /// The longest time between SIGTERM and SIGKILL, in nanoseconds.

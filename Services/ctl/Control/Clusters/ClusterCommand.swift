@@ -9,7 +9,10 @@ import Synchronization
 struct ClusterCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "cluster", abstract: "Starts, lists, resizes and deletes clusters.",
-        subcommands: [Start.self, List.self, ResizeCommand.self, DeleteClusterCommand.self, ForgetClusterCommand.self])
+        subcommands: [
+            Start.self, List.self, ResizeCommand.self, UnfreezeCommand.self, DeleteClusterCommand.self,
+            ForgetClusterCommand.self,
+        ])
 
     struct Start: ControlCommand {
         static let configuration = CommandConfiguration(
@@ -154,8 +157,10 @@ struct ClusterCommand: ParsableCommand {
                     let members = cluster.members.map(\.description).joined(separator: ",")
                     let presence = list.presence(of: cluster.id)
                     let trouble =
-                        list.shortage(of: cluster.id).map { "\tshort: \($0)" }
-                        ?? list.obstacle(of: cluster.id).map { "\tblocked: \($0)" }
+                        list.isFrozen(cluster.id)
+                        ? "\tfrozen"
+                        : list.shortage(of: cluster.id).map { "\tshort: \($0)" }
+                            ?? list.obstacle(of: cluster.id).map { "\tblocked: \($0)" }
                     let note = presence == .running ? trouble ?? "" : "\t\(presence)"
                     context.output.line(
                         "\(cluster.name)\t\(cluster.machine)\t\(cluster.leader.text)\t\(members)\(note)")
@@ -194,7 +199,7 @@ struct LeaderCommand: ControlCommand {
 
     func execute(_ context: ControlContext) async throws {
         let located = try await global.withClient(context) { client in
-            try await client.cluster(global.clusterName(), of: Counter.self).location(waiting: wait)
+            try await client.anyCluster(global.clusterName()).location(waiting: wait)
         }
         guard let leader = located.leader.flatMap({ located.configuration.member($0)?.id }) else {
             throw FlotillaError(.noLeader, "no leader of \(global.cluster) is known")
@@ -217,7 +222,7 @@ struct TransferLeadershipCommand: ControlCommand {
     func execute(_ context: ControlContext) async throws {
         let name = try await global.node(node, context)
         let leader = try await global.withClient(context) { client in
-            let cluster = client.cluster(try global.clusterName(), of: Counter.self)
+            let cluster = client.anyCluster(try global.clusterName())
             try await cluster.transferLeadership(to: name)
             return ServerID(cluster: cluster.name, node: name)
         }
@@ -239,7 +244,7 @@ struct TriggerElectionCommand: ControlCommand {
     func execute(_ context: ControlContext) async throws {
         let name = try await global.node(node, context)
         try await global.withClient(context) { client in
-            try await client.cluster(global.clusterName(), of: Counter.self).triggerElection(on: name)
+            try await client.anyCluster(global.clusterName()).triggerElection(on: name)
         }
         if global.output == .json {
             try context.json(["node": name.description])
@@ -267,7 +272,7 @@ struct SnapshotCommand: ControlCommand {
         let node = try await global.node(ifGiven: node, context)
         try await global.withClient(context, about: name) { client in
             do {
-                try await client.cluster(cluster, of: Counter.self).takeSnapshot(on: node)
+                try await client.anyCluster(cluster).takeSnapshot(on: node)
             } catch let error as FlotillaError where error.code == .timeout {
                 throw ControlFailure(error).following("the snapshot may still be written")
             }

@@ -23,7 +23,7 @@ struct KnownMembersView: Encodable {
 
     init(of name: ClusterName, asking client: FlotillaClient, timeout: Duration) async throws {
         async let nodes = client.nodes(timeout: timeout)
-        let located = try await client.cluster(name, of: Counter.self).location(timeout: timeout)
+        let located = try await client.anyCluster(name).location(timeout: timeout)
         let reachable = Set(try await nodes.map(\.id))
         term = located.term.rawValue
         members = located.configuration.members.map {

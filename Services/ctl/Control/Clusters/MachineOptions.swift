@@ -12,7 +12,7 @@ struct MachineOptions: ParsableArguments {
         name: .customLong("set"),
         help: ArgumentHelp(
             "A setting for a new queue or tree; may be repeated. Defaults are in parentheses. For a queue: "
-                + "deliveries-max (20), messages-max (1000000) and bytes-max (268435456). For a tree: max-bytes "
+                + "deliveries-max (20; or unlimited), messages-max (10000000) and bytes-max (17179869184). For a tree: max-bytes "
                 + "(2147483648), history-seconds (3600; 0 for no time limit), history-bytes (268435456) and "
                 + "first-revision (1).",
             valueName: "name=number"))
@@ -20,9 +20,10 @@ struct MachineOptions: ParsableArguments {
 
     func validate() throws { _ = try configuration() }
 
-    /// Returns the state machine's settings from `--set` in encoded form; empty if no setting is given.
+    /// Returns the state machine's settings from `--set` in encoded form. A queue always stores its limits,
+    /// because it would otherwise have lower ones.
     func configuration() throws -> ByteBuffer {
-        guard !settings.isEmpty else { return ByteBuffer() }
+        guard !settings.isEmpty || machine == Queue.registryName else { return ByteBuffer() }
         switch machine {
         case Queue.registryName: return try encoded(Queue.Settings(), Self.apply)
         case Tree.registryName: return try encoded(Tree.Settings(), Self.apply)
@@ -51,6 +52,7 @@ struct MachineOptions: ParsableArguments {
     }
 
     private static func apply(_ setting: String, _ queue: inout Queue.Settings) throws {
+        guard setting != "deliveries-max=unlimited" else { return queue.deliveriesMax = .max }
         let parts = setting.split(separator: "=", maxSplits: 1)
         guard parts.count == 2, let number = Int(parts[1]), number > 0 else {
             throw ValidationError("--set '\(setting)' must have the form name=number, with a number above 0")

@@ -35,7 +35,7 @@ extension MemberCommand {
             )
             let name = try ClusterName(server.name)
             try await global.withClient(context, about: server.name) { client in
-                let cluster = client.cluster(name, of: Counter.self)
+                let cluster = client.anyCluster(name)
                 let members = try await cluster.members().configuration
                 guard let old = members.members.first(where: { $0.id == server }) else {
                     throw FlotillaError(.unknownMember, "\(name) has no member \(server)")

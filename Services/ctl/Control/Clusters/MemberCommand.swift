@@ -23,7 +23,7 @@ struct MemberCommand: ParsableCommand {
         func execute(_ context: ControlContext) async throws {
             let list = try await global.withClient(context) { client in
                 let name = try global.clusterName()
-                do { return try await client.cluster(name, of: Counter.self).members() } catch {
+                do { return try await client.anyCluster(name).members() } catch {
                     if ControlFailure(error).exitCode == ControlFailure.unavailable {
                         // Ignore a failure of this fallback, because the original error is rethrown and explains the
                         // problem.
@@ -69,7 +69,7 @@ struct MemberCommand: ParsableCommand {
         var member: String
         @Flag(help: "Add a member that replicates the data but never votes.") var nonVoter = false
         @Flag(help: "Add a voter, and remove it again if its node rejects it.") var voter = false
-        @Flag(help: "Do not wait until the change is committed.") var noWait = false
+        @Flag(help: "Do not wait for an earlier change, or until this one is committed.") var noWait = false
         @OptionGroup var global: GlobalOptions
 
         func validate() throws {
@@ -82,7 +82,7 @@ struct MemberCommand: ParsableCommand {
         func execute(_ context: ControlContext) async throws {
             let server = try await global.server(member, context)
             let changed = try await global.withClient(context, about: server.name) { client in
-                let cluster = client.cluster(try ClusterName(server.name), of: Counter.self)
+                let cluster = client.anyCluster(try ClusterName(server.name))
                 try await client.checkDisk(of: server, context)
                 let changed = try await cluster.addMember(on: server.node, role: role, waiting: !noWait)
                 if !nonVoter, !noWait {
@@ -107,7 +107,7 @@ struct MemberCommand: ParsableCommand {
 
         @Argument(help: ArgumentHelp("The member to remove.", valueName: "cluster@node"))
         var member: String
-        @Flag(help: "Do not wait until the change is committed.") var noWait = false
+        @Flag(help: "Do not wait for an earlier change, or until this one is committed.") var noWait = false
         @Flag(help: "Stop the member once the removal is committed.") var stop = false
         @Flag(help: "Delete the member's data once the removal is committed.") var delete = false
         @OptionGroup var global: GlobalOptions
@@ -124,7 +124,7 @@ struct MemberCommand: ParsableCommand {
             let changed = try await global.withClient(context, about: server.name) { client -> MemberChanged? in
                 if stop { return try await client.leaveAndStop(server) }
                 if delete { return try await client.leaveAndDelete(server) }
-                let cluster = client.cluster(try ClusterName(server.name), of: Counter.self)
+                let cluster = client.anyCluster(try ClusterName(server.name))
                 return try await cluster.removeMember(server, waiting: !noWait)
             }
             if let changed {

@@ -44,7 +44,8 @@ struct ResizeCommand: ControlCommand {
             // leader, and check them again below.
             var meant = list.clusters.filter { cluster in
                 let leader = list.servers[cluster.id]?.first { $0.state == .leading }
-                return list.presence(of: cluster.id) == .running && (all || leader?.shortage.isEmpty != true)
+                return list.presence(of: cluster.id) == .running && !list.isFrozen(cluster.id)
+                    && (all || leader?.shortage.isEmpty != true)
             }
             let store = try Store.defaultID()
             if meant.contains(where: { $0.name == store }) {
@@ -67,7 +68,7 @@ struct ResizeCommand: ControlCommand {
     private func isShort(_ name: ClusterName, _ client: FlotillaClient) async throws -> Bool {
         let end = ContinuousClock.now + global.duration
         while true {
-            let leader = try await client.cluster(name, of: Counter.self).members().leader
+            let leader = try await client.anyCluster(name).members().leader
             if let server = try await client.servers(named: leader).first(where: { $0.state == .leading }) {
                 return !server.shortage.isEmpty
             }
@@ -80,7 +81,7 @@ struct ResizeCommand: ControlCommand {
     }
 
     private func resize(_ name: ClusterName, _ client: FlotillaClient) async throws -> View {
-        let cluster = client.cluster(name, of: Counter.self)
+        let cluster = client.anyCluster(name)
         let voters = if let size { size } else { try await cluster.members().configuration.wantedVoters }
         try await cluster.resize(to: voters)
         return View(cluster: name.description, size: voters)

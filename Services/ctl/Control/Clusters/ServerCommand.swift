@@ -49,7 +49,8 @@ struct ServerCommand: ParsableCommand {
         static let configuration = CommandConfiguration(abstract: "Restarts a member.")
 
         @OptionGroup var target: Target
-        @Flag(help: "Retry the log entries that crashed the node twice and halted this member.") var retryApply = false
+        @Flag(help: "Retry the log entries that crashed the node twice, or let a diverged member serve its own state.")
+        var retryApply = false
         @OptionGroup var global: GlobalOptions
 
         var word: String { "restarted" }

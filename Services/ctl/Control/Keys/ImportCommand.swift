@@ -14,7 +14,8 @@ struct ImportCommand: ControlCommand {
         abstract: "Imports keys and values from a file.",
         discussion: """
             In TSV, each line has a key, a TAB and a value. CSV has the columns 'key' and 'value'. In JSON Lines, each \
-            object has the fields 'key' and 'value'.
+            object has the fields 'key' and 'value'. CSV may be separated by semicolons or tabs, and JSON may be an array. \
+            Title lines, extra columns and extra fields are skipped.
 
             A file is validated completely before any record is stored. Records from standard input or another pipe \
             are stored as they arrive: the import stops at the first invalid line, and earlier records remain stored. \

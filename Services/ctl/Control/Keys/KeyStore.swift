@@ -53,7 +53,7 @@ extension GlobalOptions {
         let name = try clusterName()
         let machine = try await machine(client, among: [KeyValue.registryName, Tree.registryName])
         return machine == Tree.registryName
-            ? TreeKeys(cluster: client.cluster(name))
-            : KeyValueKeys(cluster: client.cluster(name))
+            ? TreeKeys(cluster: client.cluster(name, running: nil))
+            : KeyValueKeys(cluster: client.cluster(name, running: nil))
     }
 }

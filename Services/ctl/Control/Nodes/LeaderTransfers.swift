@@ -20,7 +20,7 @@ extension FlotillaClient {
     /// Performs the leadership transfers in parallel. A failed transfer does not stop the other transfers.
     func transfer(_ moves: [LeaderPlan.Move]) async throws -> LeaderTransfers {
         let failures = try await inParallel(moves) { move -> LeaderTransfers.Failure? in
-            do { try await self.cluster(move.cluster, of: Counter.self).transferLeadership(to: move.to) } catch let
+            do { try await self.anyCluster(move.cluster).transferLeadership(to: move.to) } catch let
                 error as FlotillaError
             {
                 if error.code == .alreadyLeader { return nil }

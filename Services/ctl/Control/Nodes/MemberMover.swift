@@ -37,7 +37,7 @@ struct MemberMover: Sendable {
 
     var name: ClusterName { planned.cluster }
     var from: NodeName { planned.from }
-    var cluster: ClusterClient<Counter> { client.cluster(name, of: Counter.self) }
+    var cluster: ClusterClient<Counter> { client.anyCluster(name) }
 
     /// Moves the member, and deletes its data on the old node.
     ///

@@ -12,123 +12,13 @@ struct QueueCommand: ParsableCommand {
         commandName: "queue",
         abstract: "Sends, receives and manages messages in a queue. Select the queue's cluster with --cluster.",
         subcommands: [
-            Enqueue.self, Consume.self, Peek.self, Settle.self, Purge.self, Dead.self, Revive.self, Drop.self,
-            Status.self, Limits.self,
+            Enqueue.self, Work.self, Status.self, Peek.self, Consume.self, Settle.self, Take.self, Hide.self,
+            Remove.self, Purge.self, Dead.self, Revive.self, Drop.self, Limits.self, Options.self,
         ])
-
-    struct Enqueue: ControlCommand {
-        static let configuration = CommandConfiguration(abstract: "Adds a message and prints its ID.")
-
-        @Argument(help: "The message; - reads standard input.") var message: String
-        @Option(help: "A deduplication key. The message is not added if a recent message had the same key.")
-        var key: String?
-        @Option(help: ArgumentHelp("How long to delay delivery of the message.", valueName: "seconds"))
-        var delay: Double?
-        @OptionGroup var global: GlobalOptions
-
-        func validate() throws {
-            guard let delay else { return }
-            guard (0...Self.delayMax).contains(delay) else {
-                throw ValidationError("--delay \(delay): must be 0 to 315360000 seconds (ten years)")
-            }
-        }
-
-        private static let delayMax = 315_360_000.0
-
-        func execute(_ context: ControlContext) async throws {
-            let (body, key) = (try await InputFile.value(message, context), key.map { ByteBuffer(string: $0) })
-            let reply = try await global.withClient(context) { client in
-                let queue = try await global.cluster(client, "queue", of: Queue.self)
-                guard let delay else { return try await queue.process(.enqueue(body, key: key)).reply }
-                let milliseconds = UInt64((delay * 1_000).rounded(.up))
-                return try await queue.process(.enqueueLater(body, key: key, milliseconds: milliseconds)).reply
-            }
-            guard case .enqueued(let id, let isNew) = reply else {
-                throw ControlFailure(ControlFailure.refused, "the queue \(global.cluster) is full", code: .queueFull)
-            }
-            if global.output == .json {
-                try context.json(EnqueuedView(id: id, isNew: isNew))
-            } else {
-                context.output.line("\(id)")
-                if !isNew { context.errors.line("not added: a message with this key was already enqueued") }
-            }
-        }
-    }
-
-    struct Consume: ControlCommand {
-        static let configuration = CommandConfiguration(
-            abstract: "Receives messages, and prints the ID and body of each, separated by a TAB.",
-            discussion: """
-                The command waits for messages, up to --timeout. Messages that are not settled (acknowledged) return \
-                to the queue when the command exits, and their delivery count does not increase. You can still \
-                acknowledge such a message with 'queue settle' until another consumer receives it.
-                """)
-
-        @Option(help: "The number of messages to receive.") var count: Int = 1
-        @Flag(help: "Acknowledge each message after printing it, which deletes the message.") var settle = false
-        @OptionGroup var global: GlobalOptions
-
-        func validate() throws {
-            guard (1...4_096).contains(count) else { throw ValidationError("--count \(count): must be 1 to 4096") }
-        }
-
-        func execute(_ context: ControlContext) async throws {
-            let printed = try await global.withClient(context) { client in
-                let queue = try await global.cluster(client, "queue", of: Queue.self)
-                let consumer = try await queue.consume(prefetch: UInt32(count))
-                do {
-                    let printed = try await consume(consumer, context)
-                    await leave(consumer)
-                    return printed
-                } catch {
-                    await leave(consumer)
-                    throw error
-                }
-            }
-            if printed == 0 {
-                throw ControlFailure(
-                    ControlFailure.refused, "the queue \(global.cluster) had no message before the timeout",
-                    code: .queueEmpty)
-            }
-        }
-
-        /// Stops the consumer, and returns its unsettled messages to the queue without increasing their delivery
-        /// counts. A failure is ignored, because it only means that the deliveries are counted.
-        private func leave(_ consumer: QueueConsumer) async { try? await consumer.stopLooking() }
-
-        /// Prints the messages that arrive before the timeout, and returns their number.
-        private func consume(_ consumer: QueueConsumer, _ context: ControlContext) async throws -> Int {
-            try await withThrowingTaskGroup(of: Int?.self) { group in
-                group.addTask { try await print(consumer, context) }
-                // This task implements the timeout.
-                group.addTask {
-                    try await Task.sleep(for: global.duration)
-                    return nil
-                }
-                let first = try await group.next() ?? nil
-                group.cancelAll()
-                if let first { return first }
-                return try await group.next().flatMap { $0 } ?? 0
-            }
-        }
-
-        private func print(_ consumer: QueueConsumer, _ context: ControlContext) async throws -> Int {
-            var printed = 0
-            for try await delivery in consumer {
-                try context.show(delivery, as: global.output)
-                // Stop before settling if the message could not be printed, so that the message is not lost.
-                try context.output.check()
-                printed += 1
-                if settle { try await consumer.settle([delivery.id]) }
-                if printed == count { break }
-            }
-            return printed
-        }
-    }
 
     struct Settle: ControlCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Acknowledges and permanently deletes messages that no consumer holds.")
+            abstract: "Acknowledges and permanently deletes messages that no worker holds.")
 
         @Argument(help: "The message IDs.") var ids: [UInt64]
         @OptionGroup var global: GlobalOptions
@@ -136,7 +26,7 @@ struct QueueCommand: ParsableCommand {
         func execute(_ context: ControlContext) async throws {
             try await global.change(
                 ids, by: Queue.Command.settle,
-                "some of these messages were not found or are held by a consumer; any others were settled", context)
+                "some of these messages were not found or are held by a worker; any others were settled", context)
         }
     }
 
@@ -185,9 +75,7 @@ struct QueueCommand: ParsableCommand {
         @OptionGroup var global: GlobalOptions
 
         func execute(_ context: ControlContext) async throws {
-            let answer = try await global.withClient(context) { client in
-                try await global.cluster(client, "queue", of: Queue.self).query(.status)
-            }
+            let answer = try await global.withQueue(context) { try await $0.query(.status) }
             guard case .status(let status) = answer else { return }
             if global.output == .json { return try context.json(QueueStatusView(status)) }
             context.output.line("ready\t\(status.ready)")
@@ -200,16 +88,35 @@ struct QueueCommand: ParsableCommand {
     }
 }
 
+extension QueueCommand {
+    /// Checks a number of seconds from the command line.
+    static func check(seconds: Double?, of option: String) throws {
+        guard let seconds, !(0...315_360_000).contains(seconds) else { return }
+        throw ValidationError("\(option) \(seconds): must be 0 to 315360000 seconds (ten years)")
+    }
+}
+
 extension GlobalOptions {
+    /// Connects a client, and runs `body` with the selected queue.
+    func withQueue<Result>(
+        _ context: ControlContext, _ configure: (inout ClientConfiguration) -> Void = { _ in },
+        _ body: (ClusterClient<Queue>) async throws -> Result
+    ) async throws -> Result {
+        try await withClient(context, configure) { try await body(try await cluster($0, "queue", of: Queue.self)) }
+    }
+
+    var emptyQueue: ControlFailure {
+        ControlFailure(
+            ControlFailure.refused, "the queue \(cluster) had no message before the timeout", code: .queueEmpty)
+    }
+
     /// Sends the queue a command that acts on the messages with the given IDs.
     ///
     /// - Parameter complaint: the error message if the command did not apply to all of the messages.
     fileprivate func change(
         _ ids: [UInt64], by command: ([UInt64]) -> Queue.Command, _ complaint: String, _ context: ControlContext
     ) async throws {
-        let reply = try await withClient(context) { client in
-            try await cluster(client, "queue", of: Queue.self).process(command(ids)).reply
-        }
+        let reply = try await withQueue(context) { try await $0.process(command(ids)).reply }
         guard case .done(let count) = reply, count == ids.count else {
             throw ControlFailure(ControlFailure.refused, complaint, code: .notFound)
         }
@@ -217,25 +124,19 @@ extension GlobalOptions {
 }
 
 extension ControlContext {
-    /// Prints a message's ID and its raw body. On a terminal, the body is escaped, as in the output of `flotilla list`.
-    func show(_ delivery: Queue.Delivery, as format: OutputFormat) throws {
+    /// Prints a message: its ID or the given columns, and its raw body. On a terminal, the body is escaped, as in the
+    /// output of `flotilla list`.
+    func show(_ delivery: Queue.Delivery, as format: OutputFormat, columns: [String]? = nil) throws {
         if format == .json { return try json(DeliveryView(delivery)) }
-        var text = Array("\(delivery.id)\t".utf8)
+        var text = Array(((columns ?? ["\(delivery.id)"]).joined(separator: "\t") + "\t").utf8)
         let body = Array(delivery.body.readableBytesView)
         if output.isTerminal { EscapedText.append(body, to: &text) } else { text += body }
         output.write(text + [UInt8(ascii: "\n")])
     }
 }
 
-/// The JSON output of `queue enqueue`.
-struct EnqueuedView: Encodable {
-    var id: UInt64
-    var isNew: Bool
-
-    enum CodingKeys: String, CodingKey {
-        case id
-        case isNew = "is_new"
-    }
+extension LeaderTime {
+    var text: String { TimestampFormat.text(Int64(clamping: nanosecondsSince1970)) }
 }
 
 /// The JSON form of a queue message. A body that is not UTF-8 is written to `message_base64`.
@@ -244,11 +145,19 @@ struct DeliveryView: Encodable {
     var deliveries: UInt32
     var message: String?
     var message_base64: String?
+    var group: String?
+    var attributes: [String: String]?
+    var enqueued_at: String?
+    var first_delivered_at: String?
+    var due_at: String?
+    var session: UInt64?
 
     init(_ delivery: Queue.Delivery) {
-        id = delivery.id
-        deliveries = delivery.count
+        (id, deliveries, group, session) = (delivery.id, delivery.count, delivery.group, delivery.holder?.rawValue)
         (message, message_base64) = ItemView.text(Array(delivery.body.readableBytesView))
+        attributes = delivery.attributes.isEmpty ? nil : delivery.attributes
+        (enqueued_at, first_delivered_at) = (delivery.enqueuedAt?.text, delivery.firstDeliveredAt?.text)
+        due_at = delivery.dueAt?.text
     }
 }
 

@@ -73,7 +73,7 @@ extension Call {
 
     func leases(_: EmptyRequest) async throws -> LeaseListResponse {
         var response = LeaseListResponse()
-        try await visitLeases { states, revision in
+        try await visitLeases(asking: { try await link.ask($0).answer }) { states, revision in
             try memory.add(states.count * MemoryLayout<LeaseID>.stride)
             response.header = link.header(at: revision)
             response.leases += states.map { state in .with { $0.id = state.lease.id } }
@@ -82,10 +82,12 @@ extension Call {
     }
 
     /// Passes all leases to `body` in batches, each with the revision at which the batch was read.
-    func visitLeases(_ body: ([Tree.LeaseState], Int64) async throws -> Void) async throws {
+    func visitLeases(
+        asking ask: (Tree.Query) async throws -> Tree.Reply, _ body: ([Tree.LeaseState], Int64) async throws -> Void
+    ) async throws {
         var first = Int64.min
         while true {
-            let reply = try await link.ask(.leases(from: Tree.Lease(id: first), limit: Tree.Limits.readRecords)).answer
+            let reply = try await ask(.leases(from: Tree.Lease(id: first), limit: Tree.Limits.readRecords))
             let states = try reply.leases()
             try await body(states, reply.revision)
             guard states.count == Tree.Limits.readRecords, let last = states.last?.lease.id, last < .max else { return }

@@ -27,8 +27,12 @@ extension Call {
                 // The range needs several pages, and the store is already buffering a lot of data. Wait for a permit
                 // from `longRanges` and read the range again from the start, so that no page occupies memory during the
                 // wait.
+                memory.keep(nil)
                 return try await link.longRanges.withPermit {
-                    try await collect(read, mayBeStale: mayBeStale, header, hasTurn: true)
+                    let response = try await collect(read, mayBeStale: mayBeStale, header, hasTurn: true)
+                    // The response occupies the buffer until the client has read it, so the turn lasts that long.
+                    memory.keep(HeldPermit(of: link.longRanges))
+                    return response
                 }
             }
         }

@@ -3,6 +3,7 @@ import EtcdMessages
 import Flotilla
 import FlotillaCommandLine
 import Foundation
+import Logging
 import NIOCore
 import NIOPosix
 import SwiftProtobuf
@@ -20,8 +21,8 @@ extension Call {
         _ = try await requests.only()
         do {
             try await link.snapshots.withPermit(within: .seconds(600)) {
-                let revision = try await link.ask(.revision).answer.revision
-                try await deliver(await collect(at: revision), at: revision, send: send)
+                let view = try await view()
+                try await deliver(await collect(view), at: view.revision, send: send)
             }
         } catch let refusal as Tree.Refusal where refusal.reason == .compacted {
             throw EtcdError(
@@ -32,16 +33,42 @@ extension Call {
         }
     }
 
-    private func collect(at revision: Int64) async throws -> EtcdSnapshotStream {
-        let changeCount = try await visitChanges(in: revision) { _ in }
-        let count = changeCount + (try await countKeys(at: revision))
+    /// The state that a snapshot contains.
+    private struct View {
+        let revision: Int64
+        /// The applied index of a surviving member, if the store has no leader.
+        var survivorIndex: LogIndex?
+    }
+
+    /// Returns the leader's state, or else a surviving member's, because a snapshot is how an operator rescues that data.
+    private func view() async throws -> View {
+        do { return View(revision: try await link.ask(.revision).answer.revision) } catch let error as FlotillaError
+            where error.isOutage
+        {
+            let answer = try await link.askSurvivor(.revision, after: .zero)
+            caller.tenant.logger.warning(
+                "saving a snapshot from a surviving member, which may lack the last writes: \(error.message)")
+            return View(revision: try answer.answer.revision, survivorIndex: answer.source.index)
+        }
+    }
+
+    private func ask(_ query: Tree.Query, in view: View) async throws -> Tree.LazyReply {
+        if let index = view.survivorIndex { return try await link.askSurvivor(query, after: index).reply }
+        if case .page(let read) = query { return try await link.readPast(read).reply }
+        return try await link.ask(query).reply
+    }
+
+    private func collect(_ view: View) async throws -> EtcdSnapshotStream {
+        let revision = view.revision
+        let changeCount = try await visitChanges(in: view) { _ in }
+        let count = changeCount + (try await countKeys(in: view))
         try reserve(count * EtcdSnapshotWriter.recordBytes)
         let writer = try await NIOThreadPool.singleton.runIfActive {
             let directory = NSTemporaryDirectory()
             let file = PlainFile(empty: try UnnamedFile.open(in: directory), name: "a file in \(directory)")
             return Blocking(EtcdSnapshotWriter(revision: revision, recordCount: count, file: file))
         }
-        _ = try await visitChanges(in: revision) { changes in
+        _ = try await visitChanges(in: view) { changes in
             try await writer.run { writer in
                 for change in changes {
                     if let item = change.new {
@@ -52,13 +79,13 @@ extension Call {
                 }
             }
         }
-        try await visitLeases { states, _ in
+        try await visitLeases(asking: { try await ask($0, in: view).whole() }) { states, _ in
             try reserve(states.count * EtcdSnapshotWriter.leaseBytes)
             try await writer.run {
                 for state in states { $0.add(LeaseRecord(id: state.lease.id, seconds: state.seconds)) }
             }
         }
-        try await visitPages(of: Tree.Read(Self.allKeys, at: revision)) { reply in
+        try await visitPages(of: Tree.Read(Self.allKeys, at: revision), in: view) { reply in
             try await writer.run { writer in
                 for item in try reply.whole().outcome.asPage().items where item.revision < revision || changeCount == 0
                 {
@@ -70,10 +97,11 @@ extension Call {
     }
 
     /// Passes the changes of one revision to `body` in batches, and returns their number.
-    private func visitChanges(in revision: Int64, _ body: ([Tree.Change]) async throws -> Void) async throws -> Int {
+    private func visitChanges(in view: View, _ body: ([Tree.Change]) async throws -> Void) async throws -> Int {
+        let revision = view.revision
         var (next, count) = (Tree.Position(revision: revision), 0)
         while next.revision == revision {
-            let reply = try await link.ask(.changes(Tree.ChangeRequest(from: next, in: [Self.allKeys]))).answer
+            let reply = try await ask(.changes(Tree.ChangeRequest(from: next, in: [Self.allKeys])), in: view).whole()
             guard case .changes(let page) = reply.outcome else { throw Tree.Outcome.unexpected }
             let changes = page.changes.filter { $0.revision == revision }
             try await body(changes)
@@ -82,18 +110,20 @@ extension Call {
         return count
     }
 
-    private func countKeys(at revision: Int64) async throws -> Int {
+    private func countKeys(in view: View) async throws -> Int {
         var count = 0
-        try await visitPages(of: Tree.Read(Self.allKeys, .count, at: revision)) {
+        try await visitPages(of: Tree.Read(Self.allKeys, .count, at: view.revision), in: view) {
             count += try $0.withoutItems.outcome.asPage().count
         }
         return count
     }
 
-    private func visitPages(of read: Tree.Read, _ body: (Tree.LazyReply) async throws -> Void) async throws {
+    private func visitPages(
+        of read: Tree.Read, in view: View, _ body: (Tree.LazyReply) async throws -> Void
+    ) async throws {
         var read = read
         while true {
-            let reply = try await link.readPast(read).reply
+            let reply = try await ask(.page(read), in: view)
             try await body(reply)
             guard let next = try reply.withoutItems.outcome.asPage().next else { return }
             read.range.start = next

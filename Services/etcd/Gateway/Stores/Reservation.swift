@@ -1,3 +1,4 @@
+import Flotilla
 import Synchronization
 
 /// The memory that one call has reserved from its store's `buffer-max-bytes` and from the gateway's overall limit.
@@ -8,6 +9,7 @@ final class Reservation: Sendable {
 
     private let meter: StoreMeter
     private let bytes = Atomic(0)
+    private let permit = Mutex<HeldPermit?>(nil)
 
     /// Reserves `bytes` for a new call.
     ///
@@ -39,9 +41,22 @@ final class Reservation: Sendable {
         remove(count)
     }
 
+    /// Keeps a permit for as long as the reservation exists, and releases the permit that was kept before.
+    func keep(_ new: HeldPermit?) { permit.withLock { $0 = new } }
+
     func remove(_ count: Int) {
         bytes.subtract(count, ordering: .relaxed)
         meter.bufferBytes.subtract(count, ordering: .relaxed)
         meter.memory.remove(count)
     }
+}
+
+/// A permit of a semaphore, which is taken even if none is free. Releasing the object frees the permit.
+final class HeldPermit: Sendable {
+    private let semaphore: AsyncSemaphore
+    private let number: Int
+
+    init(of semaphore: AsyncSemaphore) { (self.semaphore, number) = (semaphore, semaphore.seize()) }
+
+    deinit { semaphore.release(number) }
 }

@@ -151,6 +151,15 @@ final class StoreLink: Sendable {
         return try note(Answer(result))
     }
 
+    /// Runs a query on any member that has applied `index`. The result may lack acknowledged writes.
+    func askSurvivor(_ query: Tree.Query, after index: LogIndex) async throws -> Answer {
+        try Answer(
+            try await scans.withPermit(within: Duration(RequestLimits.time)) {
+                try await StoreRequest(query, to: self, .local, after: AppliedEntry(index: index)).outcome(under: scans)
+                    .get()
+            })
+    }
+
     /// Runs a local query on any member, and accepts the result only if it is at least as new as everything that this
     /// gateway has seen.
     ///

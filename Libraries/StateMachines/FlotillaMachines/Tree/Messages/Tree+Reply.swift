@@ -136,7 +136,7 @@ extension Tree.Outcome: WireCodable {
         case .refused(let refusal):
             buffer.write(tag: 9)
             buffer.write(tag: refusal.reason.rawValue)
-            buffer.writeText(refusal.message, limit: Limits.errorMessageBytes)
+            buffer.writeTruncatedText(refusal.message, limit: Limits.errorMessageBytes)
         }
     }
 
