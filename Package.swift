@@ -204,7 +204,7 @@ let services: [Target] = [
         "FlotillaServing", in: "Services/common/Serving",
         [
             "FlotillaText", "FlotillaSecurity", "FlotillaWire", arguments, logging, lifecycle, hummingbird,
-            hummingbirdCore, hummingbirdTLS, nioCore, nioHTTP1, signals,
+            hummingbirdCore, hummingbirdTLS, nioCore, nioHTTP1, nioPosix, signals,
         ]),
     // Code that the command-line tools share: output, exit codes and the supervision of child processes.
     .target(name: "CSupervisor", path: "Services/common/Supervisor", cSettings: [.define("_GNU_SOURCE")]),

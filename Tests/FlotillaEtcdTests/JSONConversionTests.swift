@@ -1,3 +1,4 @@
+import FlotillaServing
 import NIOCore
 import NIOPosix
 import Testing

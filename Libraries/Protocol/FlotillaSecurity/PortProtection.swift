@@ -5,11 +5,11 @@ import NIOCore
 package struct PortProtection: Sendable {
     /// What the service's settings require of clients.
     package enum Clients: Sendable {
-        /// Every client needs a trusted certificate.
+        /// Every client must authenticate over TLS.
         case verified
-        /// A setting explicitly admits clients without a certificate.
+        /// A setting explicitly admits other clients.
         case unverifiedByChoice
-        /// Clients need no certificate, because no setting says otherwise.
+        /// Other clients are admitted, because no setting says otherwise.
         case unverifiedByDefault
     }
 
@@ -25,12 +25,20 @@ package struct PortProtection: Sendable {
     /// - Parameters:
     ///   - hasCertificateForNodes: whether the service passes requests to the nodes with its own certificate. An open
     ///     port would then lend that certificate's permissions to every user of the host.
+    ///   - remedy: the sentences that tell the operator which settings protect the port.
+    package init(_ clients: Clients, hasCertificateForNodes: Bool = false, remedy: String) {
+        (self.clients, self.hasCertificateForNodes, self.remedy) = (clients, hasCertificateForNodes, remedy)
+    }
+
+    /// Creates the rule for a port whose clients are verified by certificates.
+    ///
+    /// - Parameters:
     ///   - requiring: how to require certificates, as the beginning of a sentence.
     ///   - waiving: how to admit clients without certificates, as the end of a sentence.
     package init(_ clients: Clients, hasCertificateForNodes: Bool = false, requiring: String, waiving: String) {
-        self.clients = clients
-        self.hasCertificateForNodes = hasCertificateForNodes
-        remedy = "\(requiring) to require client certificates. To admit clients without certificates, \(waiving)"
+        self.init(
+            clients, hasCertificateForNodes: hasCertificateForNodes,
+            remedy: "\(requiring) to require client certificates. To admit clients without certificates, \(waiving)")
     }
 
     /// Throws unless the service may listen on `address`. Can block while a host name is resolved.

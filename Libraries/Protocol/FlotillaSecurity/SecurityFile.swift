@@ -11,7 +11,7 @@ import FlotillaWire
 /// An error about a certificate, key, password or access file. The description includes the file's path.
 package struct SecurityFileError: Error, Equatable, CustomStringConvertible {
     package let description: String
-    init(_ description: String) { self.description = description }
+    package init(_ description: String) { self.description = description }
 }
 
 /// The contents and permissions of a small file, such as a certificate or key file, read at one point in time.
@@ -61,7 +61,7 @@ package struct SecurityFile: Equatable, Sendable {
     }
 
     /// Throws if the file, which holds a secret, is accessible to users other than its owner and group.
-    func requireSecrecy() throws(SecurityFileError) {
+    package func requireSecrecy() throws(SecurityFileError) {
         guard permissions & 0o007 == 0 else {
             throw SecurityFileError("everybody can read \(path): \(command: "chmod 600 \(path)")")
         }

@@ -81,3 +81,16 @@ package enum UTF8Text {
         String(validating: bytes, as: UTF8.self) != nil
     }
 }
+
+extension UnsafeRawBufferPointer {
+    /// The bytes as lower-case hexadecimal digits.
+    package var hexadecimal: String {
+        String(unsafeUninitializedCapacity: 2 * count) { digits in
+            func digit(_ value: UInt8) -> UInt8 { value + (value < 10 ? UInt8(ascii: "0") : UInt8(ascii: "a") - 10) }
+            for (position, byte) in enumerated() {
+                (digits[2 * position], digits[2 * position + 1]) = (digit(byte >> 4), digit(byte & 15))
+            }
+            return 2 * count
+        }
+    }
+}

@@ -1,3 +1,4 @@
+import HTTPTypes
 import HummingbirdCore
 import Logging
 import NIOCore
@@ -25,4 +26,9 @@ package struct HTTP1Server: HTTPChannelHandler {
     package func handle(value: HTTP1Channel.Value, logger: Logger) async {
         await handleHTTP(asyncChannel: value, logger: logger)
     }
+}
+
+extension HTTPRequest {
+    /// Whether the client waits for the status 100 before it sends the body.
+    package var expectsContinue: Bool { headerFields[.expect]?.lowercased() == "100-continue" }
 }

@@ -9,6 +9,13 @@ package struct ServiceSettingError: Error, CustomStringConvertible {
 
     /// Creates an error for the setting `name`, which is spelled as in the documentation.
     package init(_ name: String, _ reason: String) { description = "\(name): \(reason)" }
+
+    /// Runs `read`, and attributes any error to the setting `name`.
+    package static func attributing<Value>(
+        to name: String, _ read: () async throws -> Value
+    ) async throws(ServiceSettingError) -> Value {
+        do { return try await read() } catch { throw ServiceSettingError(name, "\(error)") }
+    }
 }
 
 /// Reads a service's settings. Each setting comes from a command-line option or else from an environment variable,

@@ -104,15 +104,7 @@ package struct EtcdCommand: AsyncParsableCommand {
             "The gateway's memory limit. The buffers of all stores share one sixth of it (default: no limit).",
             valueName: "bytes"))
     var memoryMaxBytes: String?
-    @Option(help: "The HOST:PORT on which to serve health probes and /metrics for all stores (default: none).")
-    var metricsListen: String?
-    @Option(
-        help: ArgumentHelp(
-            "A file with the password for /metrics on --metrics-listen. Any user name is accepted.", valueName: "file"))
-    var webPasswordFile: String?
-    @Option(help: "The log level: trace, debug, info, notice, warning, error or critical (default info).")
-    var logLevel: String?
-    @Option(help: "The log format: text or json (default text).") var logFormat: String?
+    @OptionGroup var common: GatewayOptions
 
     /// Creates an empty command, as ArgumentParser requires.
     package init() {}
@@ -120,7 +112,7 @@ package struct EtcdCommand: AsyncParsableCommand {
     /// Runs the gateway until it is shut down.
     package func run() async throws {
         try await ServiceInput(of: .gateway, repeatable: ["--endpoints", "--members", "--store"])
-            .run(as: "flotilla.etcd", logLevel: logLevel, logFormat: logFormat, serve)
+            .run(as: "flotilla.etcd", logLevel: common.logLevel, logFormat: common.logFormat, serve)
     }
 
     private func serve(_ source: ServiceSettings, _ logger: Logger) async throws {
@@ -140,17 +132,9 @@ package struct EtcdCommand: AsyncParsableCommand {
     private func pages(
         of gateway: Gateway, _ source: ServiceSettings, _ readiness: Readiness, _ logger: Logger
     ) async throws -> WebService? {
-        let password = source.text("web-password-file", webPasswordFile)
-        guard let address = try source.address("metrics-listen", metricsListen) else {
-            if password != nil { throw ServiceSettingError("web-password-file", "it needs metrics-listen") }
-            return nil
-        }
-        let security = try await WebSecurity.open(
-            certsDirectory: source.text("certs-dir", certsDir), passwordFile: password, logger: logger)
-        let listens = readiness.addListener()
-        return try WebService(
-            at: address, name: "flotilla-etcd", security: security, logger: logger, onReady: { _ in listens([]) },
-            isReady: gateway.isReady,
+        try await common.pages(
+            of: "flotilla-etcd", source, certsDirectory: source.text("certs-dir", certsDir), readiness: readiness,
+            logger: logger, isReady: gateway.isReady,
             addPages: { router in
                 router.get("/metrics") { request, _ in Response.metrics(of: gateway.tenants.all, for: request) }
                 for path in ["/health", "/livez"] {

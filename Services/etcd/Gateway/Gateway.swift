@@ -19,14 +19,14 @@ final class Gateway: Service {
     private let onReady: @Sendable (_ urls: [String]) -> Void
     private let connections = Mutex<[ObjectIdentifier: AcceptedConnection]>([:])
     private let hasReachedNode = Atomic(false)
-    private let closings: ClosingLog
+    private let closings: LimitedLog
 
     init(
         _ settings: GatewaySettings, security: GatewaySecurity?, logger: Logger,
         onReady: @escaping @Sendable (_ urls: [String]) -> Void
     ) {
         (self.settings, self.security, self.logger, self.onReady) = (settings, security, logger, onReady)
-        closings = ClosingLog(logger)
+        closings = LimitedLog(logger, of: "connections")
         tenants = Tenants(settings, logger: logger)
     }
 
@@ -73,21 +73,9 @@ final class Gateway: Service {
         let all = MultiThreadedEventLoopGroup.singleton
         // If the port serves a single store, run its connections on one event loop, which the store's Flotilla client
         // also uses.
-        let bootstrap = ServerBootstrap(group: port.cluster == nil ? all : all.next())
-            .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
-            .serverChannelOption(.backlog, value: 1_024)
-            .serverChannelInitializer { socket in
-                socket.eventLoop.makeCompletedFuture {
-                    try socket.pipeline.syncOperations.addHandler(AcceptBackoffHandler())
-                }
-            }
-            .childChannelInitializer { channel in
-                channel.enableKeepAlive()
-                return channel.eventLoop.makeCompletedFuture { try self.accept(channel, on: port) }
-            }
-        do {
-            return try await bootstrap.bind(host: port.address.host, port: Int(port.address.port)).get()
-        } catch { throw ListenFailure(address: port.address, error) }
+        return try await ClientPort.listen(on: port.address, loops: port.cluster == nil ? all : all.next()) {
+            try self.accept($0, on: port)
+        }
     }
 
     private func accept(_ channel: any Channel, on port: GatewaySettings.Port) throws {

@@ -38,24 +38,30 @@ final class GatewaySecurity: Service {
         // Load `certs-dir` even if the client ports do not use it, so that invalid files stop the startup. The stores
         // would otherwise read the files only when they connect.
         if let directory = settings.certsDirectory {
-            fleet = try await Self.reading("certs-dir") { try await WatchedFiles.certificates(in: directory) }
+            fleet = try await ServiceSettingError.attributing(to: "certs-dir") {
+                try await WatchedFiles.certificates(in: directory)
+            }
         }
         let credentials: PortCredentials
         switch (settings.clients.certificates, fleet) {
         case (.own(let certificate, let key, let authorities), _):
-            let own = try await Self.reading("cert-file, key-file or trusted-ca-file") {
+            let own = try await ServiceSettingError.attributing(to: "cert-file, key-file or trusted-ca-file") {
                 try await WatchedFiles.port(certificate: certificate, key: key, authorities: authorities)
             }
             (source, credentials) = (.own(own.0), own.1)
         case (.ofFleet, let fleet?):
-            credentials = try await Self.reading("certs-dir") { try await PortCredentials(fleet.first) }
+            credentials = try await ServiceSettingError.attributing(to: "certs-dir") {
+                try await PortCredentials(fleet.first)
+            }
             source = .fleet(fleet.files)
         default: return nil
         }
         let tls = try Self.tls(credentials, settings.clients, fleet: fleet?.first)
         var access: (files: WatchedFiles<SecurityFile, AccessFile>, first: AccessFile)?
         if let path = settings.clients.accessFile {
-            access = try await Self.reading("access-file") { try await WatchedFiles.access(path) }
+            access = try await ServiceSettingError.attributing(to: "access-file") {
+                try await WatchedFiles.access(path)
+            }
         }
         (clients, self.fleet, accessFile, self.logger) = (settings.clients, fleet?.first, access?.files, logger)
         current = Mutex(tls)
@@ -76,10 +82,6 @@ final class GatewaySecurity: Service {
                 """)
         }
         return try PortTLS(credentials, oldest: clients.oldestVersion, protocols: protocols)
-    }
-
-    private static func reading<Value>(_ setting: String, _ read: () async throws -> Value) async throws -> Value {
-        do { return try await read() } catch { throw ServiceSettingError(setting, "\(error)") }
     }
 
     var tls: PortTLS { current.withLock { $0 } }

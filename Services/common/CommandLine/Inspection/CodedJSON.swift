@@ -1,3 +1,4 @@
+import FlotillaText
 import FlotillaWire
 import NIOCore
 
@@ -31,13 +32,7 @@ struct CodedJSON {
     }
 
     static func hex(_ bytes: some Sequence<UInt8>) -> [UInt8] {
-        let digits = Array("0123456789abcdef".utf8)
-        var json = Array(#"{"$hex":""#.utf8)
-        for byte in bytes {
-            json.append(digits[Int(byte >> 4)])
-            json.append(digits[Int(byte & 15)])
-        }
-        return json + #""}"#.utf8
+        Array(#"{"$hex":"\#(Array(bytes).withUnsafeBytes(\.hexadecimal))"}"#.utf8)
     }
 
     /// Consumes the complete items at the start of `bytes`, up to the end of the value. The first chunk must be `isCoded`.

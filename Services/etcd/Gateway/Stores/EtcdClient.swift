@@ -1,5 +1,6 @@
 import Flotilla
 import FlotillaAccess
+import FlotillaServing
 import NIOCore
 
 /// The gateway's state for the etcd client on one connection. Both the gRPC and the JSON transport run their calls

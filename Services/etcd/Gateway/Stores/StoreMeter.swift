@@ -9,11 +9,9 @@ final class StoreMeter: Sendable {
     private struct Counts {
         /// The number of finished calls, indexed by gRPC status code.
         var calls = [UInt64](repeating: 0, count: 17)
-        var durations = [UInt64](repeating: 0, count: bounds.count + 1)
-        var seconds = 0.0
+        var durations = DurationHistogram()
     }
 
-    private static let bounds = [0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.025, 0.1, 0.25, 1, 5]
     /// The gRPC status codes whose counters are exported even while they are zero, so that Prometheus sees their first
     /// increase.
     private static let usualCodes = [0, 4, 8, 13, 14]
@@ -45,9 +43,7 @@ final class StoreMeter: Sendable {
         }
         counts.withLock { counts in
             counts.calls[code] += 1
-            guard let seconds else { return }
-            counts.durations[Self.bounds.firstIndex { seconds <= $0 } ?? Self.bounds.count] += 1
-            counts.seconds += seconds
+            if let seconds { counts.durations.record(seconds: seconds) }
         }
     }
 
@@ -70,10 +66,9 @@ final class StoreMeter: Sendable {
                 "flotilla_etcd_calls_total", .counter, "Calls that have ended, by gRPC code.",
                 labels + [("code", "\(code)")], Double(count))
         }
-        text.add(
-            "flotilla_etcd_call_seconds", histogram: "Duration of calls, without streams and waits for locks.", labels,
-            bounds: Self.bounds,
-            counts: counts.durations, sum: counts.seconds)
+        counts.durations.write(
+            into: &text, as: "flotilla_etcd_call_seconds",
+            help: "Duration of calls, without streams and waits for locks.", labels: labels)
         func add(_ name: String, _ kind: MetricsText.Kind, _ help: String, _ value: borrowing Atomic<Int>) {
             text.add("flotilla_etcd_" + name, kind, help, labels, Double(value.load(ordering: .relaxed)))
         }

@@ -1,5 +1,6 @@
 import Flotilla
 import FlotillaSecurity
+import FlotillaServing
 import Foundation
 import Logging
 import NIOCore
@@ -13,7 +14,7 @@ final class AcceptedConnection: Sendable {
     private let reason = Mutex<(text: String, level: Logger.Level)?>(nil)
     private let isStopping = Atomic(false)
 
-    init(_ channel: any Channel, log: ClosingLog) {
+    init(_ channel: any Channel, log: LimitedLog) {
         self.channel = channel
         origin = channel.remoteAddress.map { "\($0.ipAddress ?? "?") port \($0.port ?? 0)" } ?? "an unknown address"
         channel.closeFuture.whenComplete { [self] _ in

@@ -1,4 +1,5 @@
 import Flotilla
+import FlotillaServing
 import Logging
 import NIOCore
 import NIOHPACK

@@ -1,4 +1,5 @@
 import Flotilla
+import FlotillaServing
 import HTTPTypes
 import HummingbirdCore
 import NIOCore
