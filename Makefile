@@ -3,8 +3,8 @@
 SHELL := /bin/bash -euo pipefail
 .DEFAULT_GOAL := help
 .PHONY: api-check bench bench-check benchmarks build chaos check clean cluster demo docs etcd-clients etcd-fuzz \
-	etcd-messages format help install lint models mutants package programs shop simulate soak test test-all \
-	test-repeat test-system
+	etcd-messages format help install lint models mutants package programs shop simulate soak sqs-clients test \
+	test-all test-repeat test-system
 
 SOURCES := Package.swift Libraries Services Examples Tests Benchmarks/Sources
 # Where `make install` puts things; DESTDIR stands for the root of the system.
@@ -12,7 +12,8 @@ PREFIX ?= /usr/local
 export PREFIX DESTDIR
 # Debian's names of what the archiver is linked to, and of the programs that `make test-system` runs.
 LIBRARIES := libsqlite3-dev zlib1g-dev
-TOOLS := curl docker-compose etcd-client etcd-server iproute2 jq openssl prometheus python3 python3-yaml
+TOOLS := curl docker-compose etcd-client etcd-server iproute2 jq openssl prometheus python3 \
+	python3-venv python3-yaml
 LINTERS := python3 python3-venv shellcheck
 # What benchmarks compare with, and what drives it.
 PEERS := etcd-server nghttp2-client
@@ -25,7 +26,7 @@ RELEASE_BUILD := swift build -c release --build-system native
 # The build of the programs in Benchmarks/Sources. Valgrind cannot read the compiler's debug information.
 BENCHMARK_BUILD := $(RELEASE_BUILD) -debug-info-format none --disable-index-store --scratch-path .build/pieces
 BENCHMARKS := codecs creation neighbours pieces queues states trees workers
-# The programs of a fleet, without the gateway.
+# The programs of a fleet, without the gateways.
 FLEET := FlotillaCommand,FlotillaNodeCommand,FlotillaArchiverCommand,FlotillaExporterCommand
 EXAMPLES := Bank,BankNode,Discovery,Jobs,LockWorker,SeatsNode,ShopServer
 # The programs of the quick build, which the demo and the tests share.
@@ -67,12 +68,12 @@ shop: ## runs the example shop on http://127.0.0.1:8081 to 8083 until Ctrl-C
 
 build: ## builds the programs and the examples, fully optimised, in .build/release
 	ops/need-packages $(LIBRARIES)
-	FLOTILLA_TARGETS=$(FLEET),FlotillaEtcdCommand,$(EXAMPLES) $(RELEASE_BUILD)
+	FLOTILLA_TARGETS=$(FLEET),FlotillaEtcdCommand,FlotillaSQSCommand,$(EXAMPLES) $(RELEASE_BUILD)
 
 # These executables run on hosts without Swift.
 programs:
 	ops/need-packages $(LIBRARIES)
-	for program in flotilla flotilla-node flotilla-archiver flotilla-exporter flotilla-etcd; do \
+	for program in flotilla flotilla-node flotilla-archiver flotilla-exporter flotilla-etcd flotilla-sqs; do \
 		$(RELEASE_BUILD) --static-swift-stdlib --product "$$program"; \
 	done
 
@@ -117,16 +118,16 @@ check: ## runs the lint, the unit tests and 50 simulated worlds
 # The phases of `test`, of `test-system`, and of both together. Suites that wait for clocks run beside work that only
 # computes. The suites in Python need only the programs, so they run while the Swift tests compile.
 TEST := 'build!' 'clocked+end-to-end units worlds'
-SYSTEM := 'sources! programs!' 'etcd+fleet build!' 'warnings deployment external'
-BOTH := 'sources! programs!' 'etcd+fleet build!' 'clocked+end-to-end units+deployment+external warnings+worlds'
+SYSTEM := 'sources! programs!' 'etcd+fleet+sqs build!' 'warnings deployment external'
+BOTH := 'sources! programs!' 'etcd+fleet+sqs build!' 'clocked+end-to-end units+deployment+external warnings+worlds'
 RUN_PARTS := FLOTILLA_TEST_NO_SKIPS=1 Tests/scripts/run-parts
 # `make test test-system` makes one run, so that the two targets do not compete for the build or the processor.
 IS_BOTH := $(and $(filter test,$(MAKECMDGOALS)),$(filter test-system,$(MAKECMDGOALS)))
 SELECTION := $(if $(PART),PART=$(PART),FILTER=$(FILTER))
 # What a part needs when it runs alone.
-NEEDS_TOOLS := $(filter sources external deployment etcd fleet outside debug,$(PART))
+NEEDS_TOOLS := $(filter sources external deployment etcd fleet sqs outside debug,$(PART))
 NEEDS_BUILD := $(if $(filter units clocked end-to-end external deployment soak warnings,$(PART)),build) \
-	$(if $(filter etcd fleet worlds outside page,$(PART)),programs)
+	$(if $(filter etcd fleet sqs worlds outside page,$(PART)),programs)
 
 test: $(if $(IS_BOTH),test-system) ## runs the tests that need only Swift and Python (FILTER=KernelTests: one folder)
 ifneq ($(IS_BOTH),)
@@ -157,7 +158,7 @@ else
 	Tests/scripts/build-tests
 	Tests/scripts/repeat-tests $(if $(ROUNDS),--rounds $(ROUNDS),--minutes $(or $(MINUTES),120)) \
 		'Tests/scripts/run-part clocked end-to-end external' 'Tests/scripts/run-part etcd' \
-		'Tests/scripts/run-part fleet deployment'
+		'Tests/scripts/run-part fleet sqs deployment'
 endif
 
 ##@ Search for faults, and measure
@@ -202,6 +203,12 @@ etcd-clients:
 		$(PYTHON_TESTS) test_comparison test_faults test_etcdctl_load test_client_recipes test_kubernetes test_vault \
 		test_python_clients test_proxies test_patroni
 
+sqs-clients:
+	ops/need-packages $(LIBRARIES) $(TOOLS)
+	[ -n "$${FLOTILLA_BIN:-}" ] || $(MAKE) --no-print-directory build
+	FLOTILLA_TEST_SECONDS=$${FLOTILLA_TEST_SECONDS:-600} FLOTILLA_TEST_TASKS=10000 FLOTILLA_TEST_REQUESTS=20000 \
+		Tests/SQS/run test_moto test_sequences test_sqs_faults test_sqs_fuzz
+
 etcd-fuzz:
 	ops/need-packages python3
 	[ -n "$${FLOTILLA_BIN:-}" ] || $(MAKE) --no-print-directory build
@@ -211,7 +218,7 @@ etcd-fuzz:
 bench: ## measures three local nodes (FLAGS=--quick), or runs another benchmark (NAME=peers)
 	ops/need-packages $(LIBRARIES) python3
 ifneq ($(origin NAME),command line)
-	FLOTILLA_TARGETS=$(FLEET),EmbeddedHost,QueueLoad $(RELEASE_BUILD)
+	FLOTILLA_TARGETS=$(FLEET),FlotillaSQSCommand,EmbeddedHost,QueueLoad,SQSLoad $(RELEASE_BUILD)
 	Benchmarks/scripts/bench $(FLAGS)
 else ifeq ($(NAME),peers)
 	ops/need-packages $(PEERS)
@@ -233,6 +240,6 @@ bench-check: $(if $(GATEWAY),build)
 benchmarks: programs
 	ops/need-packages binutils python3 valgrind $(PEERS)
 	Tests/scripts/build-tests
-	for program in EmbeddedHost QueueLoad; do $(RELEASE_BUILD) --static-swift-stdlib --product "$$program"; done
+	for program in EmbeddedHost QueueLoad SQSLoad; do $(RELEASE_BUILD) --static-swift-stdlib --product "$$program"; done
 	FLOTILLA_TARGETS=$$(tr ' ' , <<<'$(BENCHMARKS)') $(BENCHMARK_BUILD)
 	Benchmarks/scripts/save-benchmarks $(FLAGS)

@@ -257,6 +257,14 @@ let services: [Target] = [
             logging, nioCore, nioPosix, crypto, deque, "EtcdFile", "FlotillaCommandLine",
         ], settings: hot),
     program("FlotillaEtcdCommand", in: "Services/etcd/Main", ["FlotillaEtcd", "FlotillaServing", "CFlotilla"]),
+    part(
+        "FlotillaSQS", in: "Services/sqs/Gateway",
+        [
+            "Flotilla", "FlotillaClient", "FlotillaMachines", "FlotillaSecurity", "FlotillaServing", "FlotillaText",
+            "FlotillaWire", "CFlotilla", hummingbird, hummingbirdCore, arguments, lifecycle, logging, nioCore, nioPosix,
+            crypto,
+        ], settings: hot),
+    program("FlotillaSQSCommand", in: "Services/sqs/Main", ["FlotillaSQS", "FlotillaServing"]),
 ]
 
 let kit: [Target.Dependency] = inlinedModules + ["FlotillaKit"]
@@ -390,6 +398,7 @@ let testTargets: [Target] = [
     tests(
         "FlotillaEtcdTests",
         ["FlotillaEtcd", "EtcdFile", "EtcdMessages", "Flotilla", "FlotillaServing", protobuf, arguments, nioPosix]),
+    tests("FlotillaSQSTests", ["FlotillaSQS", "Flotilla", "FlotillaSecurity"]),
     tests(
         "EndToEndTests",
         [
@@ -398,13 +407,15 @@ let testTargets: [Target] = [
             "FlotillaSimulateCommand", "TrapNode", "Jobs", "Seats", "SeatsNode", "Accounts", "Bank", "BankNode",
             "ShopServer", "NextShop", "FlotillaCoding",
             "Flotilla", "FlotillaSecurity", "FlotillaTestNode", "LockWorker", "TenantHost", nioCore, nioPosix,
-            "LeaseUser", "Discovery", "FlotillaEtcdCommand",
+            "LeaseUser", "Discovery", "FlotillaEtcdCommand", "FlotillaSQSCommand",
         ]),
     // An application with an embedded node, for `make bench`.
     program("EmbeddedHost", in: "Benchmarks/Sources/Embedded", inlinedModules + ["FlotillaEmbeddedKit", nioCore]),
     // A producer and a worker of a queue, for `make bench`.
     program(
         "QueueLoad", in: "Benchmarks/Sources/QueueLoad", inlinedModules + ["Flotilla", "FlotillaMachines", nioCore]),
+    // A client of the SQS gateway, for `make bench`.
+    program("SQSLoad", in: "Benchmarks/Sources/SQSLoad", ["FlotillaText", crypto, nioCore, nioPosix]),
     // An application with an embedded node, for the soak test.
     program("TenantHost", in: "Tests/Programs/TenantHost", ["Flotilla", "FlotillaEmbedded", "FlotillaKernel"]),
     // A program that holds locks or works on a queue, for the soak test.
@@ -465,6 +476,7 @@ let products: [Product] = [
     .executable(name: "flotilla-archiver", targets: ["FlotillaArchiverCommand"]),
     .executable(name: "flotilla-exporter", targets: ["FlotillaExporterCommand"]),
     .executable(name: "flotilla-etcd", targets: ["FlotillaEtcdCommand"]),
+    .executable(name: "flotilla-sqs", targets: ["FlotillaSQSCommand"]),
     .executable(name: "flotilla-simulate", targets: ["FlotillaSimulateCommand"]),
     .library(name: "FlotillaKit", targets: kitModules),
     .library(name: "FlotillaEmbeddedKit", targets: embeddedKitModules),

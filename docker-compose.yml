@@ -5,6 +5,7 @@
 #   docker compose exec n1 flotilla cluster start kv --machine kv
 #   docker compose --profile etcd up -d    # adds the etcd gateway (docs/build/etcd.md)
 #   docker compose --profile etcd down     # without the profile, `down` leaves the gateway running
+#   docker compose --profile sqs up -d     # adds the SQS gateway (docs/build/sqs.md)
 #
 # Traffic between nodes is encrypted, but clients without a certificate have full access, and the web interfaces use
 # plain HTTP. Ports are therefore published only on 127.0.0.1 by default. Add ops/docker/encrypted.yml to require client
@@ -20,7 +21,8 @@
 #                            node ports, both in the containers and on the host (7401, 7402, 7403)
 # FLOTILLA_EXPORTER_PORT, FLOTILLA_ARCHIVER_PORT, PROMETHEUS_PORT, GRAFANA_PORT
 #                            HTTP ports on the host (9464, 9465, 9090, 3000)
-# FLOTILLA_ETCD_PORT         gateway port, both in the container and on the host (2379)
+# FLOTILLA_ETCD_PORT         etcd gateway port, both in the container and on the host (2379)
+# FLOTILLA_SQS_PORT          SQS gateway port on the host (9324)
 # FLOTILLA_NEVER_CREATE      true prevents the gateway from creating an empty store (false)
 # FLOTILLA_MEMORY_MAX_BYTES  memory limit of each node and of the gateway; empty means no limit (4294967296)
 # FLOTILLA_TLS               accept, or off to disable encryption (accept, but only on a loopback address)
@@ -102,11 +104,11 @@ services:
       - -ec
       - |
         cd /var/lib/flotilla
-        flotilla certs create . --node n1,n2,n3 --client archiver,exporter,etcd,ops \
+        flotilla certs create . --node n1,n2,n3 --client archiver,exporter,etcd,sqs,ops \
           --host "$$(echo '${FLOTILLA_BIND:-127.0.0.1}' | tr -d '[]')" --days 3650 ||
           echo "there are no new certificates" >&2
         [ -d client/exporter ] || exit 0
-        for each in node/n1 node/n2 node/n3 client/archiver client/exporter client/etcd client/ops; do
+        for each in node/n1 node/n2 node/n3 client/archiver client/exporter client/etcd client/sqs client/ops; do
           cp -pu "$$each"/* "/srv/certs/$${each#*/}/"
         done
         cp -pu client/exporter/ca.crt /srv/certs/ca/
@@ -118,6 +120,7 @@ services:
       - certs-archiver:/srv/certs/archiver
       - certs-exporter:/srv/certs/exporter
       - certs-etcd:/srv/certs/etcd
+      - certs-sqs:/srv/certs/sqs
       - certs-ops:/srv/certs/ops
       - certs-ca:/srv/certs/ca
 
@@ -224,6 +227,33 @@ services:
       <<: *health
       test: [CMD, http-ok, 127.0.0.1, "9466", /readyz]
 
+  # The first start creates an access key. To see its ID and its secret: docker compose exec sqs cat access-keys
+  sqs:
+    <<: *flotilla
+    profiles: [sqs]
+    command:
+      - sh
+      - -ec
+      - |
+        umask 077
+        [ -e "$$FLOTILLA_ACCESS_KEYS_FILE" ] ||
+          echo "flotilla $$(od -An -N20 -tx1 -w20 /dev/urandom | tr -d ' ')" >"$$FLOTILLA_ACCESS_KEYS_FILE"
+        exec flotilla-sqs
+    environment:
+      FLOTILLA_ENDPOINTS: *endpoints
+      FLOTILLA_LISTEN: 0.0.0.0:9324
+      FLOTILLA_ACCESS_KEYS_FILE: /var/lib/flotilla/access-keys
+      FLOTILLA_PLAIN_CLIENTS: "true"
+      FLOTILLA_METRICS_LISTEN: 0.0.0.0:9467
+      FLOTILLA_LOG_LEVEL: ${FLOTILLA_LOG_LEVEL:-info}
+      FLOTILLA_LOG_FORMAT: ${FLOTILLA_LOG_FORMAT:-text}
+    ports: ["${FLOTILLA_BIND:-127.0.0.1}:${FLOTILLA_SQS_PORT:-9324}:9324"]
+    volumes: ["sqs:/var/lib/flotilla"]
+    depends_on: *nodes
+    healthcheck:
+      <<: *health
+      test: [CMD, http-ok, 127.0.0.1, "9467", /readyz]
+
   prometheus:
     image: ${PROMETHEUS_IMAGE:-prom/prometheus:v3.13.3}
     restart: unless-stopped
@@ -285,9 +315,12 @@ volumes:
   certs-archiver: {}
   certs-exporter: {}
   certs-etcd: {}
+  certs-sqs: {}
   certs-ops: {}
   # The CA certificate without its private key, for Prometheus.
   certs-ca: {}
+  # The access keys of the SQS gateway.
+  sqs: {}
   # The archiver's database.
   archive: {}
   # Metrics for the last 15 days.

@@ -50,7 +50,7 @@ def tutorial_section(heading):
     return TUTORIAL.split(f"\n## {heading}\n")[1].split("\n## ")[0]
 
 
-class ManualTests(unittest.TestCase):
+class PageTestCase(unittest.TestCase):
     maxDiff = None
 
     def check(self, text):
@@ -60,6 +60,8 @@ class ManualTests(unittest.TestCase):
             with self.subTest(step.commands):
                 self.assertEqual(masked(step.shown), masked(output))
 
+
+class ManualTests(PageTestCase):
     def test_the_tutorial(self):
         self.check(TUTORIAL)
 

@@ -12,7 +12,7 @@ from hosts import BIN, Group, Program, free_address, run, until
 class Nodes(Group):
     """The nodes n1, n2 and so on, with one letter of `zones` each."""
 
-    def __init__(self, zones: str = "aaa", flags: Sequence[object] = ()) -> None:
+    def __init__(self, zones: str = "aaa", flags: Sequence[object] = (), command_bytes: int = 1 << 20) -> None:
         super().__init__()
         self.addresses = {f"n{number + 1}": free_address() for number in range(len(zones))}
         self.endpoints = ",".join(self.addresses.values())
@@ -21,7 +21,8 @@ class Nodes(Group):
         for zone, (name, address) in zip(zones, self.addresses.items(), strict=True):
             self.nodes[name] = self.start(
                 name, BIN / "flotilla-node", "--name", name, "--listen", address, "--data-dir", self.folder / name,
-                "--zone", zone, "--wal-max-size-bytes", 8 << 20, "--command-max-bytes", 1 << 20, *peers, *flags)
+                "--zone", zone, "--wal-max-size-bytes", 8 * command_bytes, "--command-max-bytes", command_bytes,
+                *peers, *flags)
         for name in self.nodes:
             self.wait_for(name)
 

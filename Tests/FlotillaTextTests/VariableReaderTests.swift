@@ -54,7 +54,7 @@ import Testing
         }
     }
 
-    @Test(arguments: [VariableReader.node, .archiver, .exporter, .gateway])
+    @Test(arguments: [VariableReader.node, .archiver, .exporter, .gateway, .sqsGateway])
     func `a service's variables match its documented settings`(reader: VariableReader) throws {
         let text = try String(contentsOf: Self.root.appending(path: "docs/reference/settings.md"), encoding: .utf8)
         let sections = text.components(separatedBy: "\n## ")

@@ -1,4 +1,4 @@
-# The image of Flotilla: the node, the command line, the archiver, the exporter, and the gateway for etcd's clients.
+# The image of Flotilla: the node, the command line, the archiver, the exporter, and the gateways for etcd and SQS clients.
 #
 #   docker build -f ops/docker/Dockerfile -t flotilla .
 #
@@ -19,13 +19,13 @@ RUN groupadd --gid 7400 flotilla \
        --shell /usr/sbin/nologin flotilla \
     && install -d -o 7400 -g 7400 -m 0750 /var/lib/flotilla \
     && install -d -o 7400 -g 7400 -m 0755 /etc/flotilla/certs \
-    && for name in n1 n2 n3 archiver exporter etcd ops ca; do install -d -o 7400 -g 7400 -m 0755 "/srv/certs/$name"; done
+    && for name in n1 n2 n3 archiver exporter etcd sqs ops ca; do install -d -o 7400 -g 7400 -m 0755 "/srv/certs/$name"; done
 COPY ops/docker/http-ok /usr/local/bin/
 WORKDIR /var/lib/flotilla
 VOLUME /var/lib/flotilla
 USER 7400:7400
-# 7401 nodes, 9464 the exporter, 9465 the archiver, 2379 and 9466 the gateway
-EXPOSE 7401 9464 9465 2379 9466
+# 7401 nodes, 9464 the exporter, 9465 the archiver, 2379 and 9466 the etcd gateway, 9324 and 9467 the SQS gateway
+EXPOSE 7401 9464 9465 2379 9466 9324 9467
 CMD ["flotilla-node"]
 
 FROM ${BUILD_IMAGE} AS build
@@ -38,10 +38,10 @@ COPY . .
 # a package in a different order, and compile the package again. The programs are stripped, so debug information is omitted.
 RUN --mount=type=cache,id=flotilla-build,target=/src/.build,sharing=locked \
     SWIFT_DETERMINISTIC_HASHING=1 \
-    FLOTILLA_TARGETS=FlotillaCommand,FlotillaNodeCommand,FlotillaArchiverCommand,FlotillaExporterCommand,FlotillaEtcdCommand \
+    FLOTILLA_TARGETS=FlotillaCommand,FlotillaNodeCommand,FlotillaArchiverCommand,FlotillaExporterCommand,FlotillaEtcdCommand,FlotillaSQSCommand \
     swift build -c release --build-system native --static-swift-stdlib -debug-info-format none \
     && cd .build/release \
-    && install -s -m 0755 -D -t /out flotilla flotilla-node flotilla-archiver flotilla-exporter flotilla-etcd
+    && install -s -m 0755 -D -t /out flotilla flotilla-node flotilla-archiver flotilla-exporter flotilla-etcd flotilla-sqs
 
 FROM runtime AS flotilla
 COPY --from=build /out/ /usr/local/bin/

@@ -42,6 +42,12 @@ services:
       FLOTILLA_ADVERTISE_CLIENT_URL: https://${FLOTILLA_ADVERTISE_HOST:-etcd}:${FLOTILLA_ETCD_PORT:-2379}
     volumes: ["certs-etcd:/etc/flotilla/certs:ro", "./ops/rights:/etc/flotilla/rights:ro"]
 
+  sqs:
+    environment:
+      FLOTILLA_CERTS_DIR: /etc/flotilla/certs
+      FLOTILLA_PLAIN_CLIENTS: "false"
+    volumes: ["certs-sqs:/etc/flotilla/certs:ro"]
+
   # Mounts the archive and the operator's certificate, because the archiver does not have permission to restore.
   # `up` does not start this service. See "Restoring a backup" in docs/operate/compose.md.
   ops:

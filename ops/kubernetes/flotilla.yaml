@@ -53,6 +53,7 @@ data:
     client/exporter  observe  *
     client/archiver  archive  *
     client/etcd      admin    etcd*
+    client/sqs       admin    *
     client/ops       admin    *
     # Each application needs a line like this one:
     #client/app      write    orders*

@@ -61,3 +61,22 @@ spec:
       relabelings:
         - {action: replace, targetLabel: job, replacement: flotilla-etcd}
         - {action: replace, sourceLabels: [__meta_kubernetes_namespace], targetLabel: fleet}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: flotilla-sqs
+  labels: {app.kubernetes.io/name: flotilla, app.kubernetes.io/component: sqs}
+spec:
+  selector:
+    matchLabels: {app.kubernetes.io/name: flotilla, app.kubernetes.io/component: sqs}
+  podMetricsEndpoints:
+    - port: metrics
+      interval: 10s
+      scheme: https
+      tlsConfig:
+        ca: {secret: {name: flotilla-certs-exporter, key: ca.crt}}
+        serverName: sqs
+      relabelings:
+        - {action: replace, targetLabel: job, replacement: flotilla-sqs}
+        - {action: replace, sourceLabels: [__meta_kubernetes_namespace], targetLabel: fleet}

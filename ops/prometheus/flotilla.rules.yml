@@ -297,7 +297,7 @@ groups:
       - alert: FlotillaRestartLoop
         expr: >-
           last_over_time(flotilla_node_incarnation[30m]) - min_over_time(flotilla_node_incarnation[30m]) > 2
-          or changes(process_start_time_seconds{job=~"flotilla-(exporter|archiver|etcd)"}[30m]) > 2
+          or changes(process_start_time_seconds{job=~"flotilla-(exporter|archiver|etcd|sqs)"}[30m]) > 2
         labels: {severity: warning}
         annotations:
           runbook: docs/runbook.md#flotillarestartloop
@@ -600,6 +600,21 @@ groups:
             In each of the last 3 minutes, more than 5% of the calls timed out or failed with a server error. The code
             label of flotilla_etcd_calls_total gives the gRPC status.
 
+  - name: flotilla-sqs
+    rules:
+      - alert: FlotillaSqsRequestsFail
+        expr: >-
+          sum without (code) (flotilla_sqs_requests_total{code=~"5.."} - flotilla_sqs_requests_total offset 1m > 0)
+          / sum without (code) (flotilla_sqs_requests_total - flotilla_sqs_requests_total offset 1m > 0) > 0.05
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          runbook: docs/runbook.md#flotillasqsrequestsfail
+          summary: "{{ $value | humanizePercentage }} of the SQS requests fail on {{ $labels.instance }}"
+          description: >-
+            In each of the last 3 minutes, more than 5% of the requests failed with a server error. The gateway's log
+            gives the cause.
+
   - name: flotilla-watchers
     rules:
       # Like `up`, but a target that disappears from service discovery has the value 0 for a day, unless a working target
@@ -608,19 +623,19 @@ groups:
       # previous result, as after a long restart of Prometheus, the rule starts from all targets of the last day.
       - record: instance:flotilla_service:up
         expr: |-
-          up{job=~"flotilla-(exporter|archiver|etcd)"}
+          up{job=~"flotilla-(exporter|archiver|etcd|sqs)"}
           or 0 * (
-            last_over_time(up{job=~"flotilla-(exporter|archiver|etcd)"}[1d]) and instance:flotilla_service:up
-            or last_over_time(up{job=~"flotilla-(exporter|archiver|etcd)"}[1d])
+            last_over_time(up{job=~"flotilla-(exporter|archiver|etcd|sqs)"}[1d]) and instance:flotilla_service:up
+            or last_over_time(up{job=~"flotilla-(exporter|archiver|etcd|sqs)"}[1d])
               unless ignoring (instance, pod) instance:flotilla_service:up
           )
-          unless ignoring (instance, pod) up{job=~"flotilla-(exporter|archiver|etcd)"} == 1
-          unless ignoring (instance, pod) sum without (fleet) (up{job=~"flotilla-(exporter|archiver|etcd)"} == 1)
+          unless ignoring (instance, pod) up{job=~"flotilla-(exporter|archiver|etcd|sqs)"} == 1
+          unless ignoring (instance, pod) sum without (fleet) (up{job=~"flotilla-(exporter|archiver|etcd|sqs)"} == 1)
       - alert: FlotillaExporterDown
         expr: >-
           instance:flotilla_service:up{job="flotilla-exporter"} == 0
           or absent(instance:flotilla_service:up{job="flotilla-exporter"})
-          or (group by (fleet) (up{job=~"flotilla-(exporter|archiver|etcd)", fleet!=""})
+          or (group by (fleet) (up{job=~"flotilla-(exporter|archiver|etcd|sqs)", fleet!=""})
           unless on (fleet) instance:flotilla_service:up{job="flotilla-exporter"})
         for: 1m
         labels: {severity: critical}
@@ -644,7 +659,7 @@ groups:
         expr: >-
           instance:flotilla_service:up{job="flotilla-archiver"} == 0
           or absent(instance:flotilla_service:up{job="flotilla-archiver"})
-          or (group by (fleet) (up{job=~"flotilla-(exporter|archiver|etcd)", fleet!=""})
+          or (group by (fleet) (up{job=~"flotilla-(exporter|archiver|etcd|sqs)", fleet!=""})
           unless on (fleet) instance:flotilla_service:up{job="flotilla-archiver"})
         for: 5m
         labels: {severity: warning}
@@ -661,6 +676,16 @@ groups:
         annotations:
           runbook: docs/runbook.md#flotillaetcddown
           summary: "The etcd gateway{{ with $labels.instance }} {{ . }}{{ end }} is unreachable"
+          description: >-
+            For 1 minute, Prometheus has been unable to scrape or discover the gateway. Clients that have no other
+            gateway cannot work. Read the gateway's log, and start the gateway.
+      - alert: FlotillaSqsDown
+        expr: instance:flotilla_service:up{job="flotilla-sqs"} == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          runbook: docs/runbook.md#flotillasqsdown
+          summary: "The SQS gateway{{ with $labels.instance }} {{ . }}{{ end }} is unreachable"
           description: >-
             For 1 minute, Prometheus has been unable to scrape or discover the gateway. Clients that have no other
             gateway cannot work. Read the gateway's log, and start the gateway.

@@ -21,3 +21,8 @@ scrape_configs:
     tls_config: {ca_file: /etc/flotilla/ca/ca.crt, server_name: etcd}
     # By DNS, so that there is no target without the profile `etcd`.
     dns_sd_configs: [{names: [etcd.], type: A, port: 9466}]
+  - job_name: flotilla-sqs
+    scheme: https
+    tls_config: {ca_file: /etc/flotilla/ca/ca.crt, server_name: sqs}
+    # By DNS, so that there is no target without the profile `sqs`.
+    dns_sd_configs: [{names: [sqs.], type: A, port: 9467}]

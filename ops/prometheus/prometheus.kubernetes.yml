@@ -52,3 +52,17 @@ scrape_configs:
           - __meta_kubernetes_pod_phase
         regex: flotilla;etcd;metrics;Running
       - {source_labels: [__meta_kubernetes_namespace], target_label: fleet}
+  - job_name: flotilla-sqs
+    scrape_interval: 10s
+    scheme: https
+    tls_config: {ca_file: /etc/flotilla/ca/ca.crt, server_name: sqs}
+    kubernetes_sd_configs: [{role: pod, namespaces: {names: [flotilla]}}]
+    relabel_configs:
+      - action: keep
+        source_labels:
+          - __meta_kubernetes_pod_label_app_kubernetes_io_name
+          - __meta_kubernetes_pod_label_app_kubernetes_io_component
+          - __meta_kubernetes_pod_container_port_name
+          - __meta_kubernetes_pod_phase
+        regex: flotilla;sqs;metrics;Running
+      - {source_labels: [__meta_kubernetes_namespace], target_label: fleet}

@@ -15,3 +15,6 @@ scrape_configs:
   - job_name: flotilla-etcd
     # By DNS, so that there is no target without the profile `etcd`.
     dns_sd_configs: [{names: [etcd.], type: A, port: 9466}]
+  - job_name: flotilla-sqs
+    # By DNS, so that there is no target without the profile `sqs`.
+    dns_sd_configs: [{names: [sqs.], type: A, port: 9467}]

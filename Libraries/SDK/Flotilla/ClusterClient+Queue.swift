@@ -80,7 +80,9 @@ extension ClusterClient where Machine == Queue {
         }
     }
 
-    var unexpectedResult: FlotillaError { FlotillaError(.internalError, "unexpected result from the queue \(name)") }
+    package var unexpectedResult: FlotillaError {
+        FlotillaError(.internalError, "unexpected result from the queue \(name)")
+    }
 
     /// Returns the sequence of jobs for a worker.
     ///

@@ -44,9 +44,10 @@ extension ClusterClient where Machine == Queue {
 
     /// Takes messages and reads their bodies. Omits a message that was deleted in between.
     ///
+    /// - Parameter admit: Called with each page of messages. Throws to end the call.
     /// - Returns: The messages, and the time and the log index of the take.
-    package func takeOnce(
-        _ count: Int, for duration: Duration, timeout: Duration?
+    package nonisolated(nonsending) func takeOnce(
+        _ count: Int, for duration: Duration, timeout: Duration?, admit: ([Queue.Delivery]) throws -> Void = { _ in }
     ) async throws -> (messages: [Queue.Delivery], time: LeaderTime, index: LogIndex) {
         let command = Queue.Command.take(count: UInt32(count), milliseconds: Queue.milliseconds(of: duration))
         let result = try await process(command, timeout: timeout)
@@ -58,6 +59,7 @@ extension ClusterClient where Machine == Queue {
                 timeout: timeout)
             guard case .messages(let page) = answer.answer else { throw unexpectedResult }
             guard !page.isEmpty else { break }
+            try admit(page)
             for var message in page {
                 rest = rest.drop { $0.id != message.id }
                 // The message may have been taken again since, so its current count may belong to another worker.

@@ -7,6 +7,7 @@ package enum VariableReader: String, CaseIterable, Sendable {
     case archiver = "flotilla-archiver"
     case exporter = "flotilla-exporter"
     case gateway = "flotilla-etcd"
+    case sqsGateway = "flotilla-sqs"
     case storeService = "StoreService"
 
     private static let prefix = "FLOTILLA_"
@@ -43,6 +44,11 @@ package enum VariableReader: String, CaseIterable, Sendable {
                 "CERT_FILE", "KEY_FILE", "TRUSTED_CA_FILE", "CLIENT_CERT_AUTH", "TLS_MIN_VERSION", "PLAIN_CLIENTS",
                 "MAX_TXN_OPS", "MAX_REQUEST_BYTES",
             ]
+        case .sqsGateway:
+            Self.ofServices + [
+                "ACCESS_KEYS_FILE", "CERT_FILE", "KEY_FILE", "PLAIN_CLIENTS", "PUBLIC_URL", "QUEUES_MAX",
+                "CONNECTIONS_MAX", "BUFFER_MAX_BYTES", "METRICS_LISTEN",
+            ]
         case .storeService: ["CERTS_DIR", "ACCESS_FILE", "TLS", "STORE_ID"]
         }
     }
@@ -64,7 +70,7 @@ package enum VariableReader: String, CaseIterable, Sendable {
     private static let ofScripts: Set<String> = [
         "ADVERTISE_HOST", "ARCHIVER_PORT", "BIN", "BIND", "COUNTED", "DATA", "DEMO_FILE", "EXPORTER_PORT", "FAILOVERS",
         "IMAGE", "JOBS", "MENDED", "N1_PORT", "N2_PORT", "N3_PORT", "NODE_FLAGS", "NODES_ONLY", "PLANTED", "PORTS",
-        "SYMBOLS", "TARGETS", "TOOLCHAIN", "TRIAL", "WRITE_VECTORS", "WITH_ETCD", "ETCD_PORT",
+        "SYMBOLS", "TARGETS", "TOOLCHAIN", "TRIAL", "WRITE_VECTORS", "WITH_ETCD", "ETCD_PORT", "SQS_PORT",
     ]
     /// The prefixes of further variables that Flotilla's scripts and tests use.
     private static let scriptPrefixes = [

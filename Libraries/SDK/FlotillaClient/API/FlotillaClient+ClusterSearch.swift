@@ -79,6 +79,14 @@ extension FlotillaClient {
         }
     }
 
+    /// Returns the name of a cluster's state machine, or `nil` if the fleet has no cluster with this name. Unlike a
+    /// request through a handle, the search leaves no state in the client.
+    ///
+    /// - Throws: `FlotillaError` with `unreachable` if the cluster may exist on unreachable nodes.
+    package func machine(ofCluster name: ClusterName) async throws -> String? {
+        try await settledSearch(for: name, size: 3, deadline(nil)).holder?.machine
+    }
+
     /// Returns whether the fleet has had a tree with this name other than the present cluster, if there is one.
     package func hadEarlierTree(named name: ClusterName) async throws -> Bool {
         try await search(for: name, size: nil, deadline(nil)).hadEarlierTree

@@ -20,7 +20,7 @@ extension Queue {
 
         private static let attributesMax = 64
         private static let attributeNameBytes = 512
-        /// The size limit of a single message, which leaves room for the other fields of its delivery.
+        /// The size limit of a single message, which reserves space for the other fields of its delivery.
         private static let sizeMax = Limits.commandBytesMax - 2_048
         /// The size limit of several messages in one command. Reading any of them loads all of them.
         private static let batchSizeMax = 2 << 20
