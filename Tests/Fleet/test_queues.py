@@ -80,7 +80,13 @@ class ShellTests(QueueTestCase):
             producer.process.terminate()
             self.assertEqual(producer.process.wait(120), 128 + signal.SIGTERM)
         self.assertRegex(
-            producer.output(), "interrupted: (the lines up to line 1 were|lines 1 to 1 may have been) added")
+            producer.output(), "interrupted: (the lines up to line 1 were|line 1 may have been) added")
+
+    def test_a_last_line_without_a_line_end_is_added_from_a_file_but_not_from_a_pipe(self):
+        self.fleet.shell(r"printf 'a\nb' >input; flotilla queue enqueue --lines - --cluster jobs <input")
+        error = self.fleet.shell("cat input | flotilla queue enqueue --lines - --cluster jobs", status=3)
+        self.assertIn("may be cut off", error)
+        self.assertEqual(self.status()["ready"], 3)
 
     def test_a_signal_lets_the_running_job_finish_and_a_second_signal_terminates_it(self):
         self.fleet.shell("seq 2 | flotilla queue enqueue --lines - --cluster jobs")

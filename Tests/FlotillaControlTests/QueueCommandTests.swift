@@ -2,6 +2,7 @@ import FlotillaMachine
 import FlotillaMachines
 import FlotillaTestNode
 import FlotillaWire
+import Foundation
 import NIOCore
 import TestSupport
 import Testing
@@ -165,8 +166,11 @@ struct QueueCommandTests {
             "\u{FEFF}a\r\né b\r\n".utf16.flatMap { [UInt8($0 & 255), UInt8($0 >> 8)] },
         ])
     func lines(input: [UInt8]) async throws {
+        let file = FileManager.default.temporaryDirectory.appending(path: "flotilla-lines-\(UUID())")
+        try Data(input).write(to: file)
+        defer { try? FileManager.default.removeItem(at: file) }
         try await withQueue { run in
-            #expect(await run("enqueue --lines -", input).output == "1\n2\n")
+            #expect(await run("enqueue --lines \(file.path)", []).output == "1\n2\n")
             #expect(await run("peek", []).output == "1\ta\n2\té b\n")
         }
     }

@@ -46,6 +46,24 @@ import Testing
         #expect(rig.run(hide(1, 2, for: 9)) == .outcomes([.outdated]), "the time has ended, although the timer is late")
     }
 
+    @Test func `a late change that is allowed hides the message, and never shortens another delivery`() throws {
+        func late(_ milliseconds: UInt64) -> Queue.Command {
+            .hide([Queue.Hiding(Queue.Receipt(id: 1, count: 1), milliseconds: milliseconds, isLateAllowed: true)])
+        }
+        var rig = try QueueTests.Rig.newest { $0.deliveriesMax = 2 }
+        rig.enqueue("a")
+        rig.take()
+        rig.pass(.seconds(1))
+        #expect(rig.run(late(2_000)) == .outcomes([.done]) && rig.take().isEmpty)
+        rig.pass(.seconds(2))
+        #expect(rig.take(for: 5_000) == ["1x2"])
+        for milliseconds: UInt64 in [0, 8_000, 1] { #expect(rig.run(late(milliseconds)) == .outcomes([.done])) }
+        rig.pass(.seconds(7))
+        #expect(rig.status.held == 1)
+        rig.pass(.seconds(1))
+        #expect(rig.status.dead == 1 && rig.run(late(1_000)) == .outcomes([.outdated]))
+    }
+
     @Test func `a removal with a count needs a hidden delivery, and one without a count does not`() throws {
         var rig = try QueueTests.Rig.newest()
         rig.enqueue("a", "b", "c")

@@ -31,8 +31,9 @@ class AccessTests(unittest.TestCase):
         own = certs / "client/sqs"
         gateway = self.fleet.gateway("--cert-file", own / "tls.crt", "--key-file", own / "tls.key")
         client = gateway.client(endpoint_url=f"https://{gateway.address}", verify=str(own / "ca.crt"))
-        self.assertEqual(client.get_queue_url(QueueName="guarded")["QueueUrl"],
-                         f"https://{gateway.address}/123456789012/guarded")
+        self.assertEqual(
+            client.get_queue_url(QueueName="guarded")["QueueUrl"], f"https://{gateway.address}/123456789012/guarded"
+        )
 
     def test_without_keys_any_credentials_are_accepted_but_not_from_web_pages(self):
         gateway, headers = Gateway(self.fleet), {"X-Amz-Target": "AmazonSQS.ListQueues"}
@@ -67,7 +68,9 @@ class AccessTests(unittest.TestCase):
         ]:
             with self.subTest(headers):
                 self.assertEqual(self.gateway.post(sent, headers), expected)
-        self.assertEqual(bodies(self.gateway.client().receive_message(QueueUrl=self.url, MaxNumberOfMessages=10)), ["x"])
+        self.assertEqual(
+            bodies(self.gateway.client().receive_message(QueueUrl=self.url, MaxNumberOfMessages=10)), ["x"]
+        )
         # A user who swaps the ID and the secret sends the secret in the clear.
         self.assertEqual(error_of(self.gateway.client(SECRETS["main"], "main").list_queues), "InvalidClientTokenId")
         until("the refusal is logged", lambda: "InvalidClientTokenId" in self.gateway.program.output())
@@ -86,8 +89,14 @@ class AccessTests(unittest.TestCase):
                 for call in (client.receive_message, client.purge_queue, client.delete_queue):
                     self.assertEqual(error_of(call, QueueUrl=queue), NO_QUEUE)
             self.assertEqual(error_of(client.start_message_move_task, SourceArn=arn), "ResourceNotFoundException")
-            self.assertEqual(error_of(client.create_queue, QueueName="leak", Attributes={
-                "RedrivePolicy": json.dumps({"deadLetterTargetArn": arn, "maxReceiveCount": 1})}), "InvalidParameterValue")
+            self.assertEqual(
+                error_of(
+                    client.create_queue,
+                    QueueName="leak",
+                    Attributes={"RedrivePolicy": json.dumps({"deadLetterTargetArn": arn, "maxReceiveCount": 1})},
+                ),
+                "InvalidParameterValue",
+            )
         self.assertEqual(error_of(bank.delete_message, QueueUrl=own, ReceiptHandle=handle), "ReceiptHandleIsInvalid")
         self.assertEqual(bank.list_queues(QueueNamePrefix="orders")["QueueUrls"], [own])
         self.assertEqual(main.list_queues()["QueueUrls"], [self.url])
@@ -112,7 +121,9 @@ class AccessTests(unittest.TestCase):
         keys.touch(0o600)
         keys.write_text(f"main {SECRETS['main']} small\n")
         sqs = Gateway(self.fleet, "--access-keys-file", keys, "--queues-max", 2).client()
-        self.assertEqual([error_of(sqs.create_queue, QueueName=name) for name in "abca"], [None, None, "OverLimit", None])
+        self.assertEqual(
+            [error_of(sqs.create_queue, QueueName=name) for name in "abca"], [None, None, "OverLimit", None]
+        )
         sqs.delete_queue(QueueUrl="a")
         until("a queue can be created", lambda: error_of(sqs.create_queue, QueueName="c") is None)
 

@@ -40,14 +40,21 @@ class ActionTests(unittest.TestCase):
         return self.sqs.receive_message(QueueUrl=url, **options)["Messages"]
 
     def test_a_message_keeps_its_text_and_attributes_and_any_gateway_deletes_it(self):
-        url, text = self.create("texts"), "\ufeff\"\\/\t\r\n e\u0301 \U0001f600 \ufffd"
-        attributes = {"a": {"DataType": "String", "StringValue": "é"},
-                      "b.c": {"DataType": "Number.int", "StringValue": "-1.5e3"},
-                      "Z": {"DataType": "Binary.gif", "BinaryValue": b"\0\xff"}}
+        url, text = self.create("texts"), '\ufeff"\\/\t\r\n e\u0301 \U0001f600 \ufffd'
+        attributes = {
+            "a": {"DataType": "String", "StringValue": "é"},
+            "b.c": {"DataType": "Number.int", "StringValue": "-1.5e3"},
+            "Z": {"DataType": "Binary.gif", "BinaryValue": b"\0\xff"},
+        }
         trace = {"AWSTraceHeader": {"DataType": "String", "StringValue": "Root=1"}}
-        sent = self.sqs.send_message(QueueUrl=url, MessageBody=text, MessageAttributes=attributes,
-                                     MessageSystemAttributes=trace, MessageGroupId="g")
-        message, = self.receive(url)
+        sent = self.sqs.send_message(
+            QueueUrl=url,
+            MessageBody=text,
+            MessageAttributes=attributes,
+            MessageSystemAttributes=trace,
+            MessageGroupId="g",
+        )
+        (message,) = self.receive(url)
         self.assertEqual((message["Body"], message["MessageAttributes"]), (text, attributes))
         self.assertEqual(message["MD5OfBody"], hashlib.md5(text.encode()).hexdigest())
         self.assertEqual(message["MD5OfMessageAttributes"], sent["MD5OfMessageAttributes"])
@@ -55,8 +62,9 @@ class ActionTests(unittest.TestCase):
         self.assertEqual(str(uuid.UUID(sent["MessageId"], version=4)), message["MessageId"])
         self.assertLessEqual({"AWSTraceHeader": "Root=1", "MessageGroupId": "g"}.items(), message["Attributes"].items())
         mistyped = message["ReceiptHandle"][:47] + "2" + message["ReceiptHandle"][48:]
-        self.assertEqual(error_of(self.other.delete_message, QueueUrl=url, ReceiptHandle=mistyped),
-                         "ReceiptHandleIsInvalid")
+        self.assertEqual(
+            error_of(self.other.delete_message, QueueUrl=url, ReceiptHandle=mistyped), "ReceiptHandleIsInvalid"
+        )
         self.other.delete_message(QueueUrl=url, ReceiptHandle=message["ReceiptHandle"])
         self.assertEqual(self.counts(url), [0, 0, 0])
 
@@ -77,8 +85,16 @@ class ActionTests(unittest.TestCase):
             self.assertEqual(self.counts(url), [0, 1, 0])
             self.assertEqual(error_of(self.sqs.delete_message, **late), error)
             self.assertEqual(self.counts(url), [0, left, 0])
-            self.assertEqual(error_of(self.sqs.change_message_visibility, **late, VisibilityTimeout=1),
-                             "InvalidParameterValue")
+            self.assertEqual(
+                error_of(self.sqs.change_message_visibility, **late, VisibilityTimeout=1), "InvalidParameterValue"
+            )
+
+    def test_a_late_change_of_visibility_hides_the_message_of_a_standard_queue(self):
+        url = self.create("extended")
+        self.sqs.send_message(QueueUrl=url, MessageBody="x")
+        handle = self.receive(url, VisibilityTimeout=0)[0]["ReceiptHandle"]
+        self.sqs.change_message_visibility(QueueUrl=url, ReceiptHandle=handle, VisibilityTimeout=600)
+        self.assertEqual(self.counts(url), [0, 1, 0])
 
     def test_a_duplicate_gets_the_original_id_even_after_its_deletion(self):
         url = self.create("once.fifo", DeduplicationScope="messageGroup")
@@ -102,8 +118,12 @@ class ActionTests(unittest.TestCase):
         self.assertEqual(self.counts(url), [0, 0, 0])
 
     def test_attributes_read_back_as_terraform_expects(self):
-        sent = {"MessageRetentionPeriod": "345600", "KmsDataKeyReusePeriodSeconds": "300", "DelaySeconds": "5",
-                "SqsManagedSseEnabled": "false"}
+        sent = {
+            "MessageRetentionPeriod": "345600",
+            "KmsDataKeyReusePeriodSeconds": "300",
+            "DelaySeconds": "5",
+            "SqsManagedSseEnabled": "false",
+        }
         dead = self.create("plain")
         url = self.create("managed", **sent, Policy="", RedrivePolicy=self.policy(dead, 4))
         self.assertLessEqual(sent.items(), self.attributes(url).items())
@@ -144,25 +164,46 @@ class ActionTests(unittest.TestCase):
             source = self.attributes(letter["Body"])["QueueArn"]
             self.assertEqual(letter["Attributes"]["DeadLetterQueueSourceArn"], source)
             self.sqs.change_message_visibility(
-                QueueUrl=dead, ReceiptHandle=letter["ReceiptHandle"], VisibilityTimeout=0)
+                QueueUrl=dead, ReceiptHandle=letter["ReceiptHandle"], VisibilityTimeout=0
+            )
         self.assertEqual(self.sqs.list_dead_letter_source_queues(QueueUrl=dead)["queueUrls"], sources)
         arn = self.attributes(dead)["QueueArn"]
         self.sqs.start_message_move_task(SourceArn=arn)
-        until("the task has ended",
-              lambda: self.other.list_message_move_tasks(SourceArn=arn)["Results"][0]["Status"] == "COMPLETED")
+        self.assertEqual(until("the task has ended", lambda: self.last_task(arn)), ("COMPLETED", 2))
         self.assertEqual([self.receive(url)[0]["Body"] for url in sources], sources)
         self.assertEqual(self.counts(dead), [0, 0, 0])
 
-    def test_a_redrive_that_cannot_move_a_message_fails_and_keeps_it(self):
+    def last_task(self, arn):
+        task = self.sqs.list_message_move_tasks(SourceArn=arn)["Results"][0]
+        return task["Status"] != "RUNNING" and (task["Status"], task["ApproximateNumberOfMessagesMoved"])
+
+    def test_a_redrive_passes_a_message_without_a_source_and_reports_it(self):
         dead = self.create("orphans")
         arn = self.attributes(dead)["QueueArn"]
         self.assertEqual(error_of(self.sqs.start_message_move_task, SourceArn=arn), "InvalidParameterValue")
-        self.create("parent", RedrivePolicy=self.policy(dead))
-        self.sqs.send_message(QueueUrl=dead, MessageBody="without a source")
+        url = self.create("parent", RedrivePolicy=self.policy(dead))
+        for queue in (dead, url):
+            self.sqs.send_message(QueueUrl=queue, MessageBody="x")
+        self.receive(url, VisibilityTimeout=0)
+        until("the message has moved", lambda: self.counts(url) and self.counts(dead) == [2, 0, 0])
         self.sqs.start_message_move_task(SourceArn=arn)
-        until("the task has failed",
-              lambda: self.sqs.list_message_move_tasks(SourceArn=arn)["Results"][0]["Status"] == "FAILED")
-        self.assertEqual(self.counts(dead), [1, 0, 0])
+        self.assertEqual(until("the task has ended", lambda: self.last_task(arn)), ("FAILED", 1))
+        self.assertEqual((self.counts(dead), self.counts(url)), ([1, 0, 0], [1, 0, 0]))
+        self.fleet.flotilla("queue limits --cluster parent --deliveries-max 7")
+        self.assertEqual(json.loads(self.attributes(url)["RedrivePolicy"])["maxReceiveCount"], 7)
+
+    def test_a_gateway_that_stops_records_how_far_its_redrive_got(self):
+        gateway, dead = self.fleet.gateway(), self.create("slow-dead")
+        url = self.create("slow", RedrivePolicy=self.policy(dead))
+        for _ in range(10):
+            self.sqs.send_message_batch(QueueUrl=dead, Entries=[{"Id": n, "MessageBody": n} for n in "0123456789"])
+        source, destination = (self.attributes(each)["QueueArn"] for each in (dead, url))
+        gateway.client().start_message_move_task(
+            SourceArn=source, DestinationArn=destination, MaxNumberOfMessagesPerSecond=1
+        )
+        gateway.program.process.terminate()
+        self.assertEqual(gateway.program.process.wait(60), 0)
+        self.assertEqual(self.last_task(source), ("FAILED", self.counts(url)[0]))
 
     def test_dead_letters_without_a_target_stay_and_return_when_the_policy_is_removed(self):
         dead = self.create("vanishing")
@@ -186,7 +227,8 @@ class ActionTests(unittest.TestCase):
             polls = [pool.submit(self.receive, url) for _ in range(10)]
             until("ten polls wait", lambda: self.gateway.metric("waiting_polls") == 10)
             self.other.send_message_batch(
-                QueueUrl=url, Entries=[{"Id": str(number), "MessageBody": str(number)} for number in range(10)])
+                QueueUrl=url, Entries=[{"Id": str(number), "MessageBody": str(number)} for number in range(10)]
+            )
             messages = [poll.result()[0] for poll in polls]
         self.assertEqual(sorted(message["Body"] for message in messages), list("0123456789"))
         self.assertEqual({message["Attributes"]["ApproximateReceiveCount"] for message in messages}, {"1"})
@@ -208,8 +250,9 @@ class ActionTests(unittest.TestCase):
         for body in ("second", "third"):
             self.create("replaced")
             self.other.send_message(QueueUrl=url, MessageBody=body)
-            self.assertEqual(error_of(self.other.delete_message, QueueUrl=url, ReceiptHandle=handle),
-                             "ReceiptHandleIsInvalid")
+            self.assertEqual(
+                error_of(self.other.delete_message, QueueUrl=url, ReceiptHandle=handle), "ReceiptHandleIsInvalid"
+            )
             self.assertEqual(self.receive(url)[0]["Body"], body)
             self.sqs.delete_queue(QueueUrl=url)
 
@@ -234,14 +277,17 @@ class ActionTests(unittest.TestCase):
         self.assertEqual(error_of(self.create, name="shared", MessageRetentionPeriod="60"), "QueueAlreadyExists")
         self.assertIn("from boto3", self.fleet.shell("flotilla queue work --cluster shared --until-empty -- cat"))
         self.fleet.shell(r"printf '\377\000' | flotilla queue enqueue - --cluster shared")
-        message, = self.sqs.receive_message(QueueUrl=url, WaitTimeSeconds=20)["Messages"]
+        (message,) = self.sqs.receive_message(QueueUrl=url, WaitTimeSeconds=20)["Messages"]
         self.assertEqual(base64.b64decode(message["Body"]), b"\xff\0")
         self.assertEqual(message["MessageAttributes"]["Flotilla.Encoding"]["StringValue"], "base64")
 
     def test_requests_as_other_sdks_send_them(self):
         url = self.create("styles")
-        for path, queue in ((url.removeprefix(self.gateway.url), url), ("/", "styles"),
-                            ("/", "https://elsewhere.example/123456789012/styles")):
+        for path, queue in (
+            (url.removeprefix(self.gateway.url), url),
+            ("/", "styles"),
+            ("/", "https://elsewhere.example/123456789012/styles"),
+        ):
             body = json.dumps({"QueueUrl": queue, "MessageBody": "x"}).encode()
             headers = self.gateway.signed("SendMessage", body, path=path) | {"Expect": "100-continue"}
             self.assertEqual(self.gateway.post(body, headers, path), (200, ""))
@@ -249,11 +295,19 @@ class ActionTests(unittest.TestCase):
         connection.request("POST", "/", "Action=ListQueues", {"Content-Type": "application/x-www-form-urlencoded"})
         self.assertRegex(connection.getresponse().read(), b"<ErrorResponse.*Upgrade your AWS SDK")
         proxied = self.fleet.gateway("--public-url", "https://sqs.example.com/").client()
-        self.assertEqual(proxied.get_queue_url(QueueName="styles")["QueueUrl"],
-                         "https://sqs.example.com/123456789012/styles")
+        self.assertEqual(
+            proxied.get_queue_url(QueueName="styles")["QueueUrl"], "https://sqs.example.com/123456789012/styles"
+        )
 
     def test_the_documented_and_monitored_metrics_exist(self):
-        files = ["docs/reference/metrics.md", "ops/prometheus/flotilla.rules.yml", "ops/grafana/dashboards/flotilla.json"]
-        used = {name.removesuffix("_bucket") for file in files
-                for name in re.findall(r"flotilla_sqs_\w+", (ROOT / file).read_text())}
+        files = [
+            "docs/reference/metrics.md",
+            "ops/prometheus/flotilla.rules.yml",
+            "ops/grafana/dashboards/flotilla.json",
+        ]
+        used = {
+            name.removesuffix("_bucket")
+            for file in files
+            for name in re.findall(r"flotilla_sqs_\w+", (ROOT / file).read_text())
+        }
         self.assertEqual(used, set(re.findall(r"# TYPE (flotilla_sqs_\w+)", self.gateway.metrics())))

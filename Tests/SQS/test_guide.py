@@ -18,5 +18,10 @@ cp '{EXAMPLE}/jobs.py' .
 class GuideTests(test_manual.PageTestCase):
     def test_the_guide_and_the_example(self):
         section = test_manual.tutorial_section
-        self.check(section("Start three nodes") + PREPARATION + GUIDE + (EXAMPLE / "README.md").read_text()
-                   + section("Clean up"))
+        self.check(
+            section("Start three nodes")
+            + PREPARATION
+            + GUIDE
+            + (EXAMPLE / "README.md").read_text()
+            + section("Clean up")
+        )

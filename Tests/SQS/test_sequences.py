@@ -19,8 +19,11 @@ SEED = int(os.environ.get("FLOTILLA_TEST_SEED", 1))
 REQUESTS = int(os.environ.get("FLOTILLA_TEST_REQUESTS", 500))
 SYSTEM = ["ApproximateReceiveCount", "MessageGroupId", "MessageDeduplicationId"]
 COUNTS = [f"ApproximateNumberOfMessages{kind}" for kind in ("", "NotVisible", "Delayed")]
-SETTINGS = {"VisibilityTimeout": [600, 3_600], "MaximumMessageSize": [2_048, 262_144],
-            "MessageRetentionPeriod": [86_400, 1_209_600]}
+SETTINGS = {
+    "VisibilityTimeout": [600, 3_600],
+    "MaximumMessageSize": [2_048, 262_144],
+    "MessageRetentionPeriod": [86_400, 1_209_600],
+}
 
 
 class Side:
@@ -48,7 +51,9 @@ class Side:
         if "ReceiptHandle" in value:
             self.handles[value["Body"]] = value["ReceiptHandle"]
         ignored = {"ResponseMetadata", "MessageId", "ReceiptHandle", "SequenceNumber", "Message"}
-        return {name: self.comparable(each) for name, each in value.items() if name not in ignored and each not in ([], {})}
+        return {
+            name: self.comparable(each) for name, each in value.items() if name not in ignored and each not in ([], {})
+        }
 
 
 class Sequence:
@@ -58,12 +63,17 @@ class Sequence:
 
     def message(self):
         rng, self.number = self.rng, self.number + 1
-        message = {"MessageBody": f"{self.number} " + "".join(rng.choices("a\"\\<é😀\n", k=rng.randrange(20)))}
-        values = {"String": {"StringValue": "é x"}, "Number.int": {"StringValue": "17"}, "Binary": {"BinaryValue": b"\0\1"}}
+        message = {"MessageBody": f"{self.number} " + "".join(rng.choices('a"\\<é😀\n', k=rng.randrange(20)))}
+        values = {
+            "String": {"StringValue": "é x"},
+            "Number.int": {"StringValue": "17"},
+            "Binary": {"BinaryValue": b"\0\1"},
+        }
         if names := rng.sample(["a", "B", "a.b", "c-d"], rng.randrange(3)):
             kinds = rng.choices(list(values), k=len(names))
             message["MessageAttributes"] = {
-                name: {"DataType": kind, **values[kind]} for name, kind in zip(names, kinds, strict=True)}
+                name: {"DataType": kind, **values[kind]} for name, kind in zip(names, kinds, strict=True)
+            }
         if self.is_fifo:
             # SQS may choose any group, so the results are only comparable with a single group.
             return message | {"MessageGroupId": "group", "MessageDeduplicationId": str(self.number)}
@@ -74,27 +84,57 @@ class Sequence:
 
     def next_call(self):
         rng = self.rng
-        match rng.choice(["send", "send", "batch", "receive", "receive", "receive", "delete", "deletes", "deletes",
-                          "extend", "return", "count", "set", "tag", "untag", "tags", "invalid"]):
+        match rng.choice(
+            [
+                "send",
+                "send",
+                "batch",
+                "receive",
+                "receive",
+                "receive",
+                "delete",
+                "deletes",
+                "deletes",
+                "extend",
+                "return",
+                "count",
+                "set",
+                "tag",
+                "untag",
+                "tags",
+                "invalid",
+            ]
+        ):
             case "send":
                 return "send_message", self.message()
             case "batch":
-                return "send_message_batch", {"Entries": [{"Id": str(n), **self.message()} for n in range(rng.randrange(4))]}
+                return "send_message_batch", {
+                    "Entries": [{"Id": str(n), **self.message()} for n in range(rng.randrange(4))]
+                }
             case "receive":
                 return "receive_message", {
-                    "MaxNumberOfMessages": rng.randint(1, 10), "MessageSystemAttributeNames": rng.sample(SYSTEM, 2),
-                    "MessageAttributeNames": rng.choice([[], ["All"], ["a"], ["B", "c-d"]])}
+                    "MaxNumberOfMessages": rng.randint(1, 10),
+                    "MessageSystemAttributeNames": rng.sample(SYSTEM, 2),
+                    "MessageAttributeNames": rng.choice([[], ["All"], ["a"], ["B", "c-d"]]),
+                }
             case "delete":
                 return "delete_message", {"ReceiptHandle": self.release(1)[0]}
             case "deletes":
                 return "delete_message_batch", {
-                    "Entries": [{"Id": str(n), "ReceiptHandle": body} for n, body in enumerate(self.release(10))]}
+                    "Entries": [{"Id": str(n), "ReceiptHandle": body} for n, body in enumerate(self.release(10))]
+                }
             case "extend":
                 return "change_message_visibility", {
-                    "ReceiptHandle": rng.choice(self.hidden or ["none"]), "VisibilityTimeout": 700}
+                    "ReceiptHandle": rng.choice(self.hidden or ["none"]),
+                    "VisibilityTimeout": 700,
+                }
             case "return" if self.hidden:
-                return "change_message_visibility_batch", {"Entries": [
-                    {"Id": str(n), "ReceiptHandle": body, "VisibilityTimeout": 0} for n, body in enumerate(self.release(10))]}
+                return "change_message_visibility_batch", {
+                    "Entries": [
+                        {"Id": str(n), "ReceiptHandle": body, "VisibilityTimeout": 0}
+                        for n, body in enumerate(self.release(10))
+                    ]
+                }
             case "set":
                 name = rng.choice(list(SETTINGS))
                 return "set_queue_attributes", {"Attributes": {name: str(rng.choice(SETTINGS[name]))}}
@@ -105,11 +145,15 @@ class Sequence:
             case "tags":
                 return "list_queue_tags", {}
             case "invalid":
-                return rng.choice([
-                    ("receive_message", {"MaxNumberOfMessages": 11}), ("receive_message", {"WaitTimeSeconds": 21}),
-                    ("get_queue_attributes", {"AttributeNames": ["Colour"]}),
-                    ("send_message_batch", {"Entries": [{"Id": "same", **self.message()} for _ in range(2)]}),
-                    ("send_message_batch", {"Entries": [{"Id": str(n), **self.message()} for n in range(11)]})])
+                return rng.choice(
+                    [
+                        ("receive_message", {"MaxNumberOfMessages": 11}),
+                        ("receive_message", {"WaitTimeSeconds": 21}),
+                        ("get_queue_attributes", {"AttributeNames": ["Colour"]}),
+                        ("send_message_batch", {"Entries": [{"Id": "same", **self.message()} for _ in range(2)]}),
+                        ("send_message_batch", {"Entries": [{"Id": str(n), **self.message()} for n in range(11)]}),
+                    ]
+                )
         return "get_queue_attributes", {"AttributeNames": [*COUNTS, *SETTINGS]}
 
 
@@ -123,13 +167,18 @@ class SequenceTests(unittest.TestCase):
                 moto = boto3.client("sqs", region_name="us-east-1")
                 for seed in range(SEED, SEED + max(REQUESTS // 250, 2)):
                     name = uuid.uuid4().hex + ".fifo" * (seed % 2)
-                    self.compare(seed, Sequence(random.Random(seed), seed % 2 == 1), Side(moto, name), Side(gateway, name))
+                    self.compare(
+                        seed, Sequence(random.Random(seed), seed % 2 == 1), Side(moto, name), Side(gateway, name)
+                    )
 
     def compare(self, seed, sequence, moto, gateway):
         for step in range(250):
             action, parameters = sequence.next_call()
             expected = moto.call(action, **copy.deepcopy(parameters))
-            self.assertEqual(gateway.call(action, **copy.deepcopy(parameters)), expected,
-                             f"seed {seed}, step {step}: {action} {parameters}")
+            self.assertEqual(
+                gateway.call(action, **copy.deepcopy(parameters)),
+                expected,
+                f"seed {seed}, step {step}: {action} {parameters}",
+            )
             if action == "receive_message" and isinstance(expected, dict):
                 sequence.hidden += [message["Body"] for message in expected.get("Messages", [])]

@@ -13,7 +13,7 @@ from botocore.exceptions import BotoCoreError, ClientError
 from celery import Celery
 from hosts import until
 from kombu.exceptions import OperationalError
-from sqs_fleet import SECRETS, SQSFleet
+from sqs_fleet import SECRETS, SQSFleet, error_of
 
 TASKS = int(os.environ.get("FLOTILLA_TEST_TASKS", 200))
 GROUPS = "abcd"
@@ -43,8 +43,16 @@ class FaultTests(unittest.TestCase):
             results = self.fleet.folder / "results"
             results.touch()
             broker = f"sqs://main:{SECRETS['main']}@{self.gateways[0].address}"
-            self.fleet.start("worker", "celery", "--app", "celery_app", "worker", "--concurrency", 2,
-                             env=os.environ | {"BROKER": broker, "RESULTS": str(results)})
+            self.fleet.start(
+                "worker",
+                "celery",
+                "--app",
+                "celery_app",
+                "worker",
+                "--concurrency",
+                2,
+                env=os.environ | {"BROKER": broker, "RESULTS": str(results)},
+            )
             try:
                 producers = [pool.submit(self.send_tasks, broker), pool.submit(self.send_in_order)]
                 consumers = [pool.submit(self.consume, random.Random(seed)) for seed in range(3)]
@@ -52,13 +60,24 @@ class FaultTests(unittest.TestCase):
                 for producer in producers:
                     producer.result()
                 self.wait_while_growing("all tasks have run", lambda: len(set(results.read_text().split())))
-                self.wait_while_growing("all messages are delivered", lambda: len({each.number for each in self.deliveries}))
+                self.wait_while_growing(
+                    "all messages are delivered", lambda: len({each.number for each in self.deliveries})
+                )
             finally:
                 self.has_ended.set()
             for consumer in consumers:
                 consumer.result()
             print(f"{TASKS} tasks and messages, {kills} kills", end=" ", flush=True)
             self.check_deliveries()
+
+    def test_a_minority_of_the_nodes_gives_no_list_of_queues(self):
+        with SQSFleet() as fleet:
+            sqs = fleet.gateway().client()
+            url = sqs.create_queue(QueueName="jobs")["QueueUrl"]
+            fleet.nodes["n1"].kill()
+            self.assertEqual(sqs.list_queues()["QueueUrls"], [url])
+            fleet.nodes["n2"].kill()
+            self.assertEqual(error_of(sqs.list_queues), "ServiceUnavailable")
 
     def wait_while_growing(self, what, count):
         while (reached := count()) < TASKS:
@@ -68,7 +87,10 @@ class FaultTests(unittest.TestCase):
         """Kills the queue's leader, a gateway, another node and the other gateway in turn."""
         for kills in itertools.count():
             before = self.progress
-            until("the producers make progress", lambda before=before: self.progress > before + TASKS // 40 + 30 or is_done())
+            until(
+                "the producers make progress",
+                lambda before=before: self.progress > before + TASKS // 40 + 30 or is_done(),
+            )
             if is_done():
                 self.assertGreaterEqual(kills, 2)
                 return kills
@@ -77,7 +99,10 @@ class FaultTests(unittest.TestCase):
                 program.kill()
                 starts = program.output().count("ready sqs")
                 program.start()
-                until("the gateway listens", lambda program=program, starts=starts: program.output().count("ready sqs") > starts)
+                until(
+                    "the gateway listens",
+                    lambda program=program, starts=starts: program.output().count("ready sqs") > starts,
+                )
             else:
                 cluster = "celery" if kills % 4 else "ordered.fifo"
                 name = self.fleet.flotilla(f"leader --wait --cluster {cluster}").strip().split("@")[1]
@@ -96,24 +121,45 @@ class FaultTests(unittest.TestCase):
 
     def send_in_order(self):
         for number in range(TASKS):
-            self.repeat(lambda number=number: random.choice(self.clients).send_message(
-                QueueUrl="ordered.fifo", MessageBody=str(number), MessageDeduplicationId=str(number),
-                MessageGroupId=GROUPS[number % len(GROUPS)]))
+            self.repeat(
+                lambda number=number: random.choice(self.clients).send_message(
+                    QueueUrl="ordered.fifo",
+                    MessageBody=str(number),
+                    MessageDeduplicationId=str(number),
+                    MessageGroupId=GROUPS[number % len(GROUPS)],
+                )
+            )
 
     def consume(self, rng):
         while not self.has_ended.is_set():
             asked, client = time.time(), rng.choice(self.clients)
-            response = despite_faults(lambda client=client: client.receive_message(
-                QueueUrl="ordered.fifo", MaxNumberOfMessages=5, VisibilityTimeout=HIDDEN_SECONDS, WaitTimeSeconds=1,
-                AttributeNames=["All"]))
+            response = despite_faults(
+                lambda client=client: client.receive_message(
+                    QueueUrl="ordered.fifo",
+                    MaxNumberOfMessages=5,
+                    VisibilityTimeout=HIDDEN_SECONDS,
+                    WaitTimeSeconds=1,
+                    AttributeNames=["All"],
+                )
+            )
             messages, answered = (response or {}).get("Messages", []), time.time()
             # A worker must not go on to a group's next message unless it has deleted the previous one.
             for message in messages:
                 number, attributes = int(message["Body"]), message["Attributes"]
-                self.deliveries.append(Delivery(
-                    attributes["MessageGroupId"], number, int(attributes["ApproximateReceiveCount"]), asked, answered))
-                if not despite_faults(lambda message=message: rng.choice(self.clients).delete_message(
-                        QueueUrl="ordered.fifo", ReceiptHandle=message["ReceiptHandle"])):
+                self.deliveries.append(
+                    Delivery(
+                        attributes["MessageGroupId"],
+                        number,
+                        int(attributes["ApproximateReceiveCount"]),
+                        asked,
+                        answered,
+                    )
+                )
+                if not despite_faults(
+                    lambda message=message: rng.choice(self.clients).delete_message(
+                        QueueUrl="ordered.fifo", ReceiptHandle=message["ReceiptHandle"]
+                    )
+                ):
                     break
                 self.deleted.setdefault(number, time.time())
 
@@ -121,11 +167,15 @@ class FaultTests(unittest.TestCase):
         by_number = collections.defaultdict(list)
         for delivery in sorted(self.deliveries, key=lambda each: each.count):
             by_number[delivery.number].append(delivery)
-            self.assertLess(delivery.asked, self.deleted.get(delivery.number, float("inf")), "a deleted message returned")
+            self.assertLess(
+                delivery.asked, self.deleted.get(delivery.number, float("inf")), "a deleted message returned"
+            )
         for deliveries in by_number.values():
             for earlier, later in itertools.pairwise(deliveries):
                 self.assertLess(earlier.count, later.count, "a message was added twice")
-                self.assertGreaterEqual(later.answered, earlier.asked + HIDDEN_SECONDS, "a hidden message was delivered")
+                self.assertGreaterEqual(
+                    later.answered, earlier.asked + HIDDEN_SECONDS, "a hidden message was delivered"
+                )
         for group in GROUPS:
             first_seen = list(dict.fromkeys(each.number for each in self.deliveries if each.group == group))
             self.assertEqual(first_seen, list(range(GROUPS.index(group), TASKS, len(GROUPS))))

@@ -13,40 +13,109 @@ from sqs_fleet import SQSFleet
 SEED = int(os.environ.get("FLOTILLA_TEST_SEED", 1))
 SECONDS = float(os.environ.get("FLOTILLA_TEST_SECONDS", 0))
 ARN = "arn:aws:sqs:us-east-1:123456789012:"
-VALUES = [None, True, 0, -1, 1.5, 1 << 31, 1 << 63, -(1 << 63), 1e308, "", " ", "0", "-1", "9" * 30, "true", "All", ".*",
-          "\0", "\ud800", "\uffff", "e\u0301", "\u0301", ".fifo", "a:b", "../x", "/", ":::::", "%s", "AWS.x", "x" * 300,
-          "x" * 70_000, "{}", "[]", [], [None], [[]], [0] * 200, ["x"] * 11, {}, {"": ""}, {"a": None}, {"a": {}}]
+VALUES = [
+    None,
+    True,
+    0,
+    -1,
+    1.5,
+    1 << 31,
+    1 << 63,
+    -(1 << 63),
+    1e308,
+    "",
+    " ",
+    "0",
+    "-1",
+    "9" * 30,
+    "true",
+    "All",
+    ".*",
+    "\0",
+    "\ud800",
+    "\uffff",
+    "e\u0301",
+    "\u0301",
+    ".fifo",
+    "a:b",
+    "../x",
+    "/",
+    ":::::",
+    "%s",
+    "AWS.x",
+    "x" * 300,
+    "x" * 70_000,
+    "{}",
+    "[]",
+    [],
+    [None],
+    [[]],
+    [0] * 200,
+    ["x"] * 11,
+    {},
+    {"": ""},
+    {"a": None},
+    {"a": {}},
+]
 
 
 def requests(queue, handle):
     attributes = {"a": {"DataType": "Number.x", "StringValue": "1"}, "b": {"DataType": "Binary", "BinaryValue": "AA=="}}
-    message = {"MessageBody": "x", "DelaySeconds": 0, "MessageGroupId": "g", "MessageAttributes": attributes,
-               "MessageSystemAttributes": {"AWSTraceHeader": {"DataType": "String", "StringValue": "t"}}}
-    settings = {"VisibilityTimeout": "30", "MaximumMessageSize": "262144", "Policy": "",
-                "RedriveAllowPolicy": '{"redrivePermission": "byQueue", "sourceQueueArns": ["' + ARN + 'plain"]}',
-                "RedrivePolicy": json.dumps({"deadLetterTargetArn": ARN + queue.replace("plain", "dead"), "maxReceiveCount": 900})}
+    message = {
+        "MessageBody": "x",
+        "DelaySeconds": 0,
+        "MessageGroupId": "g",
+        "MessageAttributes": attributes,
+        "MessageSystemAttributes": {"AWSTraceHeader": {"DataType": "String", "StringValue": "t"}},
+    }
+    settings = {
+        "VisibilityTimeout": "30",
+        "MaximumMessageSize": "262144",
+        "Policy": "",
+        "RedriveAllowPolicy": '{"redrivePermission": "byQueue", "sourceQueueArns": ["' + ARN + 'plain"]}',
+        "RedrivePolicy": json.dumps(
+            {"deadLetterTargetArn": ARN + queue.replace("plain", "dead"), "maxReceiveCount": 900}
+        ),
+    }
     receipt = {"ReceiptHandle": handle, "VisibilityTimeout": 30}
     on_queue = {
-        "SendMessage": message, "SendMessageBatch": {"Entries": [{"Id": name, **message} for name in "ab"]},
+        "SendMessage": message,
+        "SendMessageBatch": {"Entries": [{"Id": name, **message} for name in "ab"]},
         "ReceiveMessage": {"MaxNumberOfMessages": 2, "AttributeNames": ["All"], "MessageAttributeNames": ["a.*"]},
-        "DeleteMessage": receipt, "DeleteMessageBatch": {"Entries": [{"Id": "a", **receipt}]},
-        "ChangeMessageVisibility": receipt, "ChangeMessageVisibilityBatch": {"Entries": [{"Id": "a", **receipt}]},
-        "GetQueueAttributes": {"AttributeNames": ["QueueArn"]}, "SetQueueAttributes": {"Attributes": settings},
-        "TagQueue": {"Tags": {"a": "b"}}, "UntagQueue": {"TagKeys": ["a"]}, "ListQueueTags": {}, "PurgeQueue": {},
-        "ListDeadLetterSourceQueues": {"MaxResults": 1, "NextToken": "a"}, "AddPermission": {}, "Unknown": {}}
+        "DeleteMessage": receipt,
+        "DeleteMessageBatch": {"Entries": [{"Id": "a", **receipt}]},
+        "ChangeMessageVisibility": receipt,
+        "ChangeMessageVisibilityBatch": {"Entries": [{"Id": "a", **receipt}]},
+        "GetQueueAttributes": {"AttributeNames": ["QueueArn"]},
+        "SetQueueAttributes": {"Attributes": settings},
+        "TagQueue": {"Tags": {"a": "b"}},
+        "UntagQueue": {"TagKeys": ["a"]},
+        "ListQueueTags": {},
+        "PurgeQueue": {},
+        "ListDeadLetterSourceQueues": {"MaxResults": 1, "NextToken": "a"},
+        "AddPermission": {},
+        "Unknown": {},
+    }
     return {action: {"QueueUrl": queue, **input} for action, input in on_queue.items()} | {
         "CreateQueue": {"QueueName": queue, "Attributes": settings, "tags": {"a": "b"}},
         "GetQueueUrl": {"QueueName": queue, "QueueOwnerAWSAccountId": "123456789012"},
         "ListQueues": {"QueueNamePrefix": "p", "MaxResults": 1, "NextToken": "a"},
-        "StartMessageMoveTask": {"SourceArn": ARN + "dead", "DestinationArn": ARN + "plain", "MaxNumberOfMessagesPerSecond": 9},
-        "ListMessageMoveTasks": {"SourceArn": ARN + queue, "MaxResults": 2}}
+        "StartMessageMoveTask": {
+            "SourceArn": ARN + "dead",
+            "DestinationArn": ARN + "plain",
+            "MaxNumberOfMessagesPerSecond": 9,
+        },
+        "ListMessageMoveTasks": {"SourceArn": ARN + queue, "MaxResults": 2},
+    }
 
 
 def mutated(value, rng):
     if isinstance(value, dict) and value and rng.random() < 0.9:
         name = rng.choice(list(value))
         rest = {key: each for key, each in value.items() if key != name}
-        return rng.choice([rest, rest | {str(rng.choice(VALUES)): value[name]}, *[rest | {name: mutated(value[name], rng)}] * 6])
+        return rng.choice(
+            [rest, rest | {str(rng.choice(VALUES)): value[name]}, *[rest | {name: mutated(value[name], rng)}] * 6]
+        )
     if isinstance(value, list) and value and rng.random() < 0.8:
         return [mutated(value[0], rng), *value[1:]]
     if isinstance(value, str) and rng.random() < 0.3:
@@ -57,7 +126,7 @@ def mutated(value, rng):
 def garbled(data, rng):
     at = rng.randrange(len(data) + 1)
     inserted = rng.choice([b"", rng.randbytes(2), b"[" * 2_000, b"\r\n", b'"', b"/", b";", b"=", b" ", b"-", b"9" * 20])
-    return data[:at] + inserted + data[at + rng.choice([0, 1, 5, len(data)]):]
+    return data[:at] + inserted + data[at + rng.choice([0, 1, 5, len(data)]) :]
 
 
 class FuzzTests(unittest.TestCase):
@@ -96,11 +165,15 @@ class FuzzTests(unittest.TestCase):
             sqs.send_message(QueueUrl="plain", MessageBody="x")
             handle = sqs.receive_message(QueueUrl="plain", VisibilityTimeout=600)["Messages"][0]["ReceiptHandle"]
             # These actions would change the queue later, by hiding a message for a short time or by moving it.
-            samples = [each for each in requests("plain", handle).items() if not each[0].startswith(("Rec", "Cha", "Sta"))]
+            samples = [
+                each for each in requests("plain", handle).items() if not each[0].startswith(("Rec", "Cha", "Sta"))
+            ]
 
             def state():
-                return (sqs.get_queue_attributes(QueueUrl="plain", AttributeNames=["All"])["Attributes"],
-                        sqs.list_queue_tags(QueueUrl="plain").get("Tags"))
+                return (
+                    sqs.get_queue_attributes(QueueUrl="plain", AttributeNames=["All"])["Attributes"],
+                    sqs.list_queue_tags(QueueUrl="plain").get("Tags"),
+                )
 
             before = state()
             for _ in range(150):

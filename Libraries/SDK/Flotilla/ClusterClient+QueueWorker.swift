@@ -85,7 +85,13 @@ private final class QueueWorker: Sendable {
 
     func settleFinishedJobs(of consumer: QueueConsumer) async {
         await finished.forEach { ids in
-            await self.persist(about: ids) { try await consumer.settle(ids) }
+            await self.persist(about: ids) {
+                let missed = try await ids.count - consumer.settle(ids)
+                guard missed > 0 else { return }
+                self.logger.warning(
+                    "\(missed) of the finished jobs \(ids) of queue \(self.queue) were already deleted or given to another worker"
+                )
+            }
         }
     }
 

@@ -99,23 +99,27 @@ extension Queue {
 
     /// A new time for which a taken message stays hidden.
     public struct Hiding: WireCodable, Equatable {
-        /// The delivery. Nothing changes if its time has ended.
+        /// The delivery. Nothing changes if its time has ended, unless `isLateAllowed` is set.
         public var receipt: Receipt
         /// The time from now on. Zero returns the message to the queue.
         public var milliseconds: UInt64
+        /// Whether an outdated receipt still hides a message that is ready or taken again. It never shortens the time
+        /// of another delivery.
+        public var isLateAllowed: Bool
 
         /// Creates a change for one delivery.
-        public init(_ receipt: Receipt, milliseconds: UInt64) {
-            (self.receipt, self.milliseconds) = (receipt, milliseconds)
+        public init(_ receipt: Receipt, milliseconds: UInt64, isLateAllowed: Bool = false) {
+            (self.receipt, self.milliseconds, self.isLateAllowed) = (receipt, milliseconds, isLateAllowed)
         }
 
         public func encode(into buffer: inout ByteBuffer) {
             receipt.encode(into: &buffer)
             buffer.writeLittle(milliseconds)
+            buffer.writeBool(isLateAllowed)
         }
 
         public init(from reader: inout WireReader) throws(WireError) {
-            self.init(try Receipt(from: &reader), milliseconds: try reader.integer())
+            self.init(try Receipt(from: &reader), milliseconds: try reader.integer(), isLateAllowed: try reader.bool())
         }
     }
 

@@ -32,10 +32,21 @@ extension Queue {
 
     mutating func hide(_ hiding: Hiding, at time: LeaderTime) -> Outcome {
         guard let entry = messages[hiding.receipt.id] else { return .gone }
-        guard entry.isHidden(forDelivery: hiding.receipt.count, at: time) else { return .outdated }
         let due = Self.due(hiding.milliseconds, after: time)
+        guard entry.isHidden(forDelivery: hiding.receipt.count, at: time) else {
+            return hiding.isLateAllowed ? hideLate(hiding.receipt.id, entry, until: due) : .outdated
+        }
         move(hiding.receipt.id, entry, to: due.map { .taken(until: $0) } ?? stateOnReturn(of: entry))
         return .done
+    }
+
+    private mutating func hideLate(_ id: UInt64, _ entry: Entry, until due: LeaderTime?) -> Outcome {
+        switch entry.state {
+        case .ready, .taken:
+            if let due, due > entry.due ?? .zero { move(id, entry, to: .taken(until: due)) }
+            return .done
+        case .blocked, .delayed, .held, .dead: return .outdated
+        }
     }
 
     mutating func remove(_ removal: Removal, at time: LeaderTime) -> Outcome {

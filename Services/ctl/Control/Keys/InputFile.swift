@@ -91,7 +91,7 @@ final class InputFile: Sendable {
 
     /// Returns the unread range of a regular file; `nil` for other input. A file that seems empty also gives `nil`,
     /// since some systems report a size of 0 for files that have content.
-    private static func regularPart(of source: FileDescriptor) -> (start: Int64, count: Int)? {
+    static func regularPart(of source: FileDescriptor) -> (start: Int64, count: Int)? {
         var status = stat()
         guard fstat(source.rawValue, &status) == 0, status.st_mode & S_IFMT == S_IFREG,
             let start = try? source.seek(offset: 0, from: .current), Int64(status.st_size) > start

@@ -27,7 +27,7 @@ final class LineEnqueuer: Sendable {
     private static func outcome(_ added: Int, _ sent: Int) -> String? {
         let parts = [
             added > 0 ? "the lines up to line \(added) were added" : nil,
-            sent > added ? "lines \(added + 1) to \(sent) may have been added" : nil,
+            sent > added ? "\(sent == added + 1 ? "line" : "lines \(added + 1) to") \(sent) may have been added" : nil,
         ].compactMap { $0 }
         return parts.isEmpty ? nil : parts.joined(separator: ", and ")
     }
@@ -35,6 +35,7 @@ final class LineEnqueuer: Sendable {
     func run(on path: String, encoding: TextEncoding?, _ context: ControlContext) async throws {
         let name = InputFile.name(path)
         let source = try await NIOThreadPool.singleton.runIfActive { try InputFile.openSource(path, context) }
+        // The file is only read, so a failure to close it loses nothing.
         defer { try? source.close() }
         let signals = try CaughtSignal.all(exitCode: ControlFailure.refused)
         let interruption = Task {
@@ -48,7 +49,8 @@ final class LineEnqueuer: Sendable {
             }
         }
         defer { interruption.cancel() }
-        var (reader, isLast) = (MessageLines(encoding: encoding), false)
+        var reader = MessageLines(encoding: encoding, mayBeCutOff: InputFile.regularPart(of: source) == nil)
+        var isLast = false
         do {
             while !isLast {
                 let piece = try await NIOThreadPool.singleton.runIfActive { try InputFile.next(of: source, name) }

@@ -12,12 +12,16 @@ struct MessageLines {
     }
 
     private let isBinary: Bool
+    private let mayBeCutOff: Bool
     private var decoder: TextDecoder
     private var pending: [UInt8] = []
     private var number = 1
     private var followsCarriageReturn = false
 
-    init(encoding: TextEncoding?) { (isBinary, decoder) = (encoding == .binary, TextDecoder(forImport: encoding)) }
+    /// - Parameter mayBeCutOff: Whether the input comes from a program, which can die in the middle of a line.
+    init(encoding: TextEncoding?, mayBeCutOff: Bool) {
+        (isBinary, self.mayBeCutOff, decoder) = (encoding == .binary, mayBeCutOff, TextDecoder(forImport: encoding))
+    }
 
     /// Returns the lines that a chunk completes, and the reason why the input cannot be read beyond them, if any.
     mutating func read(_ piece: [UInt8], isLast: Bool) -> (lines: [Line], finding: FileFinding?) {
@@ -36,8 +40,12 @@ struct MessageLines {
         guard pending.count <= Limits.commandBytesMax else {
             return (lines, FileFinding(line: number, "has more than \(Limits.commandBytesMax) bytes"))
         }
-        if isLast, finding == nil { endLine(&lines) }
-        return (lines, finding)
+        guard isLast, finding == nil else { return (lines, finding) }
+        guard !mayBeCutOff || pending.isEmpty else {
+            return (lines, FileFinding(line: number, "has no line end, so it may be cut off and was not added"))
+        }
+        endLine(&lines)
+        return (lines, nil)
     }
 
     private mutating func endLine(_ lines: inout [Line]) {

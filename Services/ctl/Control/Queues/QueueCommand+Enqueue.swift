@@ -8,8 +8,9 @@ extension QueueCommand {
         static let configuration = CommandConfiguration(
             abstract: "Adds a message, or one message for each line of a file, and prints the IDs.",
             discussion: """
-                With --lines, the lines of a pipe are added as they arrive, and blank lines are skipped. If the command \
-                fails after it has added some lines, it says which, and exits with status 3.
+                With --lines, the lines of a pipe are added as they arrive, and blank lines are skipped. A pipe's last \
+                line needs a line end, because it may be cut off otherwise. If the command fails after it has added some \
+                lines, it says which, and exits with status 3.
                 """)
 
         @Argument(help: "The message; - reads standard input.") var message: String?

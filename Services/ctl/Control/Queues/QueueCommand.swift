@@ -117,7 +117,7 @@ extension GlobalOptions {
         _ ids: [UInt64], by command: ([UInt64]) -> Queue.Command, _ complaint: String, _ context: ControlContext
     ) async throws {
         let reply = try await withQueue(context) { try await $0.process(command(ids)).reply }
-        guard case .done(let count) = reply, count == ids.count else {
+        guard case .done(let count) = reply, count == Set(ids).count else {
             throw ControlFailure(ControlFailure.refused, complaint, code: .notFound)
         }
     }

@@ -5,13 +5,14 @@ struct Batch {
     private var failures: [(id: String, error: SQSError)] = []
 
     /// Reads the entries, and throws if the batch is invalid as a whole.
-    init(_ input: Parameters) throws(SQSError) {
+    init(_ input: Parameters, of action: Action) throws(SQSError) {
         let list: [Parameters] = try input.list("Entries", limit: 10) {
             SQSError(
                 .tooManyEntriesInBatchRequest, "Maximum number of entries per request are 10. You have sent \($0).")
         }
         guard !list.isEmpty else {
-            throw SQSError(.emptyBatchRequest, "There should be at least one entry in the request.")
+            throw SQSError(
+                .emptyBatchRequest, "There should be at least one \(action.rawValue)RequestEntry in the request.")
         }
         for entry in list {
             guard let id = try entry.text("Id"), id.isIdentifier(ofAtMost: 80) else {
@@ -37,6 +38,8 @@ struct Batch {
         }
         return values
     }
+
+    func sum(of measure: (Parameters) -> Int) -> Int { entries.reduce(0) { $0 + measure($1.input) } }
 
     var firstError: SQSError? { failures.first?.error }
 

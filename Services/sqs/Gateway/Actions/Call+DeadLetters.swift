@@ -6,7 +6,8 @@ extension Call {
     /// Throws unless the policy's target can be the dead-letter queue of `source`.
     func checkTarget(of policy: RedrivePolicy?, for source: QueueName) async throws {
         guard let policy else { return }
-        func invalid(_ reason: String) -> SQSError { SQSError(invalid: "RedrivePolicy", policy.text, reason: reason) }
+        let text = try policy.text()
+        func invalid(_ reason: String) -> SQSError { SQSError(invalid: "RedrivePolicy", text, reason: reason) }
         guard let target = tenant.own(policy.target), let settings = try await settings(of: target) else {
             throw invalid("Dead letter target does not exist.")
         }
@@ -44,7 +45,7 @@ extension Call {
         return try await tenant.withQueue(source) { queue in
             let total = try await queue.status().ready
             let task = MoveTask(destinationARN: destinationARN, messagesPerSecond: rate, total: total)
-            try await task.start(at: queue, memory: caller.memory.limit)
+            try await tenant.redrives.start(task, at: queue, memory: caller.memory.limit)
             return ["TaskHandle": .text(task.handle)]
         }
     }

@@ -10,17 +10,17 @@ extension Call {
     }
 
     func sendMessageBatch(to queue: OpenQueue) async throws -> JSON {
-        var batch = try Batch(input)
-        let settings = try await queue.recentSettings()
-        let messages = batch.validate { (entry) throws(SQSError) in try SentMessage(entry, to: queue.name, settings) }
-        // The later messages of a FIFO queue must not overtake a message that was refused.
-        if queue.name.isFIFO, let error = batch.firstError { throw error }
-        let (size, limit) = (messages.reduce(0) { $0 + $1.value.size }, QueueSettings.messageSizes.upperBound)
+        var batch = try Batch(input, of: .sendMessageBatch)
+        let (size, limit) = (batch.sum(of: SentMessage.size(in:)), QueueSettings.messageSizes.upperBound)
         guard size <= limit else {
             throw SQSError(
                 .batchRequestTooLong,
                 "Batch requests cannot be longer than \(limit) bytes. You have sent \(size) bytes.")
         }
+        let settings = try await queue.recentSettings()
+        let messages = batch.validate { (entry) throws(SQSError) in try SentMessage(entry, to: queue.name, settings) }
+        // The later messages of a FIFO queue must not overtake a message that was refused.
+        if queue.name.isFIFO, let error = batch.firstError { throw error }
         guard !messages.isEmpty else { return batch.json }
         for (message, added) in zip(messages, try await queue.cluster.enqueue(all: messages.map(\.value.submission))) {
             batch.succeed(message.id, with: message.value.result(id: added.id, in: queue))
@@ -57,15 +57,12 @@ extension Call {
         }
 
         fileprivate func error(for outcome: Queue.Outcome, of handle: String, at queue: OpenQueue) -> SQSError? {
-            switch outcome {
-            case .outdated where queue.name.isFIFO:
-                SQSError(invalid: "ReceiptHandle", handle, reason: "The receipt handle has expired.")
-            case .gone where !acceptsDeleted:
-                SQSError(
-                    invalid: "ReceiptHandle", handle,
-                    reason: "Message does not exist or is not available for visibility timeout change.")
-            default: nil
-            }
+            if outcome == .done || outcome == .gone && acceptsDeleted { return nil }
+            let reason =
+                outcome == .outdated && queue.name.isFIFO
+                ? "The receipt handle has expired."
+                : "Message does not exist or is not available for visibility timeout change."
+            return SQSError(invalid: "ReceiptHandle", handle, reason: reason)
         }
     }
 
@@ -78,7 +75,7 @@ extension Call {
 
     var changeVisibility: ReceiptAction<Queue.Hiding> {
         ReceiptAction(
-            change: { (entry, handle, _) throws(SQSError) in
+            change: { (entry, handle, queue) throws(SQSError) in
                 let limits = QueueSettings.visibilityTimeouts
                 guard let seconds = try entry.number("VisibilityTimeout", in: limits) else {
                     throw SQSError(missing: "VisibilityTimeout")
@@ -89,7 +86,8 @@ extension Call {
                         invalid: "VisibilityTimeout", seconds,
                         reason: "Total VisibilityTimeout for the message is beyond the limit [43200 seconds]")
                 }
-                return Queue.Hiding(handle.receipt, milliseconds: UInt64(seconds) * 1_000)
+                return Queue.Hiding(
+                    handle.receipt, milliseconds: UInt64(seconds) * 1_000, isLateAllowed: !queue.name.isFIFO)
             }, command: Queue.Command.hide, acceptsDeleted: false)
     }
 
@@ -103,8 +101,8 @@ extension Call {
         return [:]
     }
 
-    func batch<Change>(_ action: ReceiptAction<Change>, at queue: OpenQueue) async throws -> JSON {
-        var batch = try Batch(input)
+    func batch<Change>(_ action: ReceiptAction<Change>, named name: Action, at queue: OpenQueue) async throws -> JSON {
+        var batch = try Batch(input, of: name)
         _ = try await queue.recentSettings()
         let changes = batch.validate { (entry) throws(SQSError) in try action.read(entry, at: queue) }
         guard !changes.isEmpty else { return batch.json }

@@ -8,15 +8,15 @@ extension Call {
 
     func createQueue() async throws -> JSON {
         let texts = try input.texts("Attributes")
-        guard let name = QueueName(try input.required("QueueName")),
-            name.isFIFO == (texts[QueueAttribute.fifoQueue.rawValue]?.lowercased() == "true")
-        else {
+        guard let text = try input.text("QueueName") else { throw SQSError(missing: "QueueName") }
+        guard let name = QueueName(text) else {
             throw SQSError(
                 .invalidParameterValue,
-                """
-                A queue's name can only include alphanumeric characters, hyphens, or underscores, and must be 1 to 80 \
-                in length. It must end with .fifo if and only if the attribute FifoQueue is true.
-                """)
+                "Can only include alphanumeric characters, hyphens, or underscores. 1 to 80 in length")
+        }
+        guard name.isFIFO == (texts[QueueAttribute.fifoQueue.rawValue]?.lowercased() == "true") else {
+            throw SQSError(
+                .invalidParameterValue, "A queue's name must end with .fifo if and only if FifoQueue is true.")
         }
         let attributes = try AttributeChanges(texts, isFIFO: name.isFIFO)
         var initial = attributes.optionChanges
@@ -101,6 +101,7 @@ extension Call {
                 case .approximateNumberOfMessagesDelayed: String(status.delayed)
                 // Dead letters that have not been moved still belong to this queue.
                 case .approximateNumberOfMessagesNotVisible: String(status.held + status.dead)
+                case .redrivePolicy: try settings.redrivePolicy?.text(limit: status.limits?.deliveriesMax)
                 case .queueArn: caller.arn(of: queue.name)
                 default: settings.value(of: attribute, isFIFO: queue.name.isFIFO)
                 }

@@ -60,9 +60,10 @@ struct Call {
         case .sendMessageBatch: try await onQueue(sendMessageBatch)
         case .receiveMessage: try await onQueue(receiveMessage)
         case .deleteMessage: try await onQueue { try await single(delete, at: $0) }
-        case .deleteMessageBatch: try await onQueue { try await batch(delete, at: $0) }
+        case .deleteMessageBatch: try await onQueue { try await batch(delete, named: action, at: $0) }
         case .changeMessageVisibility: try await onQueue { try await single(changeVisibility, at: $0) }
-        case .changeMessageVisibilityBatch: try await onQueue { try await batch(changeVisibility, at: $0) }
+        case .changeMessageVisibilityBatch:
+            try await onQueue { try await batch(changeVisibility, named: action, at: $0) }
         case .createQueue: try await createQueue()
         case .deleteQueue: try await deleteQueue()
         case .getQueueUrl: try await getQueueURL()

@@ -1,5 +1,4 @@
 import Flotilla
-import FlotillaText
 import Foundation
 import NIOCore
 
@@ -26,7 +25,7 @@ struct ReceivedMessages {
             attributes.set(Self.encodingAttribute, to: "base64")
         }
         let receipt = ReceiptHandle(
-            cluster: queue.id, receipt: Queue.Receipt(id: message.id, count: message.count), deliveredAt: time)
+            cluster: queue.id, receipt: message.receipt, deliveredAt: time)
         return [
             "MessageId": .text(message.sqsID(in: queue.id)), "ReceiptHandle": .text(receipt.text),
             "Body": body.map(JSON.text), "MD5OfBody": body.map { .text($0.md5) },
@@ -79,13 +78,7 @@ extension LeaderTime {
 
 extension ClusterID {
     /// Returns the UUID for a message of this cluster. It is derived, so that a duplicate gets the original's UUID.
-    func messageID(_ id: UInt64) -> String {
-        let words = (((high ^ low) & ~0xf000 | 0x4000).bigEndian, (id | 1 << 63).bigEndian)
-        return withUnsafeBytes(of: words) { bytes in
-            [0..<4, 4..<6, 6..<8, 8..<10, 10..<16].map { UnsafeRawBufferPointer(rebasing: bytes[$0]).hexadecimal }
-                .joined(separator: "-")
-        }
-    }
+    func messageID(_ id: UInt64) -> String { String(uuid: high ^ low, id) }
 }
 
 extension String {

@@ -5,15 +5,12 @@ import NIOCore
 /// A validated message of `SendMessage` or `SendMessageBatch`.
 struct SentMessage {
     let submission: Queue.Submission
-    /// The size that counts towards Amazon's limits.
-    let size: Int
     private let sums: [(String, JSON?)]
 
     init(_ input: Parameters, to queue: QueueName, _ settings: QueueSettings) throws(SQSError) {
         let body = try input.required("MessageBody")
         let attributes = try MessageAttributes(input.object("MessageAttributes"))
-        size = body.utf8.count + attributes.size
-        guard size <= settings.messageBytesMax else {
+        guard body.utf8.count + attributes.size <= settings.messageBytesMax else {
             throw SQSError(
                 .invalidParameterValue,
                 "One or more parameters are invalid. Reason: Message must be shorter than \(settings.messageBytesMax) bytes."
@@ -46,6 +43,12 @@ struct SentMessage {
             ("MD5OfMessageBody", .text(body.md5)), ("MD5OfMessageAttributes", attributes.md5),
             ("MD5OfMessageSystemAttributes", system.md5),
         ]
+    }
+
+    /// Returns the size that counts towards the limit of a batch. An invalid part counts as empty, and fails its entry.
+    static func size(in input: Parameters) -> Int {
+        ((try? input.text("MessageBody"))?.utf8.count ?? 0)
+            + ((try? MessageAttributes(input.object("MessageAttributes")))?.size ?? 0)
     }
 
     /// Returns the members of the response, once the queue has given the message an ID.

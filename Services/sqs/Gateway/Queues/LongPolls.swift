@@ -59,7 +59,9 @@ final class LongPolls: Sendable {
             let value = body(&state)
             return (value, !state.waiting.isEmpty && state.turns == 0 && !exchange(&state.isWatching, with: true))
         }
-        if mustWatch { Task(executorPreference: LoopExecutor(queue.cluster.client.eventLoop)) { await self.watch(queue) } }
+        if mustWatch {
+            Task(executorPreference: LoopExecutor(queue.cluster.client.eventLoop)) { await self.watch(queue) }
+        }
         return value
     }
 

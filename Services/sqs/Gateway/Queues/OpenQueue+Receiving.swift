@@ -36,25 +36,31 @@ extension OpenQueue {
         guard caller.connection.channel.isActive else { return nil }
         // Reserve the probable size first, because a refusal after the take would count as a delivery.
         try caller.memory.cover(lastTakenBytes.withLock { $0 } ?? 0)
-        var bytes = 0
-        let (messages, time, _) = try await cluster.takeOnce(count, for: duration, timeout: nil) { page in
-            bytes += page.reduce(0) { $0 + $1.size }
-            try caller.memory.cover(bytes)
-        }
-        lastTakenBytes.withLock { $0 = messages.isEmpty ? nil : bytes }
+        let (messages, time) = try await take(count, for: duration, within: caller.memory)
+        lastTakenBytes.withLock { $0 = messages.isEmpty ? nil : messages.reduce(0) { $0 + $1.size } }
         guard !messages.isEmpty else {
             caller.memory.release()
             await deadLetters.moveSome(from: self)
             return nil
         }
         guard caller.connection.channel.isActive else {
-            try await giveBack(messages)
+            try await giveBack(messages.map(\.receipt))
             return nil
+        }
+        return (messages, time)
+    }
+
+    func take(_ count: Int, for duration: Duration, within memory: Reservation) async throws -> Taken {
+        var bytes = 0
+        let (messages, time, _) = try await cluster.takeOnce(count, for: duration, timeout: nil) { page in
+            bytes += page.reduce(0) { $0 + $1.size }
+            try memory.cover(bytes)
         }
         return (messages, time)
     }
 }
 
 extension Queue.Delivery {
-    var size: Int { attributes.reduce(body.readableBytes) { $0 + $1.key.utf8.count + $1.value.utf8.count } }
+    var receipt: Queue.Receipt { Queue.Receipt(id: id, count: count) }
+    fileprivate var size: Int { attributes.reduce(body.readableBytes) { $0 + $1.key.utf8.count + $1.value.utf8.count } }
 }

@@ -115,9 +115,11 @@ final class OpenQueue: Sendable {
     }
 
     /// Makes taken messages visible again.
-    func giveBack(_ messages: [Queue.Delivery]) async throws {
-        _ = try await outcomes(
-            of: .hide(messages.map { Queue.Hiding(Queue.Receipt(id: $0.id, count: $0.count), milliseconds: 0) }))
+    func giveBack(_ receipts: [Queue.Receipt]) async throws {
+        for start in stride(from: 0, to: receipts.count, by: Queue.Settings.batchMax) {
+            let batch = receipts[start...].prefix(Queue.Settings.batchMax)
+            _ = try await outcomes(of: .hide(batch.map { Queue.Hiding($0, milliseconds: 0) }))
+        }
     }
 
     /// Adds messages of another queue. Their deduplication keys make it safe to repeat the call after a failure.

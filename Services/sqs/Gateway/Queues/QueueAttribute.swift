@@ -48,7 +48,7 @@ enum QueueAttribute: String, CaseIterable, Sendable {
         case .contentBasedDeduplication: return try choice(value.lowercased(), of: "true", "false")
         case .deduplicationScope: return try choice(value, of: "queue", "messageGroup")
         case .fifoThroughputLimit: return try choice(value, of: "perQueue", "perMessageGroupId")
-        case .redrivePolicy: return value.isEmpty ? nil : try RedrivePolicy(value).text
+        case .redrivePolicy: return value.isEmpty ? nil : try RedrivePolicy(value).text()
         case .redriveAllowPolicy: return value.isEmpty ? nil : try RedriveAllowPolicy(value).text
         case .fifoQueue:
             guard value.lowercased() == String(isFIFO) else { throw invalid("It must agree with the queue's name.") }

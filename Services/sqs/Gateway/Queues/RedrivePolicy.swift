@@ -5,8 +5,7 @@ import NIOCore
 struct RedrivePolicy: Sendable {
     let target: QueueReference
     let receivesMax: UInt32
-    /// The policy as it is stored and reported.
-    let text: String
+    private let arn: String
 
     init(_ json: String) throws(SQSError) {
         func invalid(_ reason: String) -> SQSError { SQSError(invalid: "RedrivePolicy", json, reason: reason) }
@@ -22,8 +21,15 @@ struct RedrivePolicy: Sendable {
         guard let count, (1...1_000).contains(count) else {
             throw invalid("maxReceiveCount must be a number from 1 to 1000.")
         }
-        (self.target, receivesMax) = (target, UInt32(count))
-        text = try (["deadLetterTargetArn": .text(arn), "maxReceiveCount": .number(count)] as JSON).sortedText()
+        (self.target, self.arn, receivesMax) = (target, arn, UInt32(count))
+    }
+
+    /// Returns the policy as it is stored and reported.
+    ///
+    /// - Parameter limit: The queue's delivery limit, which an operator may have changed since the policy was set.
+    func text(limit: UInt32? = nil) throws(SQSError) -> String {
+        try (["deadLetterTargetArn": .text(arn), "maxReceiveCount": .number(Int(limit ?? receivesMax))] as JSON)
+            .sortedText()
     }
 }
 

@@ -19,6 +19,7 @@ final class Tenant: Sendable {
 
     let name: TenantName
     let meter: Meter
+    let redrives = Redrives()
     private let settings: GatewaySettings
     private let makeClient: @Sendable () throws -> FlotillaClient
     private let state: Mutex<State>
@@ -32,7 +33,7 @@ final class Tenant: Sendable {
         state = Mutex(State(client: try makeClient()))
     }
 
-    var client: FlotillaClient { state.withLock { $0.client } }
+    private var client: FlotillaClient { state.withLock { $0.client } }
 
     /// Returns the queue's name, or `nil` if the reference is to another account. Without keys, any account will do.
     func own(_ reference: QueueReference?) -> QueueName? {
@@ -75,14 +76,15 @@ final class Tenant: Sendable {
 
     private func replaceClient(in state: inout State) throws {
         let previous = exchange(&state, with: State(client: try makeClient())).client
-        // No request takes this long.
+        // No request takes this long. A redrive that does is reported as failed.
         previous.eventLoop.scheduleTask(in: .seconds(60)) { Task { await previous.shutdown() } }
     }
 
     /// Returns the names of all queues, in ascending order.
     func queueNames() async throws -> [QueueName] {
         let list = try await client.clusterList()
-        guard list.silent.count < Self.members else {
+        // Only a majority of its members is certain to know that a queue was created or deleted.
+        guard list.silent.count <= Self.members / 2 else {
             throw SQSError(
                 .serviceUnavailable, "The list may be incomplete, because \(list.silent.count) nodes are down.")
         }
@@ -123,6 +125,11 @@ final class Tenant: Sendable {
                 .overLimit, "The tenant has reached the gateway's limit queues-max of \(settings.queuesMax).")
         }
         state.withLock { $0.census = census }
+    }
+
+    func close() async {
+        await redrives.stop()
+        await client.shutdown()
     }
 
     func delete(_ name: QueueName) async throws {

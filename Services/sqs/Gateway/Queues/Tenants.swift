@@ -49,7 +49,7 @@ final class Tenants: Sendable {
 
     func closeAll() async {
         await withDiscardingTaskGroup { group in
-            for tenant in tenants.withLock({ Array($0.values) }) { group.addTask { await tenant.client.shutdown() } }
+            for tenant in tenants.withLock({ Array($0.values) }) { group.addTask { await tenant.close() } }
         }
     }
 }

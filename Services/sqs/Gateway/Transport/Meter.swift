@@ -17,8 +17,12 @@ final class Meter: Sendable {
     let waitingPolls = Atomic(0)
     private let counts = Mutex(Counts())
     private let failures: LimitedLog
+    private let instance = UInt64.random(in: 0 ... .max)
+    private let lastRequest = Atomic<UInt64>(0)
 
     init(logger: Logger) { failures = LimitedLog(logger, of: "requests") }
+
+    func nextRequestID() -> String { String(uuid: instance, lastRequest.add(1, ordering: .relaxed).newValue) }
 
     func count(_ status: HTTPResponse.Status, duration: TimeAmount?) {
         counts.withLock { counts in
@@ -29,7 +33,7 @@ final class Meter: Sendable {
 
     func log(_ error: SQSError, of action: Action?, on loop: any EventLoop) {
         // The message of a client's error can quote the request, which may contain secrets.
-        let reason = error.isSendersFault ? error.kind.code : error.message
+        let reason = error.isSendersFault && error.kind != .accessDenied ? error.kind.code : error.message
         let level: Logger.Level = error.kind.status == .badRequest ? .debug : .warning
         failures.write("\(action?.rawValue ?? "a request") has failed: \(reason)", at: level, on: loop)
     }

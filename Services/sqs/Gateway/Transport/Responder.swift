@@ -60,6 +60,7 @@ struct Responder: Sendable {
             gateway.meter.log(error, of: action, on: connection.channel.eventLoop)
         }
         gateway.meter.count(head.status, duration: action == .receiveMessage ? nil : .now() - start)
+        head.headerFields[.requestID] = gateway.meter.nextRequestID()
         head.headerFields[.contentType] = Self.contentType
         head.headerFields[.contentLength] = String(body.readableBytes)
         if !keepsConnection { head.headerFields[.connection] = "close" }
@@ -124,6 +125,7 @@ struct Responder: Sendable {
 }
 
 extension HTTPField.Name {
-    // The name is a valid token.
+    // These names are valid tokens.
+    fileprivate static let requestID = Self("x-amzn-RequestId")!
     fileprivate static let queryError = Self("x-amzn-query-error")!
 }

@@ -15,6 +15,21 @@ extension UInt8 {
 extension String {
     init(bytes: some Collection<UInt8>) { self.init(decoding: bytes, as: UTF8.self) }
 
+    /// Formats a random number and a counter as a UUID of version 4.
+    init(uuid random: UInt64, _ counter: UInt64) {
+        let words = ((random & ~0xf000 | 0x4000).bigEndian, (counter | 1 << 63).bigEndian)
+        var digits = withUnsafeBytes(of: words) { $0.hexadecimal }
+        self = digits.withUTF8 { digits in
+            String(unsafeUninitializedCapacity: 36) { text in
+                text.initialize(repeating: UInt8(ascii: "-"))
+                for (hyphens, part) in [0..<8, 8..<12, 12..<16, 16..<20, 20..<32].enumerated() {
+                    for position in part { text[position + hyphens] = digits[position] }
+                }
+                return 36
+            }
+        }
+    }
+
     func isIdentifier(ofAtMost length: Int) -> Bool {
         (1...length).contains(utf8.count) && utf8.allSatisfy(\.isIdentifierCharacter)
     }
