@@ -261,9 +261,11 @@ let services: [Target] = [
         "FlotillaSQS", in: "Services/sqs/Gateway",
         [
             "Flotilla", "FlotillaClient", "FlotillaMachines", "FlotillaSecurity", "FlotillaServing", "FlotillaText",
-            "FlotillaWire", "CFlotilla", hummingbird, hummingbirdCore, arguments, lifecycle, logging, nioCore, nioPosix,
+            "FlotillaWire", "CFlotilla", hummingbird, arguments, lifecycle, logging, nioCore, nioHTTP1, nioPosix,
             crypto,
-        ], settings: hot),
+        ],
+        // Without this feature, each call and each return of an async function looks for its executor.
+        settings: hot + [.enableUpcomingFeature("NonisolatedNonsendingByDefault")]),
     program("FlotillaSQSCommand", in: "Services/sqs/Main", ["FlotillaSQS", "FlotillaServing"]),
 ]
 
@@ -398,7 +400,7 @@ let testTargets: [Target] = [
     tests(
         "FlotillaEtcdTests",
         ["FlotillaEtcd", "EtcdFile", "EtcdMessages", "Flotilla", "FlotillaServing", protobuf, arguments, nioPosix]),
-    tests("FlotillaSQSTests", ["FlotillaSQS", "Flotilla", "FlotillaSecurity"]),
+    tests("FlotillaSQSTests", ["FlotillaSQS", "Flotilla", "FlotillaSecurity", nioCore]),
     tests(
         "EndToEndTests",
         [

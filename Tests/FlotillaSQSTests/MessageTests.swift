@@ -1,4 +1,6 @@
 import Flotilla
+import Foundation
+import NIOCore
 import Testing
 
 @testable import FlotillaSQS
@@ -21,6 +23,13 @@ import Testing
     @Test func `message text excludes exactly the characters that XML excludes`() {
         let excluded = (0...0x10400).compactMap(Unicode.Scalar.init).filter { !String($0).isMessageText }.map(\.value)
         #expect(excluded == Array(0...8) + [11, 12] + Array(14...31) + [0xfffe, 0xffff])
+    }
+
+    @Test func `Foundation reads every character of a response as it was written`() throws {
+        let text = String(String.UnicodeScalarView((0...0x2100).compactMap(Unicode.Scalar.init)))
+        let json: JSON = ["absent": nil, text: .list([.text(text), .text("")])]
+        let decoded = try JSONDecoder().decode([String: [String]].self, from: Data(json.encoded.readableBytesView))
+        #expect(decoded == [text: [text, ""]])
     }
 
     @Test func `a tenant has only the clusters with its own prefix`() throws {

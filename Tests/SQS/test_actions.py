@@ -5,6 +5,7 @@ import hashlib
 import json
 import re
 import signal
+import socket
 import unittest
 import uuid
 from concurrent.futures import ThreadPoolExecutor
@@ -298,6 +299,21 @@ class ActionTests(unittest.TestCase):
         self.assertEqual(
             proxied.get_queue_url(QueueName="styles")["QueueUrl"], "https://sqs.example.com/123456789012/styles"
         )
+
+    def test_pipelined_requests_are_answered_in_order(self):
+        url, requests = self.create("pipelined"), b""
+        calls = [("ReceiveMessage", {"WaitTimeSeconds": 1})] + [("SendMessage", {"MessageBody": "x" * 9_000})] * 50
+        for action, parameters in calls:
+            body = json.dumps({"QueueUrl": url, **parameters}).encode()
+            headers = self.gateway.signed(action, body) | {"Host": self.gateway.address, "Content-Length": len(body)}
+            lines = ["POST / HTTP/1.1", *(f"{name}: {value}" for name, value in headers.items()), "", ""]
+            requests += "\r\n".join(lines).encode() + body
+        with socket.create_connection(self.gateway.address.split(":"), 60) as connection:
+            connection.sendall(requests + b"malformed\r\n\r\n")
+            responses = connection.makefile("rb").read()
+        self.assertEqual(re.findall(rb"HTTP/1.1 (\d+)", responses), [b"200"] * 51 + [b"400"])
+        self.assertIn(b"\r\n\r\n{}HTTP", responses)
+        self.assertEqual(self.counts(url), [50, 0, 0])
 
     def test_the_documented_and_monitored_metrics_exist(self):
         files = [

@@ -1,7 +1,7 @@
-import HTTPTypes
 import HummingbirdCore
 import Logging
 import NIOCore
+import NIOHTTP1
 
 /// Serves HTTP/1 on accepted connections. All services use this type instead of Hummingbird's `HTTP1Channel`, which keeps
 /// connections open that cannot take another request.
@@ -23,12 +23,16 @@ package struct HTTP1Server: HTTPChannelHandler {
         }
     }
 
+    /// Sets up a connection for a handler of SwiftNIO's HTTP/1 messages, which costs less than a responder. The handler
+    /// must respond to each request in order, and with status 400 to an `HTTPParserError`.
+    package static func add(_ handler: any ChannelHandler, to pipeline: ChannelPipeline.SynchronousOperations) throws {
+        try pipeline.configureHTTPServerPipeline(
+            withPipeliningAssistance: false, withErrorHandling: false, withOutboundHeaderValidation: false)
+        try HTTP1Persistence.add(to: pipeline) { _ in }
+        try pipeline.addHandler(handler)
+    }
+
     package func handle(value: HTTP1Channel.Value, logger: Logger) async {
         await handleHTTP(asyncChannel: value, logger: logger)
     }
-}
-
-extension HTTPRequest {
-    /// Whether the client waits for the status 100 before it sends the body.
-    package var expectsContinue: Bool { headerFields[.expect]?.lowercased() == "100-continue" }
 }

@@ -2,7 +2,6 @@ import CFlotilla
 import Flotilla
 import FlotillaSecurity
 import FlotillaServing
-import HummingbirdCore
 import Logging
 import NIOCore
 import NIOPosix
@@ -16,7 +15,8 @@ final class Gateway: Service {
     let connections: Connections
     let memory: SharedLimit
     let meter: Meter
-    private let logger: Logger
+    /// Runs all connections, to clients and to nodes, so that a small request never changes threads.
+    private let loop = MultiThreadedEventLoopGroup.singleton.next()
     private let failedConnections: LimitedLog
     private let onReady: @Sendable (_ urls: [String]) -> Void
 
@@ -24,9 +24,9 @@ final class Gateway: Service {
         _ settings: GatewaySettings, security: GatewaySecurity, logger: Logger,
         onReady: @escaping @Sendable (_ urls: [String]) -> Void
     ) {
-        (self.settings, self.security, self.logger, self.onReady) = (settings, security, logger, onReady)
+        (self.settings, self.security, self.onReady) = (settings, security, onReady)
         meter = Meter(logger: logger)
-        tenants = Tenants(settings, meter: meter, logger: logger)
+        tenants = Tenants(settings, on: loop, meter: meter, logger: logger)
         let isShared: @Sendable () -> Bool = { security.keys?.hasSeveralTenants ?? false }
         connections = Connections(limit: SharedLimit(settings.connectionsMax, isShared: isShared))
         memory = SharedLimit(settings.bufferBytes, isShared: isShared)
@@ -35,7 +35,7 @@ final class Gateway: Service {
 
     func run() async throws {
         let socket = try await ClientPort.listen(
-            on: settings.address, loops: MultiThreadedEventLoopGroup.singleton, accept: accept)
+            on: settings.address, loops: loop, accept: accept)
         let port = UInt16(clamping: socket.localAddress?.port ?? 0)
         onReady(["\(settings.scheme)://\(NodeAddress(host: settings.address.host, port: port))"])
         // Ignore `CancellationError`, because cancellation stops the gateway in the same way as a graceful shutdown.
@@ -54,15 +54,7 @@ final class Gateway: Service {
                 "a connection from \(origin) has failed: \(error)", at: level, on: channel.eventLoop)
             channel.close(promise: nil)
         }
-        let responder = Responder(gateway: self, connection: connection)
-        let server = HTTP1Server { request, writer, _ in try await responder.respond(to: request, writer) }
-        server.setup(channel: channel, logger: logger).whenComplete { [logger] result in
-            guard case .success(let streams) = result else { return channel.close(promise: nil) }
-            // The task is never cancelled, so that a receive can return the messages of a client that has disconnected.
-            Task(executorPreference: LoopExecutor(channel.eventLoop)) {
-                await server.handle(value: streams, logger: logger)
-            }
-        }
+        try HTTP1Server.add(Responder(gateway: self, connection: connection), to: channel.pipeline.syncOperations)
     }
 
     /// Returns the text of the `/metrics` page.

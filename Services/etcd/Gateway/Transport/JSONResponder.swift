@@ -206,6 +206,10 @@ extension CallHead {
     }
 }
 
+extension HTTPRequest {
+    var expectsContinue: Bool { headerFields[.expect]?.lowercased() == "100-continue" }
+}
+
 extension Response {
     static func metrics(of tenants: [Tenant], for request: Request) -> Response {
         let format = MetricsText.Format(accept: request.headers[.accept])

@@ -1,5 +1,4 @@
 import Flotilla
-import FlotillaServing
 import HTTPTypes
 import HummingbirdCore
 import NIOCore

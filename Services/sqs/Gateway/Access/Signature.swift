@@ -1,64 +1,84 @@
 import Crypto
 import FlotillaText
 import Foundation
-import HTTPTypes
 import NIOCore
+import NIOHTTP1
 
 /// The `Authorization` header of a request, in Amazon's Signature Version 4.
 struct Signature {
-    /// The key that signs one day's requests. Deriving it takes four HMACs, so a connection keeps its last key.
-    struct SigningKey: Sendable {
-        fileprivate let secret: String
+    /// The part of the header that stays the same from one request to the next.
+    final class Credential {
+        /// Without these headers, a recorded request could be sent to another host, later, or as another action.
+        private static let requiredHeaders = ["host", "x-amz-date", "x-amz-target"]
+
+        let keyID: String
+        let region: String
+        /// The day, the region and the service.
         fileprivate let scope: String
-        fileprivate let key: SymmetricKey
+        fileprivate let signedHeaders: [String]
+
+        fileprivate init(_ text: String) throws(SQSError) {
+            let words = text.split { $0 == " " || $0 == "," || $0 == "=" }.map(String.init)
+            guard words.count == 6, words[0] == algorithm,
+                [words[1], words[3], words[5]] == ["Credential", "SignedHeaders", "Signature"],
+                case let parts = words[2].split(separator: "/").map(String.init), parts.count == 5,
+                parts[2].isIdentifier(ofAtMost: 64), parts[3...] == ["sqs", "aws4_request"]
+            else {
+                throw SQSError(.incompleteSignature, "The request needs a Signature Version 4 for the service sqs.")
+            }
+            (keyID, region, scope) = (parts[0], parts[2], parts[1...].joined(separator: "/"))
+            signedHeaders = words[4].split(separator: ";").map(String.init)
+            guard signedHeaders.count <= 64, Self.requiredHeaders.allSatisfy(signedHeaders.contains) else {
+                throw SQSError(.incompleteSignature, "The signature must cover Host, X-Amz-Date and X-Amz-Target.")
+            }
+        }
     }
 
-    private static let algorithm = "AWS4-HMAC-SHA256"
+    fileprivate static let algorithm = "AWS4-HMAC-SHA256"
+
+    let credential: Credential
+    fileprivate let code: [UInt8]
+}
+
+/// Checks the signatures of one connection. Its requests have much in common, so it keeps the last results.
+struct SignatureChecker {
     private static let ageMax: TimeInterval = 15 * 60
-    /// Without these headers, a recorded request could be sent to another host, at another time, or as another action.
-    private static let requiredHeaders = ["host", "x-amz-date", "x-amz-target"]
 
-    let keyID: String
-    let region: String
-    /// The day, the region and the service.
-    private let scope: String
-    private let signedHeaders: String
-    private let digits: String
+    private var credential: (text: String, value: Signature.Credential)?
+    private var key: (secret: String, scope: String, signer: HMAC<SHA256>)?
+    private var time: (text: String, value: Date)?
+    private var bytes = ByteBuffer()
 
-    init(_ header: String?) throws(SQSError) {
-        guard let header else { throw SQSError(.missingAuthenticationToken, "The request must be signed.") }
-        let words = header.utf8.split { $0 == UInt8(ascii: " ") || $0 == UInt8(ascii: ",") }
-        func value(after name: String) -> Substring.UTF8View? {
-            words.first { $0.starts(with: name.utf8) }?.dropFirst(name.utf8.count)
+    mutating func read(_ header: String?) throws(SQSError) -> Signature {
+        guard var header else { throw SQSError(.missingAuthenticationToken, "The request must be signed.") }
+        let (text, code) = header.withUTF8 { bytes in
+            let end = (bytes.lastIndex(of: UInt8(ascii: "=")) ?? -1) + 1
+            return (String(bytes: UnsafeBufferPointer(rebasing: bytes[..<end])), [UInt8](hexadecimal: bytes[end...]))
         }
-        guard words.first?.elementsEqual(Self.algorithm.utf8) == true, let credential = value(after: "Credential="),
-            let names = value(after: "SignedHeaders="), let digits = value(after: "Signature="),
-            case let parts = credential.split(separator: UInt8(ascii: "/")).map(String.init(bytes:)), parts.count == 5,
-            parts[2].isIdentifier(ofAtMost: 64), parts[3] == "sqs", parts[4] == "aws4_request"
-        else { throw SQSError(.incompleteSignature, "The request needs a Signature Version 4 for the service sqs.") }
-        (keyID, region, scope) = (parts[0], parts[2], parts[1...].joined(separator: "/"))
-        (signedHeaders, self.digits) = (String(bytes: names), String(bytes: digits))
+        let value =
+            if let credential, credential.text == text { credential.value } else { try Signature.Credential(text) }
+        credential = (text, value)
+        return Signature(credential: value, code: code ?? [])
     }
 
     /// Throws unless the request was recently signed with `secret`.
-    func verify(
-        _ request: HTTPRequest, body: ByteBuffer, secret: String, at now: Date, lastKey: inout SigningKey?
+    mutating func verify(
+        _ signature: Signature, of request: HTTPRequestHead, body: ByteBuffer, secret: String, at now: Date
     ) throws(SQSError) {
-        let names = signedHeaders.utf8.split(separator: UInt8(ascii: ";")).map(String.init(bytes:))
-        guard Self.requiredHeaders.allSatisfy(names.contains), let timestamp = request.values(of: "x-amz-date").first,
-            let time = Self.date(of: timestamp), scope.utf8.starts(with: timestamp.utf8.prefix(8))
-        else {
-            throw SQSError(.incompleteSignature, "The signature must cover Host, X-Amz-Target and a valid X-Amz-Date.")
+        let (scope, timestamp) = (signature.credential.scope, request.headers.first(name: "x-amz-date") ?? "")
+        if time?.text != timestamp { time = Self.date(of: timestamp).map { (timestamp, $0) } }
+        guard let time = time?.value, scope.utf8.starts(with: timestamp.utf8.prefix(8)) else {
+            throw SQSError(.incompleteSignature, "X-Amz-Date must be a time on the day of the credential.")
         }
-        let canonical = Self.canonicalForm(of: request, headers: names) + "\n\(signedHeaders)\n"
-        let bodyHash = body.withUnsafeReadableBytes { SHA256.hash(data: $0) }.hexadecimal
-        let requestHash = SHA256.hash(data: Array((canonical + bodyHash).utf8)).hexadecimal
-        let key = lastKey.flatMap { $0.secret == secret && $0.scope == scope ? $0 : nil } ?? signingKey(from: secret)
-        lastKey = key
-        let expected = HMAC<SHA256>.authenticationCode(
-            for: Array("\(Self.algorithm)\n\(timestamp)\n\(scope)\n\(requestHash)".utf8), using: key.key)
+        writeCanonicalForm(of: request, headers: signature.credential.signedHeaders, body: body)
+        let hash = bytes.sha256
+        bytes.clear()
+        for line in [Signature.algorithm, timestamp, scope] { write(line, then: "\n") }
+        bytes.writeString(hash)
+        var signer = signer(for: scope, secret: secret)
+        bytes.withUnsafeReadableBytes { signer.update(data: $0) }
         // `MessageAuthenticationCode` compares in constant time.
-        guard let given = [UInt8](hexadecimal: digits), expected == given else {
+        guard signer.finalize() == signature.code else {
             throw SQSError(
                 .signatureDoesNotMatch,
                 "The signature does not match. Check the secret key, and that no proxy changes the Host header.")
@@ -68,32 +88,48 @@ struct Signature {
         }
     }
 
-    private func signingKey(from secret: String) -> SigningKey {
-        let key = scope.utf8.split(separator: UInt8(ascii: "/")).reduce(SymmetricKey(data: Array("AWS4\(secret)".utf8)))
-        {
-            SymmetricKey(data: HMAC<SHA256>.authenticationCode(for: Array($1), using: $0))
-        }
-        return SigningKey(secret: secret, scope: scope, key: key)
+    private mutating func signer(for scope: String, secret: String) -> HMAC<SHA256> {
+        if let key, key.secret == secret, key.scope == scope { return key.signer }
+        let signer = HMAC<SHA256>(
+            key: scope.split(separator: "/").reduce(SymmetricKey(data: Array("AWS4\(secret)".utf8))) {
+                SymmetricKey(data: HMAC<SHA256>.authenticationCode(for: Array($1.utf8), using: $0))
+            })
+        key = (secret, scope, signer)
+        return signer
     }
 
-    /// Returns the method, the path, the query and the signed headers, with a line for each.
-    private static func canonicalForm(of request: HTTPRequest, headers names: [String]) -> String {
-        let target = (request.path ?? "/").utf8
-        let path = target.prefix { $0 != UInt8(ascii: "?") }
-        var text = request.method.rawValue + "\n"
-        for byte in path {
-            let isPlain = byte.isIdentifierCharacter || "/.~".utf8.contains(byte)
-            text += isPlain ? String(Unicode.Scalar(byte)) : "%" + byte.hexadecimal
-        }
-        let query = target.dropFirst(path.count + 1).split(separator: UInt8(ascii: "&")).map(String.init(bytes:))
-        text += "\n" + query.sorted().joined(separator: "&") + "\n"
+    /// Writes the method, the path, the query, the signed headers, their names and the body's hash, as lines.
+    private mutating func writeCanonicalForm(of request: HTTPRequestHead, headers names: [String], body: ByteBuffer) {
+        bytes.clear()
+        write(request.method.rawValue, then: "\n")
+        write(request.uri == "/" ? "/\n" : Self.canonicalPathAndQuery(of: request.uri), then: "\n")
         for name in names {
-            let values = request.values(of: name).map {
-                $0.utf8.contains(UInt8(ascii: " ")) ? $0.split(separator: " ").joined(separator: " ") : $0
+            write(name, then: ":")
+            let values = request.headers[name]
+            for (position, value) in values.enumerated() {
+                let hasSpaces = value.utf8.contains(UInt8(ascii: " "))
+                bytes.writeString(hasSpaces ? value.split(separator: " ").joined(separator: " ") : value)
+                if position < values.count - 1 { bytes.writeString(",") }
             }
-            text += name + ":" + values.joined(separator: ",") + "\n"
+            bytes.writeString("\n")
         }
-        return text
+        bytes.writeString("\n")
+        for (position, name) in names.enumerated() { write(name, then: position < names.count - 1 ? ";" : "\n") }
+        bytes.writeString(body.sha256)
+    }
+
+    private mutating func write(_ text: String, then separator: Unicode.Scalar) {
+        bytes.writeString(text)
+        bytes.writeInteger(UInt8(ascii: separator))
+    }
+
+    private static func canonicalPathAndQuery(of uri: String) -> String {
+        let path = uri.utf8.prefix { $0 != UInt8(ascii: "?") }
+        let escaped = path.map {
+            $0.isIdentifierCharacter || "/.~".utf8.contains($0) ? String(Unicode.Scalar($0)) : "%" + $0.hexadecimal
+        }
+        let query = uri.utf8.dropFirst(path.count + 1).split(separator: UInt8(ascii: "&")).map(String.init(bytes:))
+        return escaped.joined() + "\n" + query.sorted().joined(separator: "&")
     }
 
     /// Parses a time such as `20270110T120000Z`.
@@ -106,13 +142,5 @@ struct Signature {
         (parts.tm_year, parts.tm_mon, parts.tm_mday) = (numbers[0] - 1900, numbers[1] - 1, numbers[2])
         (parts.tm_hour, parts.tm_min, parts.tm_sec) = (numbers[3], numbers[4], numbers[5])
         return Date(timeIntervalSince1970: TimeInterval(timegm(&parts)))
-    }
-}
-
-extension HTTPRequest {
-    /// Returns the values of the header with a lower-case name.
-    func values(of name: String) -> [String] {
-        guard name != "host" else { return [authority ?? ""] }
-        return headerFields.compactMap { $0.name.canonicalName == name ? $0.value : nil }
     }
 }

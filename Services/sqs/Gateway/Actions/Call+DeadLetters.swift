@@ -6,8 +6,7 @@ extension Call {
     /// Throws unless the policy's target can be the dead-letter queue of `source`.
     func checkTarget(of policy: RedrivePolicy?, for source: QueueName) async throws {
         guard let policy else { return }
-        let text = try policy.text()
-        func invalid(_ reason: String) -> SQSError { SQSError(invalid: "RedrivePolicy", text, reason: reason) }
+        func invalid(_ reason: String) -> SQSError { SQSError(invalid: "RedrivePolicy", policy.text(), reason: reason) }
         guard let target = tenant.own(policy.target), let settings = try await settings(of: target) else {
             throw invalid("Dead letter target does not exist.")
         }

@@ -101,7 +101,7 @@ extension Call {
                 case .approximateNumberOfMessagesDelayed: String(status.delayed)
                 // Dead letters that have not been moved still belong to this queue.
                 case .approximateNumberOfMessagesNotVisible: String(status.held + status.dead)
-                case .redrivePolicy: try settings.redrivePolicy?.text(limit: status.limits?.deliveriesMax)
+                case .redrivePolicy: settings.redrivePolicy?.text(limit: status.limits?.deliveriesMax)
                 case .queueArn: caller.arn(of: queue.name)
                 default: settings.value(of: attribute, isFIFO: queue.name.isFIFO)
                 }

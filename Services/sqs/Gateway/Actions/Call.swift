@@ -35,15 +35,18 @@ enum Action: String, Sendable {
 /// An authenticated request.
 struct Call {
     /// What the gateway knows about a request apart from its body.
-    struct Caller {
+    struct Caller: Sendable {
         let tenant: Tenant
-        /// The scheme and the host of queue URLs.
-        let baseURL: String
+        let host: String
         let region: String
         let connection: Connection
         let memory: Reservation
 
-        func url(of queue: QueueName) -> JSON { .text("\(baseURL)/\(tenant.name.account)/\(queue.text)") }
+        func url(of queue: QueueName) -> JSON {
+            let base = tenant.settings.publicURL ?? "\(tenant.settings.scheme)://\(host)"
+            return .text("\(base)/\(tenant.name.account)/\(queue.text)")
+        }
+
         func arn(of queue: QueueName) -> String { "arn:aws:sqs:\(region):\(tenant.name.account):\(queue.text)" }
     }
 

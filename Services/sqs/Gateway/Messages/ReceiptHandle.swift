@@ -14,7 +14,7 @@ struct ReceiptHandle: Equatable {
 
     /// Parses a handle that must belong to `cluster`.
     init(_ text: String, of cluster: ClusterID) throws(SQSError) {
-        var buffer = ByteBuffer(bytes: [UInt8](hexadecimal: text) ?? [])
+        var buffer = ByteBuffer(bytes: [UInt8](hexadecimal: text.utf8) ?? [])
         guard buffer.readableBytes == 40,
             let (high, low, id, count, time, sum) = buffer.readMultipleIntegers(
                 as: (UInt64, UInt64, UInt64, UInt32, UInt64, UInt32).self),

@@ -78,7 +78,7 @@ struct SentMessage {
         guard let group = try token("MessageGroupId", in: input) else { throw SQSError(missing: "MessageGroupId") }
         var id = try token("MessageDeduplicationId", in: input)
         if id == nil, settings.deduplicatesByContent {
-            id = submission.body.withUnsafeReadableBytes { SHA256.hash(data: $0) }.hexadecimal
+            id = submission.body.sha256
         }
         guard let id else {
             throw SQSError(

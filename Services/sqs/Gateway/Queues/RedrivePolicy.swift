@@ -1,4 +1,3 @@
-import Foundation
 import NIOCore
 
 /// The attribute that names a queue's dead-letter queue.
@@ -27,9 +26,9 @@ struct RedrivePolicy: Sendable {
     /// Returns the policy as it is stored and reported.
     ///
     /// - Parameter limit: The queue's delivery limit, which an operator may have changed since the policy was set.
-    func text(limit: UInt32? = nil) throws(SQSError) -> String {
-        try (["deadLetterTargetArn": .text(arn), "maxReceiveCount": .number(Int(limit ?? receivesMax))] as JSON)
-            .sortedText()
+    func text(limit: UInt32? = nil) -> String {
+        let policy: JSON = ["deadLetterTargetArn": .text(arn), "maxReceiveCount": .number(Int(limit ?? receivesMax))]
+        return String(buffer: policy.encoded)
     }
 }
 
@@ -56,17 +55,8 @@ struct RedriveAllowPolicy {
         let policy: JSON = [
             "redrivePermission": .text(permission), "sourceQueueArns": JSON(unlessEmpty: arns.map(JSON.text)),
         ]
-        text = try policy.sortedText()
+        text = String(buffer: policy.encoded)
     }
 
     func allows(_ source: QueueName) -> Bool { sources?.contains(source) ?? true }
-}
-
-extension JSON {
-    /// Returns the same text for equal values, so that `CreateQueue` can compare policies.
-    fileprivate func sortedText() throws(SQSError) -> String {
-        let encoder = JSONEncoder()
-        encoder.outputFormatting = .sortedKeys
-        do { return String(bytes: try encoder.encode(self)) } catch { throw SQSError(error) }
-    }
 }

@@ -20,7 +20,7 @@ final class Tenant: Sendable {
     let name: TenantName
     let meter: Meter
     let redrives = Redrives()
-    private let settings: GatewaySettings
+    let settings: GatewaySettings
     private let makeClient: @Sendable () throws -> FlotillaClient
     private let state: Mutex<State>
     private let creations = AsyncSemaphore(1)

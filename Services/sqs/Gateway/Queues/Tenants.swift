@@ -1,17 +1,19 @@
 import Flotilla
 import Logging
+import NIOCore
 import Synchronization
 
 /// The tenants that have sent a request. The key file limits their number.
 final class Tenants: Sendable {
     private let settings: GatewaySettings
+    private let loop: any EventLoop
     private let meter: Meter
     private let logger: Logger
     private let tenants = Mutex<[TenantName: Tenant]>([:])
     private let isReady = Atomic(false)
 
-    init(_ settings: GatewaySettings, meter: Meter, logger: Logger) {
-        (self.settings, self.meter, self.logger) = (settings, meter, logger)
+    init(_ settings: GatewaySettings, on loop: any EventLoop, meter: Meter, logger: Logger) {
+        (self.settings, self.loop, self.meter, self.logger) = (settings, loop, meter, logger)
     }
 
     func tenant(named name: TenantName) throws -> Tenant {
@@ -28,9 +30,12 @@ final class Tenants: Sendable {
     private var configuration: ClientConfiguration {
         var configuration = ClientConfiguration()
         (configuration.certsDirectory, configuration.logger) = (settings.certsDirectory, logger)
+        configuration.eventLoopGroup = loop
         configuration.logger.logLevel = max(logger.logLevel, .notice)
         // The gateway holds nothing through its sessions, and a long lease needs few keep-alives for idle queues.
         configuration.sessionLease = .seconds(180)
+        // A node holds the query of a long poll for a second, which must not make the client look for another leader.
+        configuration.suspicionTimeout = .milliseconds(1_300)
         return configuration
     }
 

@@ -4,7 +4,6 @@ import Synchronization
 /// A connection of a client.
 final class Connection: Sendable {
     let channel: any Channel
-    let signingKey = Mutex<Signature.SigningKey?>(nil)
     fileprivate let number: Int
     /// The tenant of the last authentic request. Changed only under the lock of `Connections`.
     fileprivate let tenant = Mutex<TenantName?>(nil)

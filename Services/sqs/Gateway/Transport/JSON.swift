@@ -1,22 +1,14 @@
-import Foundation
+import FlotillaText
 import NIOCore
 
-/// The body of a response.
-enum JSON: Encodable, Sendable, ExpressibleByDictionaryLiteral {
+/// The body of a response. It writes itself, because `JSONEncoder` costs more than the rest of a batch request.
+enum JSON: Sendable, ExpressibleByDictionaryLiteral {
     case text(String)
     case number(Int)
     case flag(Bool)
     case list([JSON])
     /// Members whose value is `nil` are omitted.
     case object([(String, JSON?)])
-
-    struct Name: CodingKey {
-        let stringValue: String
-        var intValue: Int? { nil }
-
-        init(stringValue: String) { self.stringValue = stringValue }
-        init?(intValue: Int) { nil }
-    }
 
     init(dictionaryLiteral members: (String, JSON?)...) { self = .object(members) }
 
@@ -32,28 +24,58 @@ enum JSON: Encodable, Sendable, ExpressibleByDictionaryLiteral {
         self = .object(texts.map { ($0.key, .text($0.value)) })
     }
 
-    func encode(to encoder: any Encoder) throws {
+    /// The JSON text, with the members of objects in their given order.
+    var encoded: ByteBuffer {
+        var buffer = ByteBufferAllocator().buffer(capacity: 256)
+        write(to: &buffer)
+        return buffer
+    }
+
+    private func write(to buffer: inout ByteBuffer) {
+        var isFirst = true
+        func separate() { if !exchange(&isFirst, with: false) { buffer.writeStaticString(",") } }
         switch self {
-        case .text(let text): try text.encode(to: encoder)
-        case .number(let number): try number.encode(to: encoder)
-        case .flag(let flag): try flag.encode(to: encoder)
-        case .list(let elements): try elements.encode(to: encoder)
-        case .object(let members):
-            var container = encoder.container(keyedBy: Name.self)
-            for case (let name, let value?) in members {
-                // Most members are texts, for which the encoder has a faster method.
-                if case .text(let text) = value {
-                    try container.encode(text, forKey: Name(stringValue: name))
-                } else {
-                    try container.encode(value, forKey: Name(stringValue: name))
-                }
+        case .text(let text): Self.write(text, to: &buffer)
+        case .number(let number): buffer.writeString(String(number))
+        case .flag(let flag): buffer.writeString(String(flag))
+        case .list(let elements):
+            buffer.writeStaticString("[")
+            for element in elements {
+                separate()
+                element.write(to: &buffer)
             }
+            buffer.writeStaticString("]")
+        case .object(let members):
+            buffer.writeStaticString("{")
+            for case (let name, let value?) in members {
+                separate()
+                Self.write(name, to: &buffer)
+                buffer.writeStaticString(":")
+                value.write(to: &buffer)
+            }
+            buffer.writeStaticString("}")
         }
     }
 
-    func encoded() throws -> ByteBuffer {
-        let encoder = JSONEncoder()
-        encoder.outputFormatting = .withoutEscapingSlashes
-        return try encoder.encode(self).withUnsafeBytes { ByteBuffer(bytes: $0) }
+    private static func write(_ text: consuming String, to buffer: inout ByteBuffer) {
+        buffer.writeStaticString("\"")
+        text.withUTF8 { bytes in
+            var rest = UnsafeRawBufferPointer(bytes)[...]
+            while let end = rest.firstIndex(where: { $0 < 0x20 || $0 == UInt8(ascii: "\"") || $0 == UInt8(ascii: "\\") }
+            ) {
+                buffer.writeBytes(UnsafeRawBufferPointer(rebasing: rest[..<end]))
+                switch Unicode.Scalar(rest[end]) {
+                case "\"": buffer.writeStaticString(#"\""#)
+                case "\\": buffer.writeStaticString(#"\\"#)
+                case "\n": buffer.writeStaticString(#"\n"#)
+                case "\r": buffer.writeStaticString(#"\r"#)
+                case "\t": buffer.writeStaticString(#"\t"#)
+                default: buffer.writeString(#"\u00"# + rest[end].hexadecimal)
+                }
+                rest = rest[(end + 1)...]
+            }
+            buffer.writeBytes(UnsafeRawBufferPointer(rebasing: rest))
+        }
+        buffer.writeStaticString("\"")
     }
 }

@@ -1,7 +1,7 @@
 import FlotillaServing
-import HTTPTypes
 import Logging
 import NIOCore
+import NIOHTTP1
 import NIOPosix
 import Synchronization
 
@@ -9,7 +9,7 @@ import Synchronization
 final class Meter: Sendable {
     private struct Counts {
         /// The usual status codes are exported while they are zero, so that Prometheus sees their first increase.
-        var requests: [Int: UInt64] = [200: 0, 400: 0, 403: 0, 500: 0, 503: 0]
+        var requests: [UInt: UInt64] = [200: 0, 400: 0, 403: 0, 500: 0, 503: 0]
         var durations = DurationHistogram()
         var failedMoves = 0
     }
@@ -24,7 +24,7 @@ final class Meter: Sendable {
 
     func nextRequestID() -> String { String(uuid: instance, lastRequest.add(1, ordering: .relaxed).newValue) }
 
-    func count(_ status: HTTPResponse.Status, duration: TimeAmount?) {
+    func count(_ status: HTTPResponseStatus, duration: TimeAmount?) {
         counts.withLock { counts in
             counts.requests[status.code, default: 0] += 1
             if let duration { counts.durations.record(seconds: Double(duration.nanoseconds) / 1e9) }

@@ -3,9 +3,17 @@ import NIOCore
 
 /// A JSON object of a request. Values are decoded when they are read, so an oversized list is refused undecoded.
 struct Parameters: Decodable {
-    private let container: KeyedDecodingContainer<JSON.Name>
+    private struct Name: CodingKey {
+        let stringValue: String
+        var intValue: Int? { nil }
 
-    init(from decoder: any Decoder) throws { container = try decoder.container(keyedBy: JSON.Name.self) }
+        init(stringValue: String) { self.stringValue = stringValue }
+        init?(intValue: Int) { nil }
+    }
+
+    private let container: KeyedDecodingContainer<Name>
+
+    init(from decoder: any Decoder) throws { container = try decoder.container(keyedBy: Name.self) }
 
     init(json: ByteBuffer) throws(SQSError) {
         do { self = try JSONDecoder().decode(Self.self, from: json.withUnsafeReadableBytes { Data($0) }) } catch {
@@ -68,8 +76,8 @@ struct Parameters: Decodable {
         }
     }
 
-    private func reading<Value>(_ name: String, _ read: (JSON.Name) throws -> Value) throws(SQSError) -> Value {
-        do { return try read(JSON.Name(stringValue: name)) } catch {
+    private func reading<Value>(_ name: String, _ read: (Name) throws -> Value) throws(SQSError) -> Value {
+        do { return try read(Name(stringValue: name)) } catch {
             throw error as? SQSError
                 ?? SQSError(.serialization, "The parameter \(quoting: name) has the wrong type, or is not Unicode.")
         }

@@ -1,5 +1,5 @@
 import Flotilla
-import HTTPTypes
+import NIOHTTP1
 
 /// An error in the form in which Amazon reports it.
 struct SQSError: Error {
@@ -8,9 +8,9 @@ struct SQSError: Error {
         let type: String
         /// The name in the header `x-amzn-query-error` and in the entries of a batch.
         let code: String
-        let status: HTTPResponse.Status
+        let status: HTTPResponseStatus
 
-        private init(_ type: String, code: String? = nil, _ status: HTTPResponse.Status = .badRequest) {
+        private init(_ type: String, code: String? = nil, _ status: HTTPResponseStatus = .badRequest) {
             (self.type, self.code, self.status) = (type, code ?? type, status)
         }
 
@@ -76,7 +76,7 @@ struct SQSError: Error {
         }
     }
 
-    var isSendersFault: Bool { kind.status.kind == .clientError }
+    var isSendersFault: Bool { kind.status.code < 500 }
     var queryError: String { kind.code + (isSendersFault ? ";Sender" : ";Receiver") }
     var json: JSON { ["__type": .text("com.amazonaws.sqs#" + kind.type), "message": .text(message)] }
 }

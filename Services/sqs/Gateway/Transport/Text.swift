@@ -1,6 +1,7 @@
 import Crypto
 import FlotillaText
 import Foundation
+import NIOCore
 
 extension UInt8 {
     /// Whether the byte is an ASCII letter, a digit, a hyphen or an underscore.
@@ -53,7 +54,17 @@ extension String {
 
     var md5: String {
         var text = self
-        return text.withUTF8 { Insecure.MD5.hash(data: UnsafeRawBufferPointer($0)) }.hexadecimal
+        var hasher = Insecure.MD5()
+        text.withUTF8 { hasher.update(bufferPointer: UnsafeRawBufferPointer($0)) }
+        return hasher.finalize().hexadecimal
+    }
+}
+
+extension ByteBuffer {
+    var sha256: String {
+        var hasher = SHA256()
+        withUnsafeReadableBytes { hasher.update(bufferPointer: $0) }
+        return hasher.finalize().hexadecimal
     }
 }
 
@@ -63,11 +74,11 @@ extension Digest {
 
 extension [UInt8] {
     /// Parses pairs of lower-case hexadecimal digits.
-    init?(hexadecimal text: String) {
+    init?(hexadecimal text: some Collection<UInt8>) {
         self.init()
-        reserveCapacity(text.utf8.count / 2)
+        reserveCapacity(text.count / 2)
         var high: UInt8?
-        for digit in text.utf8 {
+        for digit in text {
             let value: UInt8
             switch Unicode.Scalar(digit) {
             case "0"..."9": value = digit - UInt8(ascii: "0")
