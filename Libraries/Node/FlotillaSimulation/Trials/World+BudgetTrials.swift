@@ -135,11 +135,13 @@ extension World {
     }
 
     func restartAll(_ nodes: [Int]) -> Bool {
+        // A node that has already refused its deliberately corrupted disk never connects.
+        let expected = computers.filter { !$0.isRefusing }.map(\.number)
         for node in nodes {
             computers[node].kill("killed")
             computers[node].startSoon(after: 1_000_000)
         }
-        return reached("restart", advance(for: Self.healLimit) { areConnected(computers.map(\.number)) })
+        return reached("restart", advance(for: Self.healLimit) { areConnected(expected) })
     }
 
     private func haveAllMachines(_ clusters: [ClusterID]) -> Bool {
