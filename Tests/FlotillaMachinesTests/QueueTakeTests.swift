@@ -59,9 +59,9 @@ import Testing
         #expect(rig.take(for: 5_000) == ["1x2"])
         for milliseconds: UInt64 in [0, 8_000, 1] { #expect(rig.run(late(milliseconds)) == .outcomes([.done])) }
         rig.pass(.seconds(7))
-        #expect(rig.status.held == 1)
+        #expect(rig.status?.held == 1)
         rig.pass(.seconds(1))
-        #expect(rig.status.dead == 1 && rig.run(late(1_000)) == .outcomes([.outdated]))
+        #expect(rig.status?.dead == 1 && rig.run(late(1_000)) == .outcomes([.outdated]))
     }
 
     @Test func `a removal with a count needs a hidden delivery, and one without a count does not`() throws {
