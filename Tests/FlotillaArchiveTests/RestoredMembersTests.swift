@@ -51,6 +51,26 @@ import Testing
         for node in nodes { await node.stop() }
     }
 
+    @Test func `a lagging member of the replaced cluster is not taken for a later cluster`() async throws {
+        let node = try await TestNode.start("n1")
+        let old = try TestCluster("back", on: [node])
+        var new = old
+        new.id = ClusterID(high: 9, low: 9)
+        let (stale, current) = (old.leads(KeyValue()), new.leads(KeyValue()))
+        let lookups = Mutex(0)
+        node.follow { received in
+            if case .request(.locate) = received { lookups.withLock { $0 += 1 } }
+            return lookups.withLock { $0 } < 5 ? stale(received) : current(received)
+        }
+        let client = try await FlotillaClient.connect(to: [node.address])
+        let members = RestoredMembers(
+            client: client, name: new.name, cluster: new.id, replaced: old.id, step: { _ in }, report: { _ in })
+        #expect(try await members.complete(on: [node.name]) == [node.name])
+        #expect(lookups.withLock { $0 } >= 5)
+        await client.shutdown()
+        await node.stop()
+    }
+
     @Test func `a restore fails if another cluster has taken its name`() async throws {
         let node = try await TestNode.start("n1")
         let cluster = try TestCluster("back", on: [node])

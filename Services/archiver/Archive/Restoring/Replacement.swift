@@ -8,7 +8,7 @@ struct Replacement {
 
     private let client: FlotillaClient
     private let name: ClusterName
-    private let cluster: ClusterID
+    let cluster: ClusterID
     let configuration: ClusterConfiguration
 
     /// Finds the cluster that has the name, and checks that it can be deleted. Returns `nil` if the name is free.

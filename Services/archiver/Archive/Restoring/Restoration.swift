@@ -181,7 +181,9 @@ struct Restoration {
             throw RestoreFailure(cause: failure.cause, advice: alreadyDeleted + failure.advice)
         }
         guard !isFrozen else { return Outcome(end: end, voters: [node]) }
-        let restored = RestoredMembers(client: client, name: name, cluster: member.cluster, step: step, report: report)
+        let restored = RestoredMembers(
+            client: client, name: name, cluster: member.cluster, replaced: setting.replacement?.cluster, step: step,
+            report: report)
         let size = setting.placement.isManaged && setting.site.storesIntent ? setting.placement.size : nil
         return Outcome(end: end, voters: try await restored.complete(on: setting.placement.nodes, managedSize: size))
     }

@@ -12,6 +12,8 @@ struct RestoredMembers {
     let client: FlotillaClient
     let name: ClusterName
     let cluster: ClusterID
+    /// The deleted cluster that had the name before.
+    var replaced: ClusterID?
     /// Callbacks for progress messages: `step` announces each step, and `report` explains a long wait.
     let step: (String) -> Void
     let report: (String) -> Void
@@ -71,7 +73,11 @@ struct RestoredMembers {
     /// Throws if the name now belongs to a later cluster.
     private func checkIdentity() async throws {
         let found = try await retrying.run("the leader of \(name)") {
-            try await client.anyCluster(name).location(waiting: true, timeout: Self.timeout).cluster
+            let found = try await client.anyCluster(name).location(waiting: true, timeout: Self.timeout).cluster
+            guard found != replaced else {
+                throw FlotillaError(.noLeader, "a member of the previous cluster has not learned of its deletion yet")
+            }
+            return found
         }
         guard found != cluster else { return }
         throw FlotillaError(.deleted, "the restored cluster \(name) (\(cluster)) was replaced by another cluster")
