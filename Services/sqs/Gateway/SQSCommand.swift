@@ -68,7 +68,6 @@ package struct SQSCommand: AsyncParsableCommand {
     private func serve(_ source: ServiceSettings, _ logger: Logger) async throws {
         let settings = try GatewaySettings(self, source)
         flotilla_raise_open_files_limit()
-        try await ServiceProgram.check(certsDirectory: settings.certsDirectory)
         let security = try await GatewaySecurity(settings, logger: logger)
         let manager = ServiceManager(logger: logger)
         let readiness = Readiness(of: "sqs", under: manager)

@@ -12,6 +12,12 @@ final class GatewaySecurity: Service {
     private let logger: Logger
 
     init(_ settings: GatewaySettings, logger: Logger) async throws {
+        // The clients of the nodes would read these files only when they connect.
+        if let directory = settings.certsDirectory {
+            _ = try await ServiceSettingError.attributing(to: "certs-dir") {
+                try await WatchedFiles.certificates(in: directory)
+            }
+        }
         var keys: (file: WatchedFiles<SecurityFile, AccessKeys>, first: AccessKeys)?
         if let path = settings.keysFile {
             keys = try await ServiceSettingError.attributing(to: "access-keys-file") {
