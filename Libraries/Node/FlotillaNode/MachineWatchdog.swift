@@ -41,6 +41,7 @@ final class MachineWatchdog: Sendable {
         let line = "flotilla: the process exits, because \(reason)\n"
         _ = write(STDERR_FILENO, line, line.utf8.count)
         DedicatedThread(name: "flotilla-exit") { logger.critical("the process exits, because \(reason)") }.detach()
+        // Give the logger a limited time, because the stalled code may hold a lock that the logger needs.
         usleep(500_000)
         _exit(70)
     }
