@@ -16,7 +16,7 @@ builder:
         - FlotillaClient
         - FlotillaTesting
         - FlotillaNode
-        - FlotillaKernel
+        - FlotillaEngine
         - FlotillaFoundation
         - FlotillaResult
         - FlotillaCoding

@@ -114,7 +114,6 @@ let libraries: [Target] = [
         swiftSettings: common, linkerSettings: [.linkedLibrary("iconv", .when(platforms: [.macOS]))]),
     library("FlotillaAccess", in: "Protocol", ["FlotillaWire"]),
     library("FlotillaConsensus", in: "Node", ["FlotillaWire", "FlotillaMemory"], settings: hot + counted),
-    library("FlotillaFleet", in: "Node", ["FlotillaWire", "FlotillaConsensus"], settings: hot + counted),
     library(
         "FlotillaStorage", in: "Node", ["FlotillaWire", "FlotillaMemory", "CFlotilla", nioCore, deque],
         settings: hot + counted),
@@ -129,10 +128,17 @@ let libraries: [Target] = [
     library(
         "FlotillaCoding", in: "StateMachines", ["FlotillaMachine", "FlotillaWire", nioCore, hashTrees], settings: hot),
     library(
+        "FlotillaEngine", in: "Node",
+        [
+            "FlotillaWire", "FlotillaMemory", "FlotillaAccess", "FlotillaConsensus", "FlotillaStorage", "FlotillaLog",
+            "FlotillaMachine", nioCore, deque, heap,
+        ], settings: hot + counted),
+    library("FlotillaFleet", in: "Node", ["FlotillaWire", "FlotillaConsensus"], settings: hot + counted),
+    library(
         "FlotillaKernel", in: "Node",
         [
-            "FlotillaWire", "FlotillaMemory", "FlotillaAccess", "FlotillaConsensus", "FlotillaFleet", "FlotillaStorage",
-            "FlotillaLog", "FlotillaMachine", nioCore, deque, heap,
+            "FlotillaEngine", "FlotillaWire", "FlotillaMemory", "FlotillaAccess", "FlotillaConsensus", "FlotillaFleet",
+            "FlotillaStorage", "FlotillaLog", "FlotillaMachine", nioCore, deque,
         ], settings: hot + counted),
     library("FlotillaDNS", in: "Support", [nioCore, nioPosix]),
     // Certificates, keys and TLS, for clients and servers.
@@ -142,20 +148,23 @@ let libraries: [Target] = [
     library(
         "FlotillaNode", in: "Node",
         [
-            "FlotillaKernel", "FlotillaAccess", "FlotillaDNS", "FlotillaSecurity", "FlotillaWire", "FlotillaMemory",
+            "FlotillaKernel", "FlotillaEngine", "FlotillaAccess", "FlotillaDNS", "FlotillaSecurity", "FlotillaWire",
+            "FlotillaMemory",
             "FlotillaConsensus", "FlotillaFleet", "FlotillaStorage", "FlotillaMachine", "CFlotilla", nioCore, nioPosix,
             logging, lifecycle,
         ], settings: hot),
     library(
         "FlotillaSimulation", in: "Node",
         [
-            "FlotillaKernel", "FlotillaAccess", "FlotillaConsensus", "FlotillaStorage", "FlotillaMachine",
+            "FlotillaKernel", "FlotillaEngine", "FlotillaAccess", "FlotillaConsensus", "FlotillaStorage",
+            "FlotillaMachine",
             "FlotillaMachines", "FlotillaLog", "FlotillaFleet", "FlotillaWire", nioCore, heap, deque,
         ], settings: hot + counted),
     library(
         "FlotillaTesting", in: "StateMachines",
         [
-            "FlotillaSimulation", "FlotillaKernel", "FlotillaConsensus", "FlotillaStorage", "FlotillaMachine",
+            "FlotillaSimulation", "FlotillaKernel", "FlotillaEngine", "FlotillaConsensus", "FlotillaStorage",
+            "FlotillaMachine",
             "FlotillaWire", nioCore,
         ]),
     library(
@@ -175,7 +184,7 @@ let libraries: [Target] = [
         "FlotillaEmbedded", in: "SDK",
         [
             "Flotilla", "FlotillaClient", "FlotillaText", "FlotillaNode", "FlotillaMachine", "FlotillaMachines",
-            "FlotillaKernel", "FlotillaStorage", "FlotillaWire", nioCore, logging, lifecycle, metrics,
+            "FlotillaKernel", "FlotillaEngine", "FlotillaStorage", "FlotillaWire", nioCore, logging, lifecycle, metrics,
         ]),
     // Allows `Data`, `Date` and `UUID` as commands, replies and queries. Among the libraries, only `FlotillaKit` and
     // the other `…Kit` modules may depend on this module.
@@ -193,7 +202,7 @@ let libraries: [Target] = [
         ]),
     library(
         "FlotillaEmbeddedKit", in: "SDK",
-        ["FlotillaKit", "FlotillaEmbedded", "FlotillaConsensus", "FlotillaKernel", "FlotillaStorage"]),
+        ["FlotillaKit", "FlotillaEmbedded", "FlotillaConsensus", "FlotillaKernel", "FlotillaEngine", "FlotillaStorage"]),
     library("FlotillaTestKit", in: "SDK", ["FlotillaEmbeddedKit", "FlotillaTesting"]),
 ]
 
@@ -216,7 +225,8 @@ let services: [Target] = [
     part(
         "FlotillaNodeService", in: "Services/node/Service",
         [
-            "FlotillaText", "FlotillaNode", "FlotillaKernel", "FlotillaMachine", "FlotillaMachines", "FlotillaStorage",
+            "FlotillaText", "FlotillaNode", "FlotillaKernel", "FlotillaEngine", "FlotillaMachine", "FlotillaMachines",
+            "FlotillaStorage",
             "FlotillaWire", "FlotillaServing", arguments, configuration, lifecycle, logging, yams,
         ]),
     program("FlotillaNodeCommand", in: "Services/node/Main", ["FlotillaNodeService", "FlotillaServing", "CFlotilla"]),
@@ -305,12 +315,16 @@ let testTargets: [Target] = [
     tests(
         "FlotillaNodeTests",
         [
-            "FlotillaNode", "FlotillaKernel", "FlotillaConsensus", "FlotillaClient", "FlotillaMachine",
+            "FlotillaNode", "FlotillaKernel", "FlotillaEngine", "FlotillaConsensus", "FlotillaClient",
+            "FlotillaMachine",
             "FlotillaStorage", "FlotillaWire", "CFlotilla", nioCore, logging, nioPosix, memoryLogging,
         ]),
     tests(
         "FlotillaNodeServiceTests",
-        ["FlotillaNodeService", "FlotillaKernel", "FlotillaNode", "FlotillaServing", "FlotillaWire", logging]),
+        [
+            "FlotillaNodeService", "FlotillaKernel", "FlotillaEngine", "FlotillaNode", "FlotillaServing",
+            "FlotillaWire", logging,
+        ]),
     tests(
         "FlotillaStoreTests",
         [
@@ -347,15 +361,23 @@ let testTargets: [Target] = [
             "FlotillaWire", nioCore,
         ]),
     tests(
+        "FlotillaEngineTests",
+        [
+            "FlotillaEngine", "FlotillaConsensus", "FlotillaLog", "FlotillaMachine", "FlotillaMachines",
+            "FlotillaStorage", "FlotillaWire", nioCore,
+        ]),
+    tests(
         "FlotillaKernelTests",
         [
-            "FlotillaKernel", "FlotillaAccess", "FlotillaWire", "FlotillaConsensus", "FlotillaStorage",
+            "FlotillaKernel", "FlotillaEngine", "FlotillaAccess", "FlotillaWire", "FlotillaConsensus",
+            "FlotillaStorage",
             "FlotillaFleet", "FlotillaLog", "FlotillaMachine", "FlotillaMachines", nioCore,
         ]),
     tests(
         "FlotillaSimulationTests",
         [
-            "FlotillaSimulation", "FlotillaKernel", "FlotillaConsensus", "FlotillaStorage", "FlotillaMachine",
+            "FlotillaSimulation", "FlotillaKernel", "FlotillaEngine", "FlotillaConsensus", "FlotillaStorage",
+            "FlotillaMachine",
             "FlotillaMachines", "FlotillaWire", nioCore,
         ]),
     tests(
@@ -371,7 +393,8 @@ let testTargets: [Target] = [
     tests(
         "FlotillaTests",
         [
-            "Flotilla", "FlotillaClient", "FlotillaNode", "FlotillaKernel", "FlotillaTestNode", nioCore, lifecycle,
+            "Flotilla", "FlotillaClient", "FlotillaNode", "FlotillaKernel", "FlotillaEngine", "FlotillaTestNode",
+            nioCore, lifecycle,
             logging, metrics, tracing, .product(name: "InMemoryTracing", package: "swift-distributed-tracing"),
             .product(name: "MetricsTestKit", package: "swift-metrics"),
         ]),
@@ -419,14 +442,17 @@ let testTargets: [Target] = [
     // A client of the SQS gateway, for `make bench`.
     program("SQSLoad", in: "Benchmarks/Sources/SQSLoad", ["FlotillaText", crypto, nioCore, nioPosix]),
     // An application with an embedded node, for the soak test.
-    program("TenantHost", in: "Tests/Programs/TenantHost", ["Flotilla", "FlotillaEmbedded", "FlotillaKernel"]),
+    program(
+        "TenantHost", in: "Tests/Programs/TenantHost",
+        ["Flotilla", "FlotillaEmbedded", "FlotillaKernel", "FlotillaEngine"]),
     // A program that holds locks or works on a queue, for the soak test.
     program("LeaseUser", in: "Tests/Programs/LeaseUser", ["Flotilla", lifecycle, logging, signals]),
     // A node whose state machine crashes the process.
     program(
         "TrapNode", in: "Tests/Programs/TrapNode",
         [
-            "FlotillaNode", "FlotillaKernel", "FlotillaMachine", "FlotillaMachines", "FlotillaWire", lifecycle, logging,
+            "FlotillaNode", "FlotillaKernel", "FlotillaEngine", "FlotillaMachine", "FlotillaMachines", "FlotillaWire",
+            lifecycle, logging,
             signals, nioCore, "FlotillaCoding",
         ]),
     // Test traits that schedule and skip tests, the sizes of randomized tests, and system calls that are not portable.
@@ -448,7 +474,8 @@ let benchmarks: [Target] = [
     benchmark(
         "pieces", in: "Pieces",
         [
-            "Halls", "FlotillaConsensus", "FlotillaKernel", "FlotillaMachine", "FlotillaMachines", "FlotillaStorage",
+            "Halls", "FlotillaConsensus", "FlotillaKernel", "FlotillaEngine", "FlotillaMachine", "FlotillaMachines",
+            "FlotillaStorage",
             "FlotillaWire", nioCore,
         ]),
     benchmark("codecs", in: "Codecs", ["ThreeNodes"]),
@@ -468,7 +495,8 @@ let clientModules = ["Flotilla", "FlotillaClient", "FlotillaMachine", "FlotillaM
 let kitModules = ["FlotillaKit", "FlotillaCoding", "FlotillaFoundation", "FlotillaResult"] + clientModules
 let embeddedKitModules =
     [
-        "FlotillaEmbeddedKit", "FlotillaEmbedded", "FlotillaNode", "FlotillaKernel", "FlotillaConsensus",
+        "FlotillaEmbeddedKit", "FlotillaEmbedded", "FlotillaNode", "FlotillaKernel", "FlotillaEngine",
+        "FlotillaConsensus",
         "FlotillaStorage",
     ] + kitModules
 
@@ -497,12 +525,15 @@ let products: [Product] = [
     .library(name: "FlotillaTesting", targets: ["FlotillaTesting", "FlotillaMachine", "FlotillaWire"]),
     .library(
         name: "FlotillaNode",
-        targets: ["FlotillaNode", "FlotillaKernel", "FlotillaMachine", "FlotillaMachines", "FlotillaWire"]),
+        targets: [
+            "FlotillaNode", "FlotillaKernel", "FlotillaEngine", "FlotillaMachine", "FlotillaMachines", "FlotillaWire",
+        ]),
     // The settings of a node.
     .library(
         name: "FlotillaKernel",
         targets: [
-            "FlotillaKernel", "FlotillaAccess", "FlotillaConsensus", "FlotillaStorage", "FlotillaMachine",
+            "FlotillaKernel", "FlotillaEngine", "FlotillaAccess", "FlotillaConsensus", "FlotillaStorage",
+            "FlotillaMachine",
             "FlotillaMachines", "FlotillaWire",
         ]),
 ]

@@ -7,9 +7,11 @@ import Testing
     private static let layers = [
         "Support/CFlotilla", "Support/FlotillaMemory",
         "Protocol/FlotillaWire", "Support/FlotillaText", "Protocol/FlotillaAccess",
-        "Node/FlotillaConsensus", "Node/FlotillaFleet", "Node/FlotillaStorage", "Node/FlotillaLog",
+        "Node/FlotillaConsensus", "Node/FlotillaStorage", "Node/FlotillaLog",
         "StateMachines/FlotillaMachine",
-        "StateMachines/FlotillaMachines", "StateMachines/FlotillaCoding", "Node/FlotillaKernel", "Support/FlotillaDNS",
+        "StateMachines/FlotillaMachines", "StateMachines/FlotillaCoding", "Node/FlotillaEngine",
+        // The engine must not know the rules of the fleet.
+        "Node/FlotillaFleet", "Node/FlotillaKernel", "Support/FlotillaDNS",
         "Protocol/FlotillaSecurity", "Node/FlotillaNode", "Node/FlotillaSimulation", "StateMachines/FlotillaTesting",
         "SDK/FlotillaClient", "SDK/Flotilla", "SDK/FlotillaEmbedded",
         // The highest, as only a program may choose their conformances.
@@ -40,7 +42,7 @@ import Testing
     @Test(arguments: [
         "Protocol/FlotillaWire", "Protocol/FlotillaAccess", "Node/FlotillaConsensus", "Node/FlotillaFleet",
         "Node/FlotillaLog", "Support/FlotillaMemory", "StateMachines/FlotillaMachine",
-        "StateMachines/FlotillaMachines", "Node/FlotillaKernel",
+        "StateMachines/FlotillaMachines", "Node/FlotillaEngine", "Node/FlotillaKernel",
     ])
     func `the synchronous layers import no I/O`(library: String) throws {
         let allowed = Set(Self.libraries + ["NIOCore", "DequeModule", "HeapModule", "SortedCollections"])

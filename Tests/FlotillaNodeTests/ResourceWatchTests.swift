@@ -4,6 +4,7 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaNode
 
@@ -16,7 +17,7 @@ import Testing
         let running = try await EmbeddedNode.start("n1", in: path, machines: MachineRegistry())
         let isKnown = try await withCheckedThrowingContinuation { (result: CheckedContinuation<Bool, any Error>) in
             let error = running.node.handle.execute {
-                result.resume(returning: $0.kernel.capacity.estimator.free.disk != nil)
+                result.resume(returning: $0.kernel.engine.capacity.estimator.free.disk != nil)
             }
             if let error { result.resume(throwing: error) }
         }

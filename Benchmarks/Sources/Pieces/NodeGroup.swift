@@ -47,11 +47,11 @@ final class NodeGroup {
                 recovered: recovered, seed: id.low, now: now, wallClock: now.nanoseconds)
             // Give all nodes the same executable checksum, so that members compare their replies to detect divergence,
             // as they do in production.
-            kernel.programIsKnown(1)
+            kernel.engine.programIsKnown(1)
             nodes.append(Node(kernel, address))
         }
         run(milliseconds: 100)
-        let link = nodes[0].kernel.accepted()
+        let link = nodes[0].kernel.engine.accepted()
         clientLink = link.id
         nodes[0].wires.append((link.id, .client))
         send(.hello) { Hello(role: .client(1)).encode(into: &$0) }
@@ -99,14 +99,14 @@ final class NodeGroup {
     /// Delivers bytes from the client to the first node.
     func receive(_ bytes: inout ByteBuffer) {
         guard let clientLink else { return }
-        must { try nodes[0].kernel.receive(&bytes, on: clientLink) }
+        must { try nodes[0].kernel.engine.receive(&bytes, on: clientLink) }
     }
 
     private func run(milliseconds: Int) {
         for _ in stride(from: 0, to: milliseconds, by: 5) {
             now = now + .milliseconds(5)
             for node in nodes {
-                node.kernel.setTime(now, wallClock: now.nanoseconds)
+                node.kernel.engine.setTime(now, wallClock: now.nanoseconds)
                 node.kernel.advance()
             }
             settle()
@@ -124,22 +124,24 @@ final class NodeGroup {
 
     private func turn(_ node: Node) -> Bool {
         let more = node.kernel.endTurn()
-        let (records, links, dials) = (node.kernel.output.records, node.kernel.output.links, node.kernel.output.dials)
+        let (records, links, dials) = (
+            node.kernel.engine.output.records, node.kernel.engine.output.links, node.kernel.engine.output.dials
+        )
         guard more || !records.isEmpty || !links.isEmpty || !dials.isEmpty else { return false }
-        node.kernel.output.records = []
-        node.kernel.output.links = []
-        node.kernel.output.dials = []
+        node.kernel.engine.output.records = []
+        node.kernel.engine.output.links = []
+        node.kernel.engine.output.dials = []
         for dial in dials { connect(dial, from: node) }
         for link in links { send(link, from: node) }
         if !records.isEmpty { makeDurable(records, on: node) }
         return true
     }
 
-    private func connect(_ dial: Kernel.Dial, from node: Node) {
+    private func connect(_ dial: Engine.Dial, from node: Node) {
         guard let target = nodes.first(where: { $0.address == dial.address }) else {
-            return node.kernel.connectFailed(dial)
+            return node.kernel.engine.connectFailed(dial)
         }
-        let (near, far) = (node.kernel.connected(dial).id, target.kernel.accepted().id)
+        let (near, far) = (node.kernel.engine.connected(dial).id, target.kernel.engine.accepted().id)
         node.wires.append((near, .node(target, far)))
         target.wires.append((far, .node(node, near)))
     }
@@ -151,7 +153,7 @@ final class NodeGroup {
         link.drain { bytes.writeImmutableBuffer($0) }
         switch wire.to {
         case .client: client.receive(&bytes)
-        case .node(let target, let far): must { try target.kernel.receive(&bytes, on: far) }
+        case .node(let target, let far): must { try target.kernel.engine.receive(&bytes, on: far) }
         }
         // Close both ends if the kernel asks for it. When two nodes have dialled each other, one node closes the
         // duplicate connection.
@@ -163,7 +165,7 @@ final class NodeGroup {
 
     private func close(_ link: LinkID, of node: Node) {
         node.wires.removeAll { $0.link == link }
-        node.kernel.closed(link, reason: "closed")
+        node.kernel.engine.closed(link, reason: "closed")
     }
 
     private func makeDurable(_ records: [WALRecord], on node: Node) {

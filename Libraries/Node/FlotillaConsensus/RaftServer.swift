@@ -144,6 +144,9 @@ package struct RaftServer: Sendable {
     /// Whether this member has ever appeared in a configuration in its own log. `false` while the member is still
     /// joining.
     package internal(set) var hasBeenMember = false
+    /// The ID that the latest shrink wrote into the configuration, if any. `nil` while the member is still joining,
+    /// because its log may end before the latest shrink.
+    package var historyID: HistoryID? { hasBeenMember ? configuration.history : nil }
     /// During a campaign: the time at which to resend the request to the voters that have not granted it. Requests and
     /// replies can be lost when only one of two nodes considers the other to be down.
     var voteRetryDeadline: Instant?

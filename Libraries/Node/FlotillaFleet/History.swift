@@ -21,9 +21,7 @@ package struct History {
 
     package init(of server: RaftServer) { self.server = server }
 
-    /// The ID that the latest shrink (recovery from quorum loss) wrote into the member's configuration, if any. `nil`
-    /// while the member is still joining, because its log may end before the latest shrink.
-    package var id: HistoryID? { server.hasBeenMember ? server.configuration.history : nil }
+    package var id: HistoryID? { server.historyID }
 
     /// Whether the cluster was shrunk (recovered from quorum loss) by an older release that did not assign an ID to the
     /// recovery. The cluster's leader must then generate that `HistoryID`.

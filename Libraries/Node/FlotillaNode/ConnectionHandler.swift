@@ -11,7 +11,7 @@ final class ConnectionHandler: ChannelInboundHandler {
     typealias OutboundOut = ByteBuffer
 
     private let runtime: NodeRuntime
-    private let dial: Kernel.Dial?
+    private let dial: Engine.Dial?
     /// Provides the name in the remote side's TLS certificate. `nil` if the connection is not encrypted.
     private let boundary: TLSBoundary?
     private var link: Link?
@@ -40,7 +40,7 @@ final class ConnectionHandler: ChannelInboundHandler {
     private var isInterrupting = false
     private var backlogTimer: Scheduled<Void>?
 
-    init(runtime: NodeRuntime, dial: Kernel.Dial?, boundary: TLSBoundary? = nil) {
+    init(runtime: NodeRuntime, dial: Engine.Dial?, boundary: TLSBoundary? = nil) {
         self.runtime = runtime
         self.dial = dial
         self.boundary = boundary
@@ -180,7 +180,7 @@ final class ConnectionHandler: ChannelInboundHandler {
         guard let link, let channel = context?.channel else { return }
         // Ignore errors: reading an option fails only on a channel that is closing.
         let bytes = channel.isWritable ? 0 : (try? channel.syncOptions?.getOption(.bufferedWritableBytes)) ?? 0
-        runtime.kernel.socketHolds(bytes, of: link)
+        runtime.kernel.engine.socketHolds(bytes, of: link)
         if link.isFromClient, isPaused != (bytes > Self.pausingBytes) { isPaused.toggle() }
         guard bytes > 0, backlogTimer == nil else { return }
         // Poll the backlog, because the channel reports no progress until the backlog falls below its low water mark.

@@ -272,7 +272,7 @@ public final class FlotillaNode: Service {
                 seeds: configuration.peers, recovered: recovered, seed: .random(in: .min ... .max),
                 now: NodeRuntime.now, wallClock: flotilla_wall_nanoseconds(),
                 applyMark: applyMark)
-            kernel.stopwatch = { NodeRuntime.now.nanoseconds }
+            kernel.engine.stopwatch = { NodeRuntime.now.nanoseconds }
             let security = files.settings.map { settings in
                 NodeSecurity(settings, mode: files.mode, limit: limit, on: loop) { isPaused in
                     listener.pauseAccepting(isPaused)

@@ -48,7 +48,7 @@ struct FrameAssembler {
         guard rest.readableBytes > 0 else { return }
         unfinished = rest
         let length = Self.lengthBytes + announcedLength
-        let capacity = !isBudgeted && length <= 2 * longest ? length : Kernel.expectedLength(of: rest) ?? length
+        let capacity = !isBudgeted && length <= 2 * longest ? length : Engine.expectedLength(of: rest) ?? length
         guard rest.readerIndex > 0 || rest.capacity < capacity else { return }
         var own = ByteBufferAllocator().buffer(capacity: capacity)
         own.writeImmutableBuffer(rest)

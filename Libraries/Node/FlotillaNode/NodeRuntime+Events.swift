@@ -7,35 +7,7 @@ import Logging
 extension NodeRuntime {
     func log(_ event: KernelEvent) {
         switch event {
-        case .peerUp(let name, let address):
-            outages.isUp(name)
-            logger.info("node \(name) at \(address) is up")
-        case .peerDown(let name, let reason):
-            outages.isDown(name)
-            leadership.expectChange(at: Self.now)
-            logger.warning("node \(name) is down: \(reason)")
-        case .peerRefused(let reason):
-            guard let count = refusals.refused(reason, at: .now) else { return }
-            let others = count == 0 ? "" : ", as \(count) others were since this was last logged"
-            logger.warning("a connection was refused\(others): \(reason)")
-        // Do not log a client's request to change a cluster or the node here, because the audit records already contain
-        // the request and its outcome.
-        case .changeRequested: break
-        case .requestForbidden(let caller, let reason, let isDone):
-            logger.notice(
-                "\(caller) was \(isDone ? "not refused, as the access file is only tried" : "refused"): \(reason)")
-        case .moreRequestsForbidden(let count):
-            logger.notice("the access file did not allow \(count) more requests within a second")
-        case .peerHasForgotten(let name, let sign):
-            logger.error(
-                """
-                node \(name) runs on an old copy of its data directory and is refused: \(sign). Mount the current \
-                data directory, or remove the node's members and start it with an empty data directory
-                """)
-        case .leaderChanged(let server, let leader, let term):
-            leadership.note(leader: leader, term: term, at: Self.now)
-            logger.debug("\(server) follows \(leader?.description ?? "no leader") in term \(term)")
-        case .serverStarted(let server, let cluster): logger.debug("\(server) of cluster \(cluster) started")
+        case .engine(let event): log(event)
         case .serverStopped(let server): logger.info("\(server) stopped")
         case .serverDeleted(let server, let cluster): logger.info("\(server) of cluster \(cluster) deleted")
         case .dataKept(let server, let path, let days):
@@ -51,8 +23,6 @@ extension NodeRuntime {
             )
         case .memberReplaced(let cluster, let node):
             logger.warning("the member of \(cluster) on node \(node) was replaced with a new member on that node")
-        case .serverDamaged(let server, let reason):
-            logger.error("\(server) is damaged; it votes until the leader of its cluster has replaced it: \(reason)")
         case .memberMoved(let server, let node): logger.info("\(server) is moved to node \(node)")
         case .moveEndedEarly(let server, let reason):
             logger.warning("a move ends with the removal of \(server): \(reason)")
@@ -83,12 +53,6 @@ extension NodeRuntime {
                 """)
         case .firstElectionWaits(let server, let reason): logger.warning("\(server) elects no first leader: \(reason)")
         case .nodesAreEmpty(let nodes, let members, let timeout): log(empty: nodes, members: members, timeout)
-        case .emptyNodeIsOutOfReach(let name, let address):
-            logger.error(
-                """
-                the members on node \(name) are not replaced: it does not answer at \(address), where it says that it is. Correct \
-                the address that it advertises, or let others connect to it
-                """)
         case .manyDeletions(let count, let limit, let nodes):
             let names = nodes.map(\.description).joined(separator: ", ")
             logger.warning(
@@ -96,8 +60,75 @@ extension NodeRuntime {
                 \(count) deleted clusters are remembered for nodes that have not heard of them: \(names). Past \(limit) the \
                 oldest are forgotten. Start these nodes, or have the fleet forget them (flotilla node forget)
                 """)
+        case .memberRefused(let cluster, let node, let reason):
+            logger.warning("the member of \(cluster) on node \(node) can not be started: \(reason)")
+        case .stepTaken(let name, let step, let reason): logger.info("\(step.description(in: name)), because \(reason)")
+        case .leaderBalanced(let name, let node): logger.info("handing \(name) over to \(node), to spread the leaders")
+        case .leaderUnwilling(let name, let node):
+            logger.info("handing \(name) over to \(node), which is more willing to lead")
+        case .memberStarved(let member):
+            logger.info(
+                "\(member) lacks the memory or disk space to catch up, so its leader replaces it as soon as that is safe"
+            )
+        case .fleetAdopted(let fleet): logger.info("this node belongs to fleet \(fleet)")
+        case .fleetClaimed(let node):
+            logger.info(
+                "node \(node.name) at \(node.address) has connected to this empty node, which therefore joins its fleet"
+            )
+        case .censusBegun(let ballot, let reason): logger.info("census \(ballot.number) begins, because \(reason)")
+        case .censusFailed(let ballot, let reason):
+            logger.info("census \(ballot.number) has failed, and will be repeated: \(reason)")
+        case .censusFinished(let ballot, let names):
+            logger.info("census \(ballot.number) has finished; names in the catalogue: \(names)")
+        case .ready: logger.info("this node has caught up in all clusters that count on it")
+        case .addressShared(let address, let node):
+            logger.warning(
+                "node \(node) also advertises the address \(address), so clients cannot reach both nodes. Correct 'advertise'"
+            )
+        }
+    }
+
+    func log(_ event: EngineEvent) {
+        switch event {
+        case .peerUp(let name, let address):
+            outages.isUp(name)
+            logger.info("node \(name) at \(address) is up")
+        case .peerDown(let name, let reason):
+            outages.isDown(name)
+            leadership.expectChange(at: Self.now)
+            logger.warning("node \(name) is down: \(reason)")
+        case .peerRefused(let reason):
+            guard let count = refusals.refused(reason, at: .now) else { return }
+            let others = count == 0 ? "" : ", as \(count) others were since this was last logged"
+            logger.warning("a connection was refused\(others): \(reason)")
+        // Do not log a client's request to change a cluster or the node here, because the audit records already contain
+        // the request and its outcome.
+        case .changeRequested: break
+        case .requestForbidden(let caller, let reason, let isDone):
+            logger.notice(
+                "\(caller) was \(isDone ? "not refused, as the access file is only tried" : "refused"): \(reason)")
+        case .moreRequestsForbidden(let count):
+            logger.notice("the access file did not allow \(count) more requests within a second")
+        case .peerHasForgotten(let name, let sign):
+            logger.error(
+                """
+                node \(name) runs on an old copy of its data directory and is refused: \(sign). Mount the current \
+                data directory, or remove the node's members and start it with an empty data directory
+                """)
+        case .leaderChanged(let server, let leader, let term):
+            leadership.note(leader: leader, term: term, at: Self.now)
+            logger.debug("\(server) follows \(leader?.description ?? "no leader") in term \(term)")
+        case .serverStarted(let server, let cluster): logger.debug("\(server) of cluster \(cluster) started")
+        case .serverDamaged(let server, let reason):
+            logger.error("\(server) is damaged; it votes until the leader of its cluster has replaced it: \(reason)")
+        case .emptyNodeIsOutOfReach(let name, let address):
+            logger.error(
+                """
+                the members on node \(name) are not replaced: it does not answer at \(address), where it says that it is. Correct \
+                the address that it advertises, or let others connect to it
+                """)
         case .effectDropped(let server, let reason):
-            droppedEffects.log(reason, of: server, machine: kernel.machineName(of: server), to: logger)
+            droppedEffects.log(reason, of: server, machine: kernel.engine.machineName(of: server), to: logger)
         case .commandsSkipped(let server, let index, let reason, let total):
             logger.error(
                 "\(server) has skipped the command at index \(index), which it can't read (\(total) skipped in all): \(reason)"
@@ -112,8 +143,6 @@ extension NodeRuntime {
             logger.error(
                 "the state machine of \(server) has trapped on a query, or while it read a command; that call was refused"
             )
-        case .memberRefused(let cluster, let node, let reason):
-            logger.warning("the member of \(cluster) on node \(node) can not be started: \(reason)")
         case .snapshotFailed(let server, let reason):
             logger.error("the snapshot of \(server) failed, and its Raft log grows until a retry succeeds: \(reason)")
         case .dataDiskFull(let reason):
@@ -163,41 +192,18 @@ extension NodeRuntime {
                 the state machine of \(server) is slow during a snapshot: one step took \(milliseconds) ms. The usual cause is \
                 copy-on-write of a large Dictionary, Set or Array. A TreeDictionary of swift-collections copies only what changes
                 """)
-        case .stepTaken(let name, let step, let reason): logger.info("\(step.description(in: name)), because \(reason)")
-        case .leaderBalanced(let name, let node): logger.info("handing \(name) over to \(node), to spread the leaders")
-        case .leaderUnwilling(let name, let node):
-            logger.info("handing \(name) over to \(node), which is more willing to lead")
-        case .memberStarved(let member):
-            logger.info(
-                "\(member) lacks the memory or disk space to catch up, so its leader replaces it as soon as that is safe"
-            )
-        case .fleetAdopted(let fleet): logger.info("this node belongs to fleet \(fleet)")
-        case .fleetClaimed(let node):
-            logger.info(
-                "node \(node.name) at \(node.address) has connected to this empty node, which therefore joins its fleet"
-            )
-        case .censusBegun(let ballot, let reason): logger.info("census \(ballot.number) begins, because \(reason)")
-        case .censusFailed(let ballot, let reason):
-            logger.info("census \(ballot.number) has failed, and will be repeated: \(reason)")
-        case .censusFinished(let ballot, let names):
-            logger.info("census \(ballot.number) has finished; names in the catalogue: \(names)")
-        case .ready: logger.info("this node has caught up in all clusters that count on it")
-        case .addressShared(let address, let node):
-            logger.warning(
-                "node \(node) also advertises the address \(address), so clients cannot reach both nodes. Correct 'advertise'"
-            )
         }
     }
 
     func logLeadership() {
         let now = Self.now
         guard leadership.isDue(at: now) else { return }
-        for line in leadership.report(leaderless: kernel.leaderlessClusters, at: now) {
+        for line in leadership.report(leaderless: kernel.engine.leaderlessClusters, at: now) {
             logger.log(level: line.level, "\(line.text)")
         }
     }
 
-    func log(_ failure: ConnectFailure, to dial: Kernel.Dial) {
+    func log(_ failure: ConnectFailure, to dial: Engine.Dial) {
         let text = failure.text(of: "node \(dial.name) (\(dial.address))")
         if let time = outages.connectFailed(to: dial.name, at: .now) {
             logger.warning("\(text); it has been out of reach for \(time.inSeconds)")

@@ -76,7 +76,7 @@ extension NodeRuntime {
     ///
     /// In that mode, this node already accepts unencrypted connections, so opening one does not reduce security. A
     /// wrong certificate must not disconnect a node while its fleet is migrating to TLS.
-    func mayDialPlain(_ dial: Kernel.Dial, after failure: TLSFailure) -> Bool {
+    func mayDialPlain(_ dial: Engine.Dial, after failure: TLSFailure) -> Bool {
         guard let security, security.mode == .accept, failure.isFinal else { return false }
         let level: Logger.Level = security.isNews(ofPlain: "\(dial.name)") ? .notice : .debug
         logger.log(level: level, "node \(dial.name) (\(dial.address)) is dialled without encryption: \(failure)")
@@ -114,7 +114,7 @@ extension NodeRuntime {
         // Enforce the permissions only if TLS is required. Otherwise any client could bypass them with an unencrypted
         // connection, which has full access.
         let isEnforced = security?.mode == .require
-        kernel.setAccess(AccessRules(file: file, isEnforced: isEnforced, bindIdentity: { $0.bound(to: $1) }))
+        kernel.engine.setAccess(AccessRules(file: file, isEnforced: isEnforced, bindIdentity: { $0.bound(to: $1) }))
         scheduleTurn()
     }
 
@@ -136,7 +136,7 @@ extension NodeRuntime {
 
     /// Logs that a node to which this node connected has rejected the TLS handshake. In TLS 1.3, the rejection arrives
     /// only after the connection appears established on this side.
-    func noteRefusal(_ failure: TLSFailure, by dial: Kernel.Dial) {
+    func noteRefusal(_ failure: TLSFailure, by dial: Engine.Dial) {
         log(.peerRefused(reason: "refused by node \(dial.name): \(failure)"))
     }
 

@@ -87,7 +87,7 @@ final class NodeRuntime {
     /// suspended.
     static var now: Instant { Instant(nanoseconds: flotilla_monotonic_nanoseconds()) }
 
-    func updateClock() { kernel.setTime(Self.now, wallClock: flotilla_wall_nanoseconds()) }
+    func updateClock() { kernel.engine.setTime(Self.now, wallClock: flotilla_wall_nanoseconds()) }
 
     /// Connects to the other nodes and schedules the first wake-up.
     func start() {
@@ -104,14 +104,14 @@ final class NodeRuntime {
         let loop = loop
         threads.identifyProgram { program in
             guard let program else { return }
-            loop.execute { bound.value.kernel.programIsKnown(program) }
+            loop.execute { bound.value.kernel.engine.programIsKnown(program) }
         }
     }
 
     /// Makes the kernel run queries on another thread, where a trap does not end the process.
     func isolateTraps() {
         // `unowned` is safe because only the runtime calls the kernel.
-        kernel.survives = { [unowned self] body, origin in
+        kernel.engine.survives = { [unowned self] body, origin in
             var firstNotice: Instant?
             var isFinal = false
             return machines.survives(body) {
@@ -136,10 +136,11 @@ final class NodeRuntime {
     ///   - speaker: The identity of the remote side, as far as its TLS certificate proves it.
     ///   - address: The remote address.
     func opened(
-        _ handler: ConnectionHandler, dial: Kernel.Dial?, as speaker: Speaker, from address: NodeAddress?
+        _ handler: ConnectionHandler, dial: Engine.Dial?, as speaker: Speaker, from address: NodeAddress?
     ) -> Link {
         updateClock()
-        let link = dial.map { kernel.connected($0, as: speaker) } ?? kernel.accepted(as: speaker, from: address)
+        let link =
+            dial.map { kernel.engine.connected($0, as: speaker) } ?? kernel.engine.accepted(as: speaker, from: address)
         connections[link.id] = handler
         scheduleTurn()
         return link
@@ -151,8 +152,8 @@ final class NodeRuntime {
     /// itself to stay open. Counts the refusal, and logs a rate-limited warning, if not.
     func admits(_ newcomer: ConnectionLimit.Newcomer) -> Bool {
         let count = connections.count + (security?.handshakes.count ?? 0) + (newcomer == .unidentified ? 1 : 0)
-        if connectionLimit.allows(count, with: newcomer, operators: kernel.operatorConnections) { return true }
-        kernel.countRefusedConnection()
+        if connectionLimit.allows(count, with: newcomer, operators: kernel.engine.operatorConnections) { return true }
+        kernel.engine.countRefusedConnection()
         if connectionLimit.isWarningDue(Self.now) {
             logger.warning(
                 "connections are refused: \(connections.count) are open, and \(connectionLimit.cause) allows no more")
@@ -162,13 +163,13 @@ final class NodeRuntime {
 
     func received(_ buffer: inout ByteBuffer, on link: Link) throws(WireError) {
         updateClock()
-        try kernel.receive(&buffer, on: link.id)
+        try kernel.engine.receive(&buffer, on: link.id)
     }
 
     func closed(_ link: Link, reason: String) {
         connections[link.id] = nil
         updateClock()
-        kernel.closed(link.id, reason: reason)
+        kernel.engine.closed(link.id, reason: reason)
         scheduleTurn()
     }
 
@@ -183,14 +184,14 @@ final class NodeRuntime {
         of cluster: ClusterName, _ consistency: QueryConsistency, timeout: Duration, _ look: @escaping StateLook
     ) {
         updateClock()
-        kernel.look(at: cluster, consistency, timeout: timeout, look)
+        kernel.engine.look(at: cluster, consistency, timeout: timeout, look)
         scheduleTurn()
     }
 
     private func jobEnded(_ outcome: StorageOutcome) {
         updateClock()
         machines.storage.end(outcome.number)
-        kernel.jobEnded(outcome)
+        kernel.engine.jobEnded(outcome)
         scheduleTurn()
     }
 
@@ -198,8 +199,8 @@ final class NodeRuntime {
     func handle(_ job: MachineJob, hasEnded: Bool) {
         guard !isStopped else { return }
         updateClock()
-        if hasEnded { kernel.machineJobEnded(job) } else { kernel.machineJobIsOverdue(job) }
-        if !hasEnded, kernel.areAllWorkersStuck {
+        if hasEnded { kernel.engine.machineJobEnded(job) } else { kernel.machineJobIsOverdue(job) }
+        if !hasEnded, kernel.engine.areAllWorkersStuck {
             MachineWatchdog.exit("all worker threads have been in calls for longer than machineCallLimit", logger)
         }
         scheduleTurn()
@@ -220,7 +221,7 @@ final class NodeRuntime {
         guard !isStopped else { return }
         let more = kernel.endTurn()
         performOutput()
-        guard more else { return scheduleWakeUp(at: max(kernel.deadline, Self.now + Self.pauseBetweenTurns)) }
+        guard more else { return scheduleWakeUp(at: max(kernel.engine.deadline, Self.now + Self.pauseBetweenTurns)) }
         refillSendWindows()
         // The kernel has more work, but the event loop must read its sockets first. Cancel the wake-up timer and set
         // `isPausing`, so that neither the timer nor a finished job runs the kernel again before the sockets are read.
@@ -233,8 +234,8 @@ final class NodeRuntime {
     /// not idle until the kernel processes its next batch of events.
     private func refillSendWindows() {
         for _ in 0..<8 {
-            kernel.fillSendWindows()
-            guard !kernel.output.links.isEmpty else { return }
+            kernel.engine.fillSendWindows()
+            guard !kernel.engine.output.links.isEmpty else { return }
             flushLinks(clientsFirst: false)
         }
     }
@@ -242,8 +243,8 @@ final class NodeRuntime {
     private func flushLinks(clientsFirst: Bool) {
         // Clear the kernel's list of connections with pending output before flushing them. A failed write notifies the
         // kernel synchronously, and the kernel may then add connections to the list.
-        var links = kernel.output.links
-        kernel.output.links = []
+        var links = kernel.engine.output.links
+        kernel.engine.output.links = []
         if clientsFirst { _ = links.partition { !$0.isFromClient } }
         for link in links {
             if let connection = connections[link.id] { connection.flush(link) } else { link.drain { _ in } }
@@ -255,39 +256,38 @@ final class NodeRuntime {
     private static let pauseBetweenTurns = Duration.microseconds(20)
 
     private func performOutput() {
+        let engine = kernel.engine
         // Make the WAL drop the tombstones of these deleted members before submitting new records, because one of the
         // records may create a member that reuses a deleted member's ID.
-        if !kernel.output.settledDeletions.isEmpty {
-            wal.forgetDeletions(kernel.output.settledDeletions)
-            kernel.output.settledDeletions = []
+        if !engine.output.settledDeletions.isEmpty {
+            wal.forgetDeletions(engine.output.settledDeletions)
+            engine.output.settledDeletions = []
         }
         // Submit the WAL records first, so that the WAL thread writes them while this thread writes to the sockets.
-        let hasRecords = !kernel.output.records.isEmpty
-        if hasRecords { wal.submit(&kernel.output.records) }
-        if !kernel.output.machineJobs.isEmpty {
-            for job in exchange(&kernel.output.machineJobs, with: []) { machines.run(job) }
+        let hasRecords = !engine.output.records.isEmpty
+        if hasRecords { wal.submit(&engine.output.records) }
+        if !engine.output.machineJobs.isEmpty {
+            for job in exchange(&engine.output.machineJobs, with: []) { machines.run(job) }
         }
         // If there are no new entries, flush the client connections first. The messages to other nodes are then mostly
         // commit notices, which are less urgent than replies to clients.
         flushLinks(clientsFirst: !hasRecords)
-        for job in kernel.output.jobs { start(job) }
-        kernel.output.jobs = []
-        if !kernel.output.abandonedJobs.isEmpty {
-            for job in exchange(&kernel.output.abandonedJobs, with: []) { machines.storage.abandon(job) }
+        for job in engine.output.jobs { start(job) }
+        engine.output.jobs = []
+        if !engine.output.abandonedJobs.isEmpty {
+            for job in exchange(&engine.output.abandonedJobs, with: []) { machines.storage.abandon(job) }
         }
-        for call in kernel.output.calls {
+        for call in engine.output.calls {
             if let reason = runner.run(call) { log(.effectDropped(call.server, reason: reason)) }
         }
-        kernel.output.calls = []
-        if let failure = kernel.output.failure { failed(failure) }
-        let dials = kernel.output.dials
-        kernel.output.dials = []
+        engine.output.calls = []
+        if let failure = engine.output.failure { failed(failure) }
+        let dials = engine.output.dials
+        engine.output.dials = []
         for dial in dials { connect(dial, security?.settings) }
-        let events = kernel.output.events
-        kernel.output.events = []
-        for event in events { log(event) }
-        if !kernel.output.audits.isEmpty {
-            for record in exchange(&kernel.output.audits, with: []) { logger.notice("\(record)") }
+        for event in kernel.drainEvents() { log(event) }
+        if !engine.output.audits.isEmpty {
+            for record in exchange(&engine.output.audits, with: []) { logger.notice("\(record)") }
         }
     }
 
@@ -315,7 +315,7 @@ final class NodeRuntime {
         guard !isStopped else { return }
         logLeadership()
         updateClock()
-        kernel.noteLogFileFilling(writes: wal.zeroFillPace.completedWrites)
+        kernel.engine.noteLogFileFilling(writes: wal.zeroFillPace.completedWrites)
         kernel.advance()
         scheduleTurn()
     }
@@ -325,9 +325,9 @@ final class NodeRuntime {
     /// Opens a connection to another node.
     ///
     /// - Parameter settings: The TLS settings, or `nil` for an unencrypted connection.
-    private func connect(_ dial: Kernel.Dial, _ settings: TLSSettings?) {
+    private func connect(_ dial: Engine.Dial, _ settings: TLSSettings?) {
         let bound = NIOLoopBound(self, eventLoop: loop)
-        let timeout = kernel.dialTimeout
+        let timeout = kernel.engine.dialTimeout
         ClientBootstrap(group: loop)
             .connectTimeout(TimeAmount(timeout * 2 / 5))
             .peerOptions()
@@ -347,7 +347,7 @@ final class NodeRuntime {
                 }
                 runtime.log(ConnectFailure(error), to: dial)
                 runtime.updateClock()
-                runtime.kernel.connectFailed(dial)
+                runtime.kernel.engine.connectFailed(dial)
                 runtime.scheduleTurn()
             }
     }
@@ -358,9 +358,9 @@ final class NodeRuntime {
     func stop() {
         updateClock()
         kernel.stop()
-        kernel.refuseReads()
+        kernel.engine.refuseReads()
         _ = kernel.endTurn()
-        kernel.sayGoodbye()
+        kernel.engine.sayGoodbye()
         performOutput()
         isStopped = true
         machines.storage.stop()

@@ -42,8 +42,8 @@ final class ResourceWatch {
         directories = (storage.directory.path, storage.settings.directory)
         limit = configuration.ownsProcess ? configuration.kernel.memoryMaxBytes : nil
         constants = [
-            NamedValue("max_connections", UInt64(runtime.connectionLimit.mostWithClients)),
-            NamedValue("max_operator_connections", UInt64(runtime.connectionLimit.forOperators)),
+            NamedValue(.maxConnections, UInt64(runtime.connectionLimit.mostWithClients)),
+            NamedValue(.maxOperatorConnections, UInt64(runtime.connectionLimit.forOperators)),
             NamedValue("wal_max_bytes", storage.settings.maxTotalBytes),
             NamedValue("start_time_seconds", UInt64(clamping: flotilla_wall_nanoseconds()) / 1_000_000_000),
         ]
@@ -51,7 +51,7 @@ final class ResourceWatch {
         if let bytes = trimmer?.retainedBytes { flotilla_keep_freed_buffers(bytes) }
         // Recovered members start compacting before the first background measurement arrives, and a compaction must
         // know whether the disk is nearly full.
-        runtime.kernel.measured(SystemReading(disk: storage.disk?.reading))
+        runtime.kernel.engine.measured(SystemReading(disk: storage.disk?.reading))
         measure()
     }
 
@@ -72,15 +72,15 @@ final class ResourceWatch {
     private func handleMeasurement(_ measured: ResourceUse) {
         guard let runtime else { return }
         let resident = trimmer == nil ? nil : measured.residentBytes.map { Int(clamping: $0) }
-        let counted = runtime.kernel.countedBytes
+        let counted = runtime.kernel.engine.countedBytes
         if let resident, trimmer?.isDue(resident: resident, needed: counted, at: NodeRuntime.now - start) == true {
             return measure(afterTrimming: true)
         }
         var use = measured
         if let limit { use.memoryLimitBytes = min(use.memoryLimitBytes ?? .max, UInt64(limit)) }
         runtime.resourceValues = use.values + constants
-        runtime.kernel.measured(SystemReading(residentBytes: resident, disk: use.dataDisk?.reading))
-        log(runtime.kernel.capacityShortage, to: runtime.logger)
+        runtime.kernel.engine.measured(SystemReading(residentBytes: resident, disk: use.dataDisk?.reading))
+        log(runtime.kernel.engine.capacityShortage, to: runtime.logger)
         let isChanging = abs(counted - last.counted) + abs((resident ?? 0) - last.resident) > 256 << 10
         last = (counted, resident ?? 0)
         next = loop.assumeIsolated().scheduleTask(in: .milliseconds(isChanging ? 100 : 1_000)) { self.measure() }

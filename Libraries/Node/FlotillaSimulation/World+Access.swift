@@ -42,7 +42,7 @@ extension World {
     /// Checks a logged event about a request that was rejected for lack of permission. Only `Intruder`, and
     /// `TrialClient` while its permissions are restricted, may be rejected. Both send so few requests that nodes log
     /// every rejection.
-    func heardRefusal(_ event: KernelEvent) {
+    func heardRefusal(_ event: EngineEvent) {
         if plan.options.hasAccessFile, case .requestForbidden(let caller, _, isDone: false) = event {
             if caller.speaker == speaker(on: Intruder.host) { return report.count("requests of an intruder refused") }
             if caller.speaker == speaker(on: TrialClient.host), trialClientRight != Self.allRights { return }

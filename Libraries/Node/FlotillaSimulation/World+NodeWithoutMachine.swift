@@ -72,8 +72,8 @@ extension World {
                 $0.host == computer.number && $0.server.core.commitIndex < $0.server.core.lastIndex
             }
         }
-        return (kernel.fullLogFiles <= plan.options.logFilesBehind || kernel.keepsLogOfUnread)
-            && (waitsForMajority || kernel.bytesInMemory <= plan.options.memoryTableBytes)
+        return (kernel.engine.fullLogFiles <= plan.options.logFilesBehind || kernel.engine.keepsLogOfUnread)
+            && (waitsForMajority || kernel.engine.bytesInMemory <= plan.options.memoryTableBytes)
     }
 
     /// Waits until all nodes are within their limits for write-ahead log files and memory. A node with a slow disk and
@@ -98,8 +98,8 @@ extension World {
     var whatIsHeld: String {
         computers.filter { !letsGo($0) }.map { computer in
             let kernel = computer.serving?.kernel
-            return "\(computer.name) keeps \(kernel?.fullLogFiles ?? 0) full log files and "
-                + "\(kernel?.bytesInMemory ?? 0) bytes in memory"
+            return "\(computer.name) keeps \(kernel?.engine.fullLogFiles ?? 0) full log files and "
+                + "\(kernel?.engine.bytesInMemory ?? 0) bytes in memory"
         }.joined(separator: ", ")
     }
 }

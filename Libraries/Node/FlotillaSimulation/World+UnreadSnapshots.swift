@@ -29,7 +29,7 @@ extension World {
     /// deletion was attempted.
     private func deleteServerWithoutReadableSnapshot() -> Bool {
         for computer in computers {
-            for server in computer.serving?.kernel?.serversWithoutReadableSnapshot(for: Self.timeout) ?? []
+            for server in computer.serving?.kernel?.engine.serversWithoutReadableSnapshot(for: Self.timeout) ?? []
             where canDoWithout(server) {
                 note("\(server.creation.id) is deleted, because its snapshot can't be read")
                 checker.departures.permit(server.uid)

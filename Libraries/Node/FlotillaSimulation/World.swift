@@ -204,7 +204,7 @@ package final class World {
         for computer in computers { computer.upgrade() }
         // Restart each node that could not read a member's files at startup. The read succeeds at the next startup, and
         // until then the node retains that member's write-ahead log files.
-        for computer in computers where computer.serving?.kernel?.keepsLogOfUnread == true {
+        for computer in computers where computer.serving?.kernel?.engine.keepsLogOfUnread == true {
             computer.kill("it is started again")
             computer.startSoon(after: 1_000_000)
         }
@@ -262,7 +262,7 @@ package final class World {
     /// such a member, so its node would retain its write-ahead log files for ever.
     private func deleteUnreadOfRemoved() {
         for computer in computers {
-            for creation in computer.serving?.kernel?.unreadServers ?? [] {
+            for creation in computer.serving?.kernel?.engine.unreadServers ?? [] {
                 guard let cluster = clusterNames.firstIndex(of: creation.clusterName.description),
                     let leader = leader(of: cluster)?.server,
                     leader.core.committedConfiguration.member(creation.uid) == nil
@@ -354,9 +354,45 @@ package final class World {
     }
 
     func heard(_ event: KernelEvent, from host: Int) {
-        trace.add(scheduler.now, .told, UInt64(host), note: "\(event)")
+        trace.add(scheduler.now, .told, UInt64(host), note: event.traceNote)
         checker.heard(event, from: host)
         if handlesEvent?(event, host) == true { return }
+        switch event {
+        case .engine(let event): judge(event, from: host)
+        case .serverLost(let uid, _, let reason):
+            report.lostServers += 1
+            guard !computers[host].isDamaged, !computers[host].earlyRemovals.mayBeLost(uid) else { break }
+            fail(
+                .recovery,
+                "node \(computers[host].name) loses server \(uid) on a disk that nobody has damaged: \(reason)")
+        case .serverLeftBehind: report.count("left behind")
+        case .dataKept: report.count("deleted servers that are kept")
+        case .memberReplaced: report.replacedMembers += 1
+        case .manyDeletions:
+            guard plan.options.remembersFewDeletions else {
+                fail(.kernel, "many deletions are remembered, and there were few")
+                break
+            }
+        case .nodesAreEmpty: report.count("news of empty nodes")
+        case .memberMoved: report.count("members moved")
+        case .moveEndedEarly: report.count("moves that ended early")
+        case .forgottenByFleet: report.count("nodes that learn that they are forgotten")
+        case .duplicateName: report.count("duplicate names")
+        case .firstElectionWaits: report.count("first elections that wait")
+        case .endRefused: report.count("ends of clusters that are refused")
+        case .restoreAbandoned: report.count("restores that are cancelled")
+        case .censusBegun: report.count("censuses")
+        case .censusFailed: report.count("censuses that fail")
+        case .stepTaken: report.count("automatic changes of members")
+        case .memberStarved: report.count("starved members")
+        case .leaderBalanced: report.count("leaders balanced")
+        case .serverStopped, .serverDeleted, .dataNotKept, .memberRefused, .nodeMarked, .formatLevelTaken,
+            .leaderUnwilling, .fleetAdopted, .fleetClaimed, .censusFinished, .ready, .addressShared:
+            break
+        }
+    }
+
+    private func judge(_ event: EngineEvent, from host: Int) {
         switch event {
         case .machineHalted(let server, let reason):
             // A halt is not a violation for a removed member, a deliberately diverging member, or a custom state
@@ -374,12 +410,6 @@ package final class World {
             }
             fail(.kernel, "the machine of \(server) is halted: \(reason)")
         case .snapshotFailed(let server, let reason): fail(.kernel, "no snapshot of \(server) can be taken: \(reason)")
-        case .serverLost(let uid, _, let reason):
-            report.lostServers += 1
-            guard !computers[host].isDamaged, !computers[host].earlyRemovals.mayBeLost(uid) else { break }
-            fail(
-                .recovery,
-                "node \(computers[host].name) loses server \(uid) on a disk that nobody has damaged: \(reason)")
         case .membersDiffer(let difference):
             guard machines == nil, difference.cluster != ledger.errant?.cluster else { break }
             fail(.stateMachineSafety, "\(difference)")
@@ -390,19 +420,10 @@ package final class World {
         case .requestForbidden, .moreRequestsForbidden: heardRefusal(event)
         case .repairEnded(_, let entries): report.repairedEntries += entries
         case .readFailed: report.failedReads += 1
-        case .serverLeftBehind: report.count("left behind")
-        case .dataKept: report.count("deleted servers that are kept")
-        case .memberReplaced: report.replacedMembers += 1
         case .diskSlow: report.slowDisks += 1
-        case .manyDeletions:
-            guard plan.options.remembersFewDeletions else {
-                fail(.kernel, "many deletions are remembered, and there were few")
-                break
-            }
         case .outOfRoom: report.count("nodes without room")
         case .dataDiskFull: report.count("data directories without room")
         case .logNotKept: report.count("readers of logs that were given up")
-        case .nodesAreEmpty: report.count("news of empty nodes")
         case .clockJumped: report.count("jumps of clocks that were noticed")
         case .serverDamaged(let server, let reason):
             report.count("damaged servers")
@@ -410,22 +431,8 @@ package final class World {
             fail(.recovery, "\(server) asks to be replaced, on a disk that nobody has damaged: \(reason)")
         case .machineIsSlow: report.count("slow machines")
         case .commandsSkipped: report.count("skipped commands")
-        case .memberMoved: report.count("members moved")
-        case .moveEndedEarly: report.count("moves that ended early")
-        case .forgottenByFleet: report.count("nodes that learn that they are forgotten")
-        case .duplicateName: report.count("duplicate names")
-        case .firstElectionWaits: report.count("first elections that wait")
-        case .endRefused: report.count("ends of clusters that are refused")
-        case .restoreAbandoned: report.count("restores that are cancelled")
-        case .censusBegun: report.count("censuses")
-        case .censusFailed: report.count("censuses that fail")
-        case .stepTaken: report.count("automatic changes of members")
-        case .memberStarved: report.count("starved members")
-        case .leaderBalanced: report.count("leaders balanced")
-        case .diskRecovered, .peerUp, .peerRefused, .peerDown, .leaderChanged, .serverStarted, .serverStopped,
-            .serverDeleted, .dataNotKept, .effectDropped, .memberRefused, .roomAgain, .emptyNodeIsOutOfReach,
-            .changeRequested, .nodeMarked, .formatLevelTaken, .trapCaught, .lostFields, .copiedState, .leaderUnwilling,
-            .fleetAdopted, .fleetClaimed, .censusFinished, .ready, .addressShared:
+        case .diskRecovered, .peerUp, .peerRefused, .peerDown, .leaderChanged, .serverStarted, .effectDropped,
+            .roomAgain, .emptyNodeIsOutOfReach, .changeRequested, .trapCaught, .lostFields, .copiedState:
             break
         }
     }
@@ -477,4 +484,8 @@ package final class World {
         if !attempt.hadNoEffect { report.unknown += 1 }
         trace.add(scheduler.now, .unknown, UInt64(attempt.client), attempt.hadNoEffect ? 0 : 1)
     }
+}
+
+extension KernelEvent {
+    fileprivate var traceNote: String { if case .engine(let event) = self { "\(event)" } else { "\(self)" } }
 }

@@ -4,9 +4,9 @@
 
 // The types of a node's settings and errors. The other types of these modules are not for applications.
 @_exported import struct FlotillaConsensus.RaftSettings
-@_exported import struct FlotillaKernel.ClusterSettings
-@_exported import enum FlotillaKernel.HaltDiffering
-@_exported import struct FlotillaKernel.KernelConfiguration
-@_exported import enum FlotillaKernel.MachineUpgrade
+@_exported import struct FlotillaEngine.ClusterSettings
+@_exported import enum FlotillaEngine.HaltDiffering
+@_exported import struct FlotillaEngine.KernelConfiguration
+@_exported import enum FlotillaEngine.MachineUpgrade
 @_exported import struct FlotillaStorage.StorageError
 @_exported import enum FlotillaStorage.WALSyncMethod

@@ -19,9 +19,9 @@ final class RuleCheck {
     /// - Returns: Whether the event reports such a state machine bug.
     func check(_ event: KernelEvent, of member: Int) -> Bool {
         switch event {
-        case .effectDropped(_, let reason) where reason != Kernel.noLeaderForEffect:
+        case .engine(.effectDropped(_, let reason)) where reason != Engine.noLeaderForEffect:
             record(.internalError, "member \(member) dropped an effect of the state machine: \(reason)")
-        case .snapshotFailed(_, let reason):
+        case .engine(.snapshotFailed(_, let reason)):
             record(.internalError, "member \(member) cannot take a snapshot of the state: \(reason)")
         default: return false
         }

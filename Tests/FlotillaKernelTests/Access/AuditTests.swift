@@ -4,6 +4,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests that administrative requests are written to the node's log output, together with their caller.
@@ -21,7 +22,7 @@ import Testing
             client.send { $0.writeBytes(rig.frame(of: vector)) }
             rig.fleet.settle()
             let logged = rig.fleet[1].events.compactMap { event in
-                if case .changeRequested(let caller, let type, _) = event { "\(caller) \(type)" } else { nil }
+                if case .engine(.changeRequested(let caller, let type, _)) = event { "\(caller) \(type)" } else { nil }
             }
             let isAudited = right == .admin && !parts.contains(type)
             #expect(logged == (isAudited ? ["somebody \(type)"] : []), "\(vector)")
@@ -34,12 +35,13 @@ import Testing
         let client = TestClient(fleet: fleet, node: fleet[1])
         let address = NodeAddress(host: "10.0.0.7", port: 5)
         let ops = try Speaker("client/ops")
-        client.link = fleet[1].kernel.accepted(as: ops, from: address).id
+        client.link = fleet[1].kernel.engine.accepted(as: ops, from: address).id
         client.hello()
         let kv = try #require(fleet.server("kv", on: 1))
         client.ask(.triggerElection(kv.uid))
         let caller = Caller(speaker: ops, address: address)
-        #expect(fleet[1].events.contains(.changeRequested(caller, .triggerElection, of: kv.creation.clusterName)))
+        #expect(
+            fleet[1].events.contains(.engine(.changeRequested(caller, .triggerElection, of: kv.creation.clusterName))))
         #expect("\(caller)" == "client/ops at 10.0.0.7:5")
     }
 
@@ -72,7 +74,7 @@ import Testing
     func `resize, forget and forced shrink need the admin permission for the cluster`(right: String) throws {
         let (fleet, name) = (try KernelFleet(1), try ClusterName("c"))
         try fleet.start("c", on: [1])
-        fleet[1].kernel.setAccess(
+        fleet[1].kernel.engine.setAccess(
             AccessRules(file: try AccessFile("client/app \(right)\nclient/ops admin c"), isEnforced: true))
         let actions: [HealingRequest.Action] = [
             .setIntent(try fleet.servingLeader().server.uid, Intent(voters: 1, isManaged: true)),
@@ -82,7 +84,9 @@ import Testing
             fleet[1].events = []
             #expect(fleet.ask(action, at: 1, as: try Speaker("client/app"))?.failure?.code == .forbidden)
             #expect(fleet.ask(action, at: 1, as: try Speaker("client/ops"))?.failure?.code != .forbidden)
-            #expect(fleet[1].events.count { if case .changeRequested(_, _, name) = $0 { true } else { false } } == 1)
+            #expect(
+                fleet[1].events.count { if case .engine(.changeRequested(_, _, name)) = $0 { true } else { false } }
+                    == 1)
         }
     }
 }

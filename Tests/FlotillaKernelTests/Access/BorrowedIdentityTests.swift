@@ -5,6 +5,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests that a client that may administer only some clusters cannot affect another cluster by creating a member with
@@ -27,7 +28,7 @@ import Testing
         let rules = AccessRules(file: file, isEnforced: true) { identity, _ in
             ClusterID(high: ~identity.high, low: identity.low)
         }
-        for node in fleet.nodes { node.kernel.setAccess(rules) }
+        for node in fleet.nodes { node.kernel.engine.setAccess(rules) }
         self.fleet = fleet
         orders = started.cluster
         client = try fleet.client(of: fleet[4], as: Speaker("client/team"))

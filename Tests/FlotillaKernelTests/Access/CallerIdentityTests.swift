@@ -1,6 +1,7 @@
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests that a node can connect only under the name in its certificate.
@@ -21,7 +22,7 @@ import Testing
     func `a node that presents a certificate for a different name is rejected`(name: String) throws {
         let (isUp, events) = try areConnected(name)
         #expect(!isUp)
-        #expect(events.contains(.peerRefused(reason: "node n2 shows the certificate of \(name)")))
+        #expect(events.contains(.engine(.peerRefused(reason: "node n2 shows the certificate of \(name)"))))
     }
 
     @Test func `a client may connect with either a client certificate or a node certificate`() throws {

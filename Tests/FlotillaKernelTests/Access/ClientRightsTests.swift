@@ -5,6 +5,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests how the access file restricts clients that authenticate with certificates.
@@ -13,12 +14,12 @@ import Testing
         let fleet = try KernelFleet(1)
         try fleet.start("kv", on: [1])
         try fleet.start("other", on: [1])
-        fleet[1].kernel.setAccess(AccessRules(file: try AccessFile(file), isEnforced: isEnforced))
+        fleet[1].kernel.engine.setAccess(AccessRules(file: try AccessFile(file), isEnforced: isEnforced))
         return fleet
     }
 
     private func forbidden(_ fleet: KernelFleet) -> [String] {
-        fleet[1].events.compactMap { if case .requestForbidden(_, let reason, _) = $0 { reason } else { nil } }
+        fleet[1].events.compactMap { if case .engine(.requestForbidden(_, let reason, _)) = $0 { reason } else { nil } }
     }
 
     @Test func `a client can perform only the operations that the access file permits`() throws {
@@ -56,7 +57,7 @@ import Testing
 
     @Test func `every frame type that needs a permission is rejected if the client lacks it`() throws {
         let rig = try FrameRig()
-        rig.kernel.setAccess(AccessRules(file: try AccessFile("client/app observe nothing"), isEnforced: true))
+        rig.kernel.engine.setAccess(AccessRules(file: try AccessFile("client/app observe nothing"), isEnforced: true))
         var refused: Set<FrameType> = []
         for vector in FrameVector.all {
             guard let type = FrameType(rawValue: vector.bytes[4]), case .clients = type.admission else { continue }
@@ -75,17 +76,18 @@ import Testing
     @Test(arguments: Right.allCases)
     func `a permission allows only frames that need that or a lesser permission`(right: Right) throws {
         let rig = try FrameRig()
-        rig.kernel.setAccess(AccessRules(file: try AccessFile("client/app \(right.rawValue) *"), isEnforced: true))
+        rig.kernel.engine.setAccess(
+            AccessRules(file: try AccessFile("client/app \(right.rawValue) *"), isEnforced: true))
         for vector in FrameVector.all {
             guard let type = FrameType(rawValue: vector.bytes[4]), case .clients(let wanted) = type.admission else {
                 continue
             }
             let client = try rig.fleet.client(of: rig.fleet[1], as: Speaker("client/app"))
-            let before = rig.kernel.forbidden.count
+            let before = rig.kernel.engine.forbidden.count
             var frame = ByteBuffer(bytes: frame(of: vector, in: rig))
             // Ignore protocol errors, because a permitted frame may still be invalid in this context.
-            if let link = client.link { _ = try? rig.kernel.receive(&frame, on: link) }
-            let isRefused = rig.kernel.forbidden.count > before
+            if let link = client.link { _ = try? rig.kernel.engine.receive(&frame, on: link) }
+            let isRefused = rig.kernel.engine.forbidden.count > before
             #expect(isRefused == !right.withIncluded.include(wanted), "\(vector)")
             rig.fleet.settle()
         }
@@ -112,7 +114,7 @@ import Testing
         let session = try rig.session(at: 1)
         func allow(_ right: Right) throws {
             let file = try AccessFile("client/app \(right.rawValue) *")
-            rig.fleet[1].kernel.setAccess(AccessRules(file: file, isEnforced: true))
+            rig.fleet[1].kernel.engine.setAccess(AccessRules(file: file, isEnforced: true))
         }
         func send(_ serial: UInt64) throws {
             try rig.run("send \(serial)", CommandPrefix.Session(id: session, serial: serial, lowestOpenSerial: serial))
@@ -139,7 +141,7 @@ import Testing
         let fleet = try fleet("client/app admin *\nclient/b read *")
         for (name, isLimited) in [("client/app", false), ("node/n7", false), ("client/b", true)] {
             let client = try fleet.client(of: fleet[1], as: Speaker(name))
-            let link = try #require(client.link.flatMap { fleet[1].kernel.links[$0] })
+            let link = try #require(client.link.flatMap { fleet[1].kernel.engine.links[$0] })
             let role = if case .limitedClient = link.role { true } else { false }
             #expect(role == isLimited, "\(name)")
         }
@@ -156,7 +158,7 @@ import Testing
                 "the access file of node n1 gives client/app no permissions",
                 "client/app may not write to cluster kv: it has no permissions",
             ])
-        #expect(fleet[1].kernel.forbidden.count == 2)
+        #expect(fleet[1].kernel.engine.forbidden.count == 2)
     }
 
     @Test func `a changed access file applies to connections that are already open`() throws {
@@ -165,10 +167,10 @@ import Testing
         let kv = try #require(fleet.server("kv", on: 1))
         let added = client.add(1, to: kv.uid)[0]
         #expect(client.results[added] != nil)
-        fleet[1].kernel.setAccess(AccessRules(file: try AccessFile("client/app read *"), isEnforced: true))
+        fleet[1].kernel.engine.setAccess(AccessRules(file: try AccessFile("client/app read *"), isEnforced: true))
         let refused = client.add(1, to: kv.uid)[0]
         #expect(client.rejections[refused]?.code == .forbidden)
-        fleet[1].kernel.setAccess(AccessRules(file: try AccessFile("client/b read *"), isEnforced: true))
+        fleet[1].kernel.engine.setAccess(AccessRules(file: try AccessFile("client/b read *"), isEnforced: true))
         fleet.settle()
         let reason = "the access file of node n1 gives client/app no permissions"
         #expect(client.responses[0] == .error(FlotillaError(.forbidden, reason)))
@@ -179,7 +181,7 @@ import Testing
         for node in fleet.nodes { fleet.speakers[node.name] = .certified(.node(node.name)) }
         fleet.run(milliseconds: 500)
         let rules = AccessRules(file: try AccessFile("node/n3 none *"), isEnforced: true)
-        for number in 1...2 { fleet[number].kernel.setAccess(rules) }
+        for number in 1...2 { fleet[number].kernel.engine.setAccess(rules) }
         fleet.run(milliseconds: 2_000)
         for number in 1...2 {
             let up = fleet[number].kernel.peers.filter(\.isUp).map(\.name)
@@ -195,6 +197,6 @@ import Testing
         fleet.run(milliseconds: 2_500)
         _ = client.add(1, to: kv.uid)
         #expect(forbidden(fleet).count == 11)
-        #expect(fleet[1].events.contains(.moreRequestsForbidden(20)))
+        #expect(fleet[1].events.contains(.engine(.moreRequestsForbidden(20))))
     }
 }

@@ -4,6 +4,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests that a client with read permission cannot fill the node's memory with large waiting queries.
@@ -14,7 +15,7 @@ import Testing
         configuration.readPatience = .seconds(1)
         let fleet = try KernelFleet(1, configuration: configuration)
         try fleet.start("mine", on: [1])
-        fleet[1].kernel.setAccess(AccessRules(file: try AccessFile("client/app read mine"), isEnforced: true))
+        fleet[1].kernel.engine.setAccess(AccessRules(file: try AccessFile("client/app read mine"), isEnforced: true))
         let client = try fleet.client(of: fleet[1], as: Speaker("client/app"))
         let uid = try #require(fleet.server("mine", on: 1)).uid
         let never = AppliedEntry(index: LogIndex(1_000_000), term: .zero)

@@ -5,6 +5,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests a client that loses its write permission after a member has received its request, but before the member has
@@ -12,7 +13,7 @@ import Testing
 @Suite struct WithdrawnRightTests {
     private func allow(_ right: Right, in rig: ScriptedRig) throws {
         let rules = AccessRules(file: try AccessFile("client/app \(right.rawValue) *"), isEnforced: true)
-        for node in rig.fleet.nodes { node.kernel.setAccess(rules) }
+        for node in rig.fleet.nodes { node.kernel.engine.setAccess(rules) }
     }
 
     @Test func `a keep-alive queued on a lagging member delivers no messages after write is revoked`() throws {

@@ -4,6 +4,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaLog
 @testable import FlotillaStorage
@@ -35,14 +36,14 @@ import Testing
     @Test func `a client that stops reading uses about a megabyte, and receives all results later`() {
         let client = stalledClient(asking: 50)
         fleet.run(milliseconds: 3_500)
-        #expect((1 << 20..<3 << 19).contains(kernel.bytesForAnswers))
+        #expect((1 << 20..<3 << 19).contains(kernel.engine.bytesForAnswers))
         fleet.setStalled(false, client.link, of: fleet[1])
-        #expect(client.results.count == 50 && kernel.bytesForAnswers == 0)
+        #expect(client.results.count == 50 && kernel.engine.bytesForAnswers == 0)
     }
 
     @Test func `many clients that stop reading are disconnected and block no other cluster or command`() {
         let stalled = (0..<80).map { _ in stalledClient(asking: 5) }
-        #expect(kernel.bytesForAnswers < 64 << 20)
+        #expect(kernel.engine.bytesForAnswers < 64 << 20)
         let client = fleet.client(of: fleet[1])
         #expect(client.number(client.query(quiet.uid, .consistent)) == 0)
         let put = client.put(ofBytes: 400_000, to: busy.uid)[0]
@@ -52,17 +53,17 @@ import Testing
         fleet.run(milliseconds: 5_000)
         client.ask(Self.get, 101..<102, of: busy.uid)
         #expect(fleet.run { client.results[101] != nil })
-        #expect(kernel.counters.refusedConnections > 0)
+        #expect(kernel.engine.counters.refusedConnections > 0)
         for case let link? in stalled.map(\.link) { fleet.close(link, of: fleet[1]) }
         fleet.run(milliseconds: 50)
-        #expect(kernel.bytesForAnswers == 0 && kernel.waitingWork.isEmpty)
+        #expect(kernel.engine.bytesForAnswers == 0 && kernel.engine.waitingWork.isEmpty)
     }
 
     @Test(arguments: [false, true])
     func `a frame's queries see one state unless the client allows separate states`(areSeparate: Bool) {
         let client = stalledClient(asking: 5)
         if areSeparate {
-            client.link.flatMap { kernel.links[$0] }?.features = RemoteCapabilities(
+            client.link.flatMap { kernel.engine.links[$0] }?.features = RemoteCapabilities(
                 announced: Hello.separateQueriesFeature)
         }
         fleet.client(of: fleet[1]).put(ofBytes: 1, to: busy.uid)
@@ -78,24 +79,24 @@ import Testing
         fleet.client(of: fleet[1]).ask(.deleteCluster(busy.uid, timeoutMilliseconds: 1_000))
         #expect(fleet.run { busy.isObsolete })
         fleet.setStalled(false, client.link, of: fleet[1])
-        #expect(client.results.count == 3 && client.rejections.count == 7 && kernel.bytesForAnswers == 0)
+        #expect(client.results.count == 3 && client.rejections.count == 7 && kernel.engine.bytesForAnswers == 0)
     }
 
     @Test func `the number of concurrent reads from segments is limited`() async throws {
         let files = try await FleetFiles(fleet)
-        kernel.logs.flush(busy, through: busy.core.durableIndex)
+        kernel.engine.logs.flush(busy, through: busy.core.durableIndex)
         #expect(await files.run { busy.table.byteCount == 0 })
         let clients = (0..<20).map { _ in fleet.client(of: fleet[1]) }
         for client in clients { client.ask(Self.get, 0..<3, of: busy.uid) }
         fleet.settle()
         #expect(fleet[1].jobs.count { if case .lookUp = $0.work { true } else { false } } == 8)
         #expect(await files.run { clients.allSatisfy { $0.results.count == 3 } })
-        #expect(kernel.bytesForAnswers == 0)
+        #expect(kernel.engine.bytesForAnswers == 0)
     }
 
     @Test func `slow queries and overview requests are spread over many event loop turns`() {
         var time: UInt64 = 0
-        kernel.stopwatch = {
+        kernel.engine.stopwatch = {
             time += 300_000
             return time
         }

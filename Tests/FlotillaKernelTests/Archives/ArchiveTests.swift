@@ -5,6 +5,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests the requests with which backup clients read snapshots and log entries.
@@ -81,7 +82,7 @@ import Testing
         #expect(server.core.lastIndex > committed && log(client, waits) == nil)
         fleet.heal()
         #expect(fleet.run(atMost: 5_000) { log(client, waits) != nil })
-        fleet[leader].kernel.step(server, .compacted(through: server.applied))
+        fleet[leader].kernel.engine.step(server, .compacted(through: server.applied))
         let gone = client.ask(.archive(.readLog(server.uid, from: 1, timeoutMilliseconds: 1_000)))
         #expect(log(client, gone)?.first == server.applied.next && log(client, gone)?.entries.readableBytes == 0)
     }
@@ -97,8 +98,8 @@ import Testing
         let asked = client.ask(.archive(.readLog(server.uid, from: 1, timeoutMilliseconds: 1_000)))
         let job = try #require(fleet[1].jobs.first)
         // Compact the log while the read from segments is in progress.
-        fleet[1].kernel.step(server, .compacted(through: last))
-        fleet[1].kernel.jobEnded(
+        fleet[1].kernel.engine.step(server, .compacted(through: last))
+        fleet[1].kernel.engine.jobEnded(
             StorageOutcome(number: job.number, server: server.uid, result: .success(.read(regions))))
         fleet.settle()
         let read = try #require(log(client, asked))
@@ -135,7 +136,7 @@ import Testing
         let asked = client.ask(.archive(.readSnapshot(server.uid, name, .file(offset: offset))))
         if let job = fleet[1].jobs.first {
             let content = SnapshotPart.Content.file(bytes: ByteBuffer(string: bytes), length: 10)
-            fleet[1].kernel.jobEnded(
+            fleet[1].kernel.engine.jobEnded(
                 StorageOutcome(number: job.number, server: server.uid, result: .success(.part(content))))
             fleet.settle()
         }
@@ -186,7 +187,7 @@ import Testing
         fleet[1].kernel.simulateSnapshot(Samples.snapshot(of: server.uid, server.applied), of: server)
         fleet.run(milliseconds: 31_000)
         let content = SnapshotPart.Content.file(bytes: ByteBuffer(string: "abc"), length: 10)
-        fleet[1].kernel.jobEnded(
+        fleet[1].kernel.engine.jobEnded(
             StorageOutcome(number: job.number, server: server.uid, result: .success(.part(content))))
         fleet.run(milliseconds: 1_000)
         #expect(client.response(asked) != nil)

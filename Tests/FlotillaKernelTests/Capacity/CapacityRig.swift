@@ -5,6 +5,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -68,7 +69,7 @@ struct CapacityRig {
     }
 
     func setFreeDisk(_ bytes: Int, on nodes: Int...) async {
-        for node in nodes { fleet[node].kernel.measured(SystemReading(disk: (8 << 20, bytes))) }
+        for node in nodes { fleet[node].kernel.engine.measured(SystemReading(disk: (8 << 20, bytes))) }
         await files.run(milliseconds: 250)
     }
 }

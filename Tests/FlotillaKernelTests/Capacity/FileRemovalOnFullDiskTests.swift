@@ -3,6 +3,7 @@ import FlotillaLog
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -33,10 +34,10 @@ import Testing
         let rig = try await CapacityRig(["kept": "queue", "deleted": "queue"])
         let (node, kept, deleted) = (rig.fleet[3], try rig.server("kept", on: 3), try rig.server("deleted", on: 3))
         for name in ["kept", "deleted"] { try await rig.enqueue(1, to: name) }
-        for server in [kept, deleted] { node.kernel.logs.flush(server, through: server.applied) }
+        for server in [kept, deleted] { node.kernel.engine.logs.flush(server, through: server.applied) }
         await rig.files.run(milliseconds: 100)
         node.hasPromptDisk = false
-        node.kernel.takeSnapshotSoon(of: kept)
+        node.kernel.engine.takeSnapshotSoon(of: kept)
         try node.kernel.deleteServer(deleted)
         await rig.files.run(milliseconds: 1_100)
         func hasSegments() -> [Bool] {

@@ -6,6 +6,7 @@ import FlotillaWire
 import Synchronization
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -20,7 +21,7 @@ import Testing
 
     private func failWrites(on node: Int, of rig: CapacityRig) async throws -> HostedServer {
         let server = try rig.server("c", on: node)
-        rig.fleet[node].kernel.logs.flush(server, through: server.applied)
+        rig.fleet[node].kernel.engine.logs.flush(server, through: server.applied)
         await rig.setFreeDisk(0, on: node)
         rig.files.disk(node).isFull.withLock { $0 = true }
         return server
@@ -30,7 +31,7 @@ import Testing
     func `an up-to-date member is replaced if it has no space to reclaim deleted data`(node: Int) async throws {
         let rig = try await CapacityRig(["c": "queue"])
         let (old, other) = (try await fill(node, of: rig), try rig.server("c", on: 2))
-        rig.fleet[node].kernel.takeSnapshotSoon(of: old)
+        rig.fleet[node].kernel.engine.takeSnapshotSoon(of: old)
         await rig.files.run(milliseconds: 45_000)
         #expect(other.core.configuration.isVoter(old.uid), "all of its data is live")
         #expect(!rig.fleet[node].kernel.fitness(of: old).canLead)
@@ -57,7 +58,7 @@ import Testing
         for (free, isShort) in [(1 << 20, true), (0, true), (6 << 20, false), (0, true)] {
             await rig.setFreeDisk(free, on: 3)
             await rig.files.run(milliseconds: 11_000)
-            #expect((rig.fleet[3].kernel.capacityShortage != nil) == isShort)
+            #expect((rig.fleet[3].kernel.engine.capacityShortage != nil) == isShort)
         }
     }
 
@@ -65,7 +66,7 @@ import Testing
         let rig = try await CapacityRig(["c": "queue"])
         let old = try await fill(3, of: rig)
         try await rig.send(Queue.Command.settle(Array(1...18)), to: "c")
-        rig.fleet[3].kernel.takeSnapshotSoon(of: old)
+        rig.fleet[3].kernel.engine.takeSnapshotSoon(of: old)
         await rig.files.run(milliseconds: 15_000)
         rig.files.disk(3).isFull.withLock { $0 = false }
         await rig.files.run(milliseconds: 45_000)

@@ -6,6 +6,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -28,7 +29,7 @@ import Testing
         rig.fleet.kill(rig.fleet[3])
         try await rig.enqueue(2, to: "large")
         try await rig.restart(3, memory: 2 << 20)
-        #expect(rig.fleet[3].kernel.capacity.estimator.free.memory?.freeBytes == 0)
+        #expect(rig.fleet[3].kernel.engine.capacity.estimator.free.memory?.freeBytes == 0)
         #expect(await rig.files.put("a", "b", of: "small"))
     }
 
@@ -48,10 +49,10 @@ import Testing
 
     @Test func `high resident memory stops growth regardless of the state machines' estimates`() async throws {
         let rig = try await CapacityRig(["c": "queue"], memory: 2 << 20)
-        rig.fleet[2].kernel.measured(SystemReading(residentBytes: 1_900_000))
+        rig.fleet[2].kernel.engine.measured(SystemReading(residentBytes: 1_900_000))
         await rig.files.run(milliseconds: 250)
         #expect(try await rig.send(CapacityRig.message, to: "c")?.code == .busy)
-        rig.fleet[2].kernel.measured(SystemReading(residentBytes: 100_000))
+        rig.fleet[2].kernel.engine.measured(SystemReading(residentBytes: 100_000))
         await rig.files.run(milliseconds: 250)
         try await rig.enqueue(1, to: "c")
     }
@@ -60,8 +61,8 @@ import Testing
         let rig = try await CapacityRig(["c": "queue"], memory: 2 << 20)
         try await rig.enqueue(1, to: "c")
         let kernel = rig.fleet[2].kernel
-        kernel.measured(SystemReading(residentBytes: 1_900_000))
-        kernel.takeSnapshotSoon(of: try rig.server("c", on: 2))
+        kernel.engine.measured(SystemReading(residentBytes: 1_900_000))
+        kernel.engine.takeSnapshotSoon(of: try rig.server("c", on: 2))
         // `fleet.run` executes no background jobs, so the snapshot stays in progress.
         rig.fleet.run(milliseconds: 31_000)
         #expect(try await rig.send(CapacityRig.message, to: "c")?.code == .busy)
@@ -116,7 +117,7 @@ import Testing
                     != .noRoom)
         }
         #expect(try rig.server("c", on: 2).counters.entriesApplied > 55)
-        #expect(rig.fleet[2].kernel.capacity.states.bytes < 4 << 20)
+        #expect(rig.fleet[2].kernel.engine.capacity.states.bytes < 4 << 20)
     }
 
     @Test func `growth needs disk space on a majority, and deleting every other value frees it`() async throws {
@@ -129,7 +130,7 @@ import Testing
         await rig.setFreeDisk(2_000_000, on: 2)
         for number in 0..<11 { #expect(try await put(number) == nil) }
         let server = try rig.server("c", on: 2)
-        rig.fleet[2].kernel.logs.flush(server, through: server.applied)
+        rig.fleet[2].kernel.engine.logs.flush(server, through: server.applied)
         await rig.setFreeDisk(2_000_000, on: 2, 3)
         #expect(try await put(11) == .busy, "the nodes may find waste")
         await rig.files.run(milliseconds: 10_000)

@@ -6,6 +6,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -23,7 +24,7 @@ import Testing
         }
         try #require(halted.count == 1 && (!hasSnapshots || halted == ["a"]))
         let other = halted == ["a"] ? "b" : "a"
-        #expect(rig.fleet[3].kernel.capacity.states.bytes < 1 << 20)
+        #expect(rig.fleet[3].kernel.engine.capacity.states.bytes < 1 << 20)
         #expect(try await rig.send(CapacityRig.message, to: other) == nil, "a halted member blocks nobody")
         try await rig.send(Queue.Command.settle(Array(1...10)), to: other)
         let last = try rig.server(halted[0], on: 1).applied
@@ -52,7 +53,7 @@ import Testing
             try await rig.send(Tree.Command.perform(.put(Tree.Put(Tree.Key("/a"), CapacityRig.value))), to: "t")
         }
         try await rig.restart(3, memory: 2 << 20)
-        rig.fleet[3].kernel.haltForMemory(try rig.server("c", on: 3), needing: 900_000)
+        rig.fleet[3].kernel.engine.haltForMemory(try rig.server("c", on: 3), needing: 900_000)
         #expect(await rig.files.run(atMost: 30_000) { rig.fleet.server("c", on: 3).map { $0.failure == nil } == true })
         #expect(try rig.server("t", on: 3).machine.historyBytes < 400_000)
     }
@@ -64,14 +65,14 @@ import Testing
         }
         let tree = try rig.server("t", on: 3)
         try #require(tree.machine.historyBytes > 500_000)
-        rig.fleet[3].kernel.measured(SystemReading(residentBytes: 3_850_000))
+        rig.fleet[3].kernel.engine.measured(SystemReading(residentBytes: 3_850_000))
         #expect(await rig.files.run { tree.machine.historyBytes < 200_000 })
     }
 
     @Test func `deleting data allows growth again, although the freed heap stays resident`() async throws {
         let rig = try await CapacityRig(["c": "queue"], memory: 8 << 20)
         try await rig.enqueue(30, to: "c")
-        rig.fleet[1].kernel.measured(SystemReading(residentBytes: 7_300_000))
+        rig.fleet[1].kernel.engine.measured(SystemReading(residentBytes: 7_300_000))
         await rig.files.run(milliseconds: 250)
         #expect(try await rig.send(CapacityRig.message, to: "c") != nil)
         try await rig.send(Queue.Command.settle(Array(1...20)), to: "c")
@@ -101,7 +102,8 @@ import Testing
         #expect(server.failure == nil && server.liveBytes > 1_000_000)
         try rig.fleet[3].kernel.deleteServer(server)
         #expect(
-            rig.fleet[3].kernel.capacity.states.bytes == 0 && rig.fleet[3].kernel.capacity.restores?.claimedBytes == 0)
+            rig.fleet[3].kernel.engine.capacity.states.bytes == 0
+                && rig.fleet[3].kernel.engine.capacity.restores?.claimedBytes == 0)
     }
 
     @Test func `a node is not eligible for a member that would not fit into its memory`() async throws {

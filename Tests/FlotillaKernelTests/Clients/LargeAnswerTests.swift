@@ -3,6 +3,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests that query results respect the frame size limit, however much data is requested.

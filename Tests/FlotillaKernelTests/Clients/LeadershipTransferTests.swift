@@ -3,6 +3,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests leadership transfers that a client requests while another event also changes the leader.
@@ -39,7 +40,7 @@ import Testing
         delay(by: nil)
         let asked = ask(for: target)
         // The target never receives TimeoutNow. Instead, deliver a delayed TimeoutNow to the third member.
-        fleet[(old + 1) % 3 + 1].kernel.step(
+        fleet[(old + 1) % 3 + 1].kernel.engine.step(
             other, .message(.timeoutNow(TimeoutNow(term: server.core.term)), from: server.uid))
         #expect(fleet.run(atMost: 400) { client.response(asked) != nil })
         #expect(other.core.role == .leader)
@@ -71,7 +72,7 @@ import Testing
         let difference = MemberDifference(
             cluster: server.creation.clusterName, isOfState: false, first: 1, last: 8,
             groups: [Array(ids.prefix(2)), [ids[2]]], verdict: .majority)
-        fleet[old].kernel.markDiverged(server, difference)
+        fleet[old].kernel.engine.markDiverged(server, difference)
         #expect(fleet.run(atMost: 400) { client.response(asked) != nil })
         #expect(client.response(asked) == .done)
         #expect(target.core.role == .leader)

@@ -5,6 +5,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests sessions and connections when a node is paused, or when a client abandons its commands.
@@ -71,7 +72,7 @@ import Testing
         rig.fleet.sync(rig.fleet[1])
         rig.fleet.run(milliseconds: 100)
         let number = try #require(client.link)
-        let link = try #require(rig.fleet[1].kernel.links[number])
+        let link = try #require(rig.fleet[1].kernel.engine.links[number])
         #expect(link.openCommands == 0, "its session bounds how many wait")
         let next = send("later other", 101, lowestOpen: 100)
         #expect(link.openCommands == 0 && client.rejections[next] == nil)

@@ -2,6 +2,7 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests locate requests to a node whose member was removed from the cluster.

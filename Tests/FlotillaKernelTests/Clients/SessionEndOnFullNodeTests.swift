@@ -4,6 +4,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests sessions that are closed or expire while the leader's node has no memory or disk space for commands.
@@ -44,8 +45,8 @@ import Testing
         switch shortage {
         case .logLimit: node.status.limitReached = !hasCapacity
         case .diskSpace: node.status.diskFull = !hasCapacity
-        case .memory where hasCapacity: node.kernel.entryMemory.vacate(1 << 40)
-        case .memory: node.kernel.entryMemory.occupy(1 << 40)
+        case .memory where hasCapacity: node.kernel.engine.entryMemory.vacate(1 << 40)
+        case .memory: node.kernel.engine.entryMemory.occupy(1 << 40)
         }
         node.kernel.walCompleted([], status: node.status)
     }

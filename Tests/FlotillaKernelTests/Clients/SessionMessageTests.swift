@@ -4,6 +4,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// A value whose encoding exceeds the maximum size of a message.
@@ -87,7 +88,7 @@ private struct Long: WireCodable {
         let session = try rig.session(at: 1)
         let client = rig.client(1)
         let number = try #require(client.link)
-        let link = try #require(rig.fleet[1].kernel.links[number])
+        let link = try #require(rig.fleet[1].kernel.engine.links[number])
         func say(_ count: UInt64, from first: UInt64) throws {
             let text = String(repeating: "x", count: 200)
             for serial in first..<first + count {
@@ -96,10 +97,10 @@ private struct Long: WireCodable {
             }
         }
         try say(10, from: 1)
-        rig.fleet[1].kernel.socketHolds(16 << 20, of: link)
+        rig.fleet[1].kernel.engine.socketHolds(16 << 20, of: link)
         try say(10, from: 11)
         #expect(!link.closesAfterFlush, "one long answer may be on its way")
-        rig.fleet[1].kernel.socketHolds(32 << 20, of: link)
+        rig.fleet[1].kernel.engine.socketHolds(32 << 20, of: link)
         try say(1, from: 21)
         #expect(link.closesAfterFlush)
         #expect(rig.fleet.server("c", on: 1)?.counters.droppedSessionEvents ?? 0 > 0)
@@ -111,10 +112,10 @@ private struct Long: WireCodable {
         let server = try #require(rig.fleet.server("c", on: 1))
         var effects = Effects()
         effects.send(Long(), to: SessionID(id))
-        rig.fleet[1].kernel.issue(effects, of: server)
+        rig.fleet[1].kernel.engine.issue(effects, of: server)
         rig.fleet.settle()
         #expect(rig.client(1).events.isEmpty)
-        #expect(rig.fleet[1].events.contains { if case .effectDropped = $0 { true } else { false } })
+        #expect(rig.fleet[1].events.contains { if case .engine(.effectDropped) = $0 { true } else { false } })
     }
 
     @Test func `a client is disconnected if a burst of messages exceeds its send buffer limit`() throws {
@@ -124,10 +125,10 @@ private struct Long: WireCodable {
         let link = try #require(rig.client(1).link)
         let kernel = rig.fleet[1].kernel
         let event = SessionEvents.Event.message(ByteBuffer(repeating: 1, count: 1 << 20), [])
-        for _ in 0..<40 { kernel.sendEvents([event], to: SessionID(id), of: server) }
-        #expect(kernel.links[link]?.closesAfterFlush == true)
+        for _ in 0..<40 { kernel.engine.sendEvents([event], to: SessionID(id), of: server) }
+        #expect(kernel.engine.links[link]?.closesAfterFlush == true)
         #expect(server.counters.droppedSessionEvents >= 1)
         rig.fleet.settle()
-        #expect(kernel.links[link] == nil)
+        #expect(kernel.engine.links[link] == nil)
     }
 }

@@ -4,6 +4,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests a keep-alive that reaches the member on the client's home node before that member has applied the entry that

@@ -1,6 +1,7 @@
 import FlotillaConsensus
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests a node on which one cluster's log has future timestamps, because the node's clock was once wrong. The other

@@ -1,6 +1,7 @@
 import FlotillaConsensus
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests hosts that boot together, and whose clocks are corrected while the nodes are starting.

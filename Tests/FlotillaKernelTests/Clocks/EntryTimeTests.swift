@@ -4,6 +4,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests the timestamps of log entries when the wall clocks of nodes are wrong.
@@ -38,7 +39,9 @@ import Testing
         fleet.clockLeads = [:]
         fleet.run(milliseconds: 1_000)
         #expect(try fleet.leadOfNewEntry() == .zero)
-        let jumps = fleet[leader].events.compactMap { if case .clockJumped(let jump) = $0 { jump } else { nil } }
+        let jumps = fleet[leader].events.compactMap {
+            if case .engine(.clockJumped(let jump)) = $0 { jump } else { nil }
+        }
         #expect(jumps == [Self.hour, .zero - Self.hour])
         let values = fleet[leader].kernel.overview().values
         #expect(values.first { $0.name == "clock_jumps_total" }?.value == 2)

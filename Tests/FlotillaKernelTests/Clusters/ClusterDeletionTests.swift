@@ -5,6 +5,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Deletion of whole clusters.
@@ -47,7 +48,7 @@ import Testing
             #expect(tombstones(node).map(\.index) == [server.core.lastIndex])
             #expect(tombstones(node).map(\.term) == [server.core.term])
             #expect(node.jobs.contains { if case .removeServer = $0.work { true } else { false } })
-            #expect(node.kernel.entryMemory.bytes == 0)
+            #expect(node.kernel.engine.entryMemory.bytes == 0)
         }
         let after = client.add(4, to: server.uid)[0]
         #expect(client.rejection(after)?.code == .unknownServer)
@@ -216,7 +217,7 @@ import Testing
         let fleet = try KernelFleet(1)
         try fleet.start("c", on: [1])
         let server = try #require(fleet.server("c", on: 1))
-        fleet[1].kernel.halt(server, .init(index: server.applied.next, message: "it has failed"))
+        fleet[1].kernel.engine.halt(server, .init(index: server.applied.next, message: "it has failed"))
         let (client, number) = try delete(fleet, 1)
         #expect(client.response(number) == .done && isGone(fleet, on: [1]))
     }
@@ -229,7 +230,7 @@ import Testing
         let end = try #require(fleet.server("c", on: leader)?.core.endIndex)
         let server = try #require(fleet.server("c", on: leader))
         try #require(server.core.durableIndex == end)
-        fleet[leader].kernel.logs.flush(server, through: end)
+        fleet[leader].kernel.engine.logs.flush(server, through: end)
         fleet.settle()
         let flushes = fleet[leader].jobs.compactMap { if case .flush(let order) = $0.work { order } else { nil } }
         #expect(flushes.map(\.regions.last?.last) == [end.previous])
@@ -246,7 +247,7 @@ import Testing
         let stranger = try #require(kernel.peers.first { $0.name == fleet[4].name })
         let end = PeerMessage.DeletedCluster(cluster: server.creation.clusterID, index: 9, term: 1)
         kernel.receiveClusterEnds([end], from: stranger)
-        kernel.memberIsMissing(server.uid, of: server.creation.clusterID, on: member)
+        kernel.engine.memberIsMissing(server.uid, of: server.creation.clusterID, on: member)
         fleet.run(milliseconds: 1_000)
         #expect(fleet.server("c", on: leader) != nil)
         var known = end
@@ -265,8 +266,8 @@ import Testing
         #expect(kernel.stopServer(of: creation.clusterName) == nil)
         let end = PeerMessage.DeletedCluster(cluster: creation.clusterID, index: 9, term: 1)
         kernel.receiveClusterEnds([end, end], from: member)
-        #expect(kernel.output.events.count { if case .serverDeleted = $0 { true } else { false } } == 1)
-        #expect(kernel.bytesInMemory == kernel.recountedBytesInMemory)
+        #expect(kernel.drainEvents().count { if case .serverDeleted = $0 { true } else { false } } == 1)
+        #expect(kernel.engine.bytesInMemory == kernel.engine.recountedBytesInMemory)
     }
 
     @Test func `the tombstone of an abandoned start contains no deletion entry, even after a restart`() throws {

@@ -4,6 +4,7 @@ import FlotillaMachines
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -17,7 +18,7 @@ import Testing
         #expect(await files.put("k", "a value to be damaged"))
         await files.run(milliseconds: 1_000)
         let server = try #require(fleet.server("c", on: 3))
-        fleet[3].kernel.logs.flush(server, through: server.core.durableIndex)
+        fleet[3].kernel.engine.logs.flush(server, through: server.core.durableIndex)
         #expect(await files.run { server.log.flushed == server.core.lastIndex })
         fleet.kill(fleet[3])
         files.flipBit(ofEntry: "damaged", of: server.uid, on: 3)

@@ -2,6 +2,7 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests the limit on tombstones while a node is down and cannot acknowledge deletions.
@@ -25,6 +26,6 @@ import Testing
         #expect(fleet[1].kernel.deletions.count == 4)
         try fleet.restart(fleet[2])
         #expect(await files.run { fleet[1].kernel.deletions.count == 0 }, "it has answered for all")
-        #expect(peer.deletions.heard == fleet[1].kernel.deletions.nextNumber)
+        #expect(peer.fleet.deletions.heard == fleet[1].kernel.deletions.nextNumber)
     }
 }

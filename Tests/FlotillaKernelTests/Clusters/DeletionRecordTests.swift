@@ -3,6 +3,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests how long nodes keep the tombstones of deleted clusters. Three of the four nodes host a member of the cluster.

@@ -2,6 +2,7 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -32,7 +33,7 @@ import Testing
         let fleet = try KernelFleet(3)
         fleet.clockLeads[fleet[1].name] = Self.weeks
         fleet.run(milliseconds: 12_000)
-        #expect(fleet[1].kernel.wallClock > fleet.trueTime + 1_000_000_000_000)
-        #expect(fleet[1].kernel.timeOfFleet().lowerBound < fleet.trueTime + 2_000_000_000)
+        #expect(fleet[1].kernel.engine.wallClock > fleet.trueTime + 1_000_000_000_000)
+        #expect(fleet[1].kernel.engine.timeOfFleet().lowerBound < fleet.trueTime + 2_000_000_000)
     }
 }

@@ -3,6 +3,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests nodes that had to discard tombstones before all nodes had acknowledged the deletions.

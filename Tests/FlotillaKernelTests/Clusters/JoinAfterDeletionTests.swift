@@ -2,6 +2,7 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests a cluster that was deleted on two of its three nodes, and whose third member continues alone after a shrink
@@ -28,7 +29,7 @@ import Testing
         #expect(fleet.run { fleet.leader(of: "c") == 1 })
 
         try fleet.restart(fleet[2])
-        #expect(fleet.run { fleet[1].kernel.isConnected(to: fleet[2].name) })
+        #expect(fleet.run { fleet[1].kernel.engine.isConnected(to: fleet[2].name) })
         fleet.run(milliseconds: 2_000)
         let names = [fleet[1].name, fleet[2].name]
         fleet.delay = { from, to in [from.name, to.name] == names ? .milliseconds(100) : .zero }

@@ -3,6 +3,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests two rival copies of a cluster, created by separate shrinks on nodes 1 and 2. The copy on node 1 has added a

@@ -3,6 +3,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests which deletions `Tombstones` retains. Recovery adds tombstones in the order of their member IDs, not in the

@@ -3,6 +3,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests tombstones of the same age, which occur when clusters are deleted together or recovered at the same startup.

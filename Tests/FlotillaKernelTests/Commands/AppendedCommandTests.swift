@@ -3,6 +3,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests commands with the reply mode `afterAppend`, whose clients receive only the log index and may later wait for
@@ -70,7 +71,7 @@ import Testing
 
     @Test func `a leader whose whole log was compacted still accepts afterAppend commands of a session`() throws {
         let session = try session()
-        fleet[1].kernel.step(server, .compacted(through: server.applied))
+        fleet[1].kernel.engine.step(server, .compacted(through: server.applied))
         // Stall the disk, so that no further entry is applied.
         fleet[1].hasPromptDisk = false
         let first = append(1, of: session)
@@ -90,18 +91,18 @@ import Testing
             if case .error(let error)? = response { error.code } else { nil }
         }
         #expect(wait(term) == .done && code(wait(term.next)) == .overwritten)
-        fleet[1].kernel.step(server, .compacted(through: 5))
+        fleet[1].kernel.engine.step(server, .compacted(through: 5))
         #expect(wait(term) == .done, "the last one before the cut is of the same term")
         #expect(code(wait(term.next)) == .overwritten, "terms never fall")
         #expect(wait(.zero) == .done, "whoever names no term is content with any")
         // Start a later term and compact again, so that the last compacted entry has a different term than entry 3.
-        fleet[1].kernel.step(server, .triggerElection)
+        fleet[1].kernel.engine.step(server, .triggerElection)
         fleet.kill(fleet[1])
         try fleet.restart(fleet[1])
         let next = try #require(fleet.server("c", on: 1))
         #expect(fleet.run { next.core.readyToServe })
         let caller = fleet.client(of: fleet[1])
-        fleet[1].kernel.step(next, .compacted(through: next.core.commitIndex))
+        fleet[1].kernel.engine.step(next, .compacted(through: next.core.commitIndex))
         let entry = AppliedEntry(index: 3, term: term)
         let asked = caller.ask(.awaitApplied(next.uid, entry, timeoutMilliseconds: 1_000))
         #expect(code(caller.response(asked)) == .outcomeUnknown)

@@ -4,6 +4,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests how much of a busy cluster's load is written to the write-ahead log before the command of a quiet cluster.
@@ -56,7 +57,7 @@ import Testing
         #expect(client.number(addition) == 2 && entriesBeforeSync == window)
         for _ in 0..<3 { sync() }
         #expect(puts.map { client.results[$0]?.index } == (2..<count + 2).map { LogIndex(UInt64($0)) })
-        #expect(client.link.flatMap { fleet[1].kernel.links[$0] }?.openCommandBytes == 0)
+        #expect(client.link.flatMap { fleet[1].kernel.engine.links[$0] }?.openCommandBytes == 0)
     }
 
     @Test(arguments: [(isFlushing: false, window: 4), (isFlushing: true, window: 1)])
@@ -66,7 +67,7 @@ import Testing
         sync()
         if isFlushing {
             let share = WALFileContents.Share(server: busy.uid, last: busy.core.durableIndex, bytes: 1)
-            fleet[1].kernel.logs.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
+            fleet[1].kernel.engine.logs.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
             fleet.settle()
         }
         #expect(busy.log.work.isWritingSegments == isFlushing)

@@ -4,6 +4,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaMachine
 
@@ -165,14 +166,17 @@ private struct Till<Release: Code>: StateMachine {
         #expect(fleet.run { fleet.server("c", on: other)?.applied ?? .zero >= index })
         let member = try #require(fleet.server("c", on: other))
         #expect(member.failure == nil && member.counters.skippedCommands == 1)
-        #expect(fleet[other].events.contains { if case .commandsSkipped(_, index, _, 1) = $0 { true } else { false } })
+        #expect(
+            fleet[other].events.contains {
+                if case .engine(.commandsSkipped(_, index, _, 1)) = $0 { true } else { false }
+            })
     }
 
     @Test func `an undecodable command appended by the state machine is dropped and halts no member`() throws {
         try fleet.start("c", machine: "till", on: [1, 2, 3])
         let (server, node) = try fleet.servingLeader()
         #expect(try fleet.add(100, at: node) == 100)
-        #expect(fleet[node].events.contains { if case .effectDropped = $0 { true } else { false } })
+        #expect(fleet[node].events.contains { if case .engine(.effectDropped) = $0 { true } else { false } })
         #expect(try fleet.add(200, at: node) == 300)
         #expect(try mark(at: server.core.lastIndex, of: server) != 0)
         #expect(try fleet.add(1, at: node) == 302)

@@ -5,6 +5,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Commands of low and normal priority.
@@ -107,7 +108,7 @@ import Testing
         #expect(server.lowPriority.count == 24)
         let member = try #require(fleet.server("c", on: leader % 3 + 1)).uid
         let later = ReadRound(term: Term(server.core.term.rawValue + 5), round: 1)
-        fleet[leader].kernel.step(server, .message(.readRoundReply(later), from: member))
+        fleet[leader].kernel.engine.step(server, .message(.readRoundReply(later), from: member))
         #expect(server.core.role == .follower)
         fleet.settle()
         #expect(server.lowPriority.isEmpty)
@@ -116,7 +117,7 @@ import Testing
 
     @Test func `low-priority commands count towards the connection's limit until they have a reply`() throws {
         let number = try #require(client.link)
-        let link = try #require(fleet[leader].kernel.links[number])
+        let link = try #require(fleet[leader].kernel.engine.links[number])
         send(30, .low, from: 1_000)
         #expect(link.openCommands == 30 && link.openCommandBytes > 0)
         fleet.settle()
@@ -133,7 +134,7 @@ import Testing
     @Test func `trailing bytes in a low-priority frame are released once its commands are appended`() throws {
         let kernel = fleet[leader].kernel
         let number = try #require(client.link)
-        let link = try #require(kernel.links[number])
+        let link = try #require(kernel.engine.links[number])
         client.send { buffer in
             buffer.writeFrame(.commands) { buffer in
                 let start = buffer.writerIndex
@@ -149,7 +150,7 @@ import Testing
         fleet.settle()
         #expect(client.number(80) == 1)
         #expect(link.openCommandBytes == 0)
-        #expect(kernel.entryMemory.bytes == server.table.byteCount)
+        #expect(kernel.engine.entryMemory.bytes == server.table.byteCount)
     }
 
     @Test func `a malformed low-priority command closes the connection, but earlier commands apply`() throws {
@@ -170,7 +171,7 @@ import Testing
         }
         fleet.settle()
         let link = try #require(client.link)
-        #expect(fleet[leader].kernel.links[link] == nil)
+        #expect(fleet[leader].kernel.engine.links[link] == nil)
         #expect(server.lowPriority.isEmpty)
         let other = fleet.client(of: fleet[leader])
         #expect(other.number(other.query(server.uid, .consistent)) == 1)
@@ -184,7 +185,7 @@ import Testing
         }
         #expect(throws: WireError.self) {
             guard let link = client.link else { return }
-            try fleet[leader].kernel.receive(&buffer, on: link)
+            try fleet[leader].kernel.engine.receive(&buffer, on: link)
         }
     }
 }

@@ -5,6 +5,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests commands that are delayed because a client writes faster than the leader's disk.
@@ -49,14 +50,14 @@ import Testing
         client.put(ofBytes: 10, to: server.uid)
         freeDisk()
         #expect(server.core.lastIndex == 5 && server.delayed.isEmpty)
-        #expect(fleet[1].kernel.entryMemory.bytes == server.table.byteCount)
+        #expect(fleet[1].kernel.engine.entryMemory.bytes == server.table.byteCount)
     }
 
     @Test func `commands wait for the disk, and keep their order`() {
         #expect(server.delayed.count == 2)
         freeDisk()
         #expect(numbers.map { client.results[$0]?.index } == [2, 3, 4, 5])
-        #expect(client.link.flatMap { fleet[1].kernel.links[$0] }?.openCommandBytes == 0)
+        #expect(client.link.flatMap { fleet[1].kernel.engine.links[$0] }?.openCommandBytes == 0)
     }
 
     @Test func `delayed commands are rejected when the node stops`() {

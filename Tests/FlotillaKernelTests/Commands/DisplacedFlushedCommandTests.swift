@@ -5,6 +5,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -18,7 +19,7 @@ import Testing
         for number in 0..<5 { #expect(await files.put("k\(number)", "value")) }
         await files.run(milliseconds: 1_500)
         let before = try #require(fleet.server("c", on: 1))
-        fleet[1].kernel.logs.flush(before, through: before.core.durableIndex)
+        fleet[1].kernel.engine.logs.flush(before, through: before.core.durableIndex)
         await files.run(milliseconds: 100)
         for number in 1...3 { fleet.kill(fleet[number]) }
 
@@ -39,7 +40,7 @@ import Testing
         await files.run(milliseconds: 100)
         #expect(client.rejection(numbers[0]) == nil, "taken in")
         // Flush the entries, as happens when a write-ahead log file is full or memory is low.
-        fleet[1].kernel.logs.flush(server, through: server.core.durableIndex)
+        fleet[1].kernel.engine.logs.flush(server, through: server.core.durableIndex)
         await files.run(milliseconds: 100)
 
         try await files.restart(3)

@@ -4,6 +4,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests a leader whose state machine fails for a reason local to its node, while clients are waiting for deferred
@@ -21,7 +22,7 @@ import Testing
         let number = client.submit([command], prefix: CommandPrefix(session: place), to: server.uid)[0]
         #expect(rig.fleet.run { !server.lateReplies.isEmpty })
         let failure = MachineFailure(index: server.applied.next, message: "its next entries are in no file")
-        rig.fleet[leader].kernel.halt(server, failure, isLocal: true)
+        rig.fleet[leader].kernel.engine.halt(server, failure, isLocal: true)
         rig.fleet.settle()
         // The outcome is unknown rather than failed, because the other members have applied the command and the next
         // leader will reply.

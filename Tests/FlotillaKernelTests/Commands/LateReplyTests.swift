@@ -4,6 +4,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests deferred replies, which a state machine sends while applying a later entry.
@@ -31,7 +32,7 @@ import Testing
         try rig.run("timer bell 200")
         #expect(rig.fleet.run { client.results[slow] != nil })
         let link = try #require(client.link)
-        #expect(rig.fleet[try rig.leader].kernel.links[link]?.openCommands == 0)
+        #expect(rig.fleet[try rig.leader].kernel.engine.links[link]?.openCommands == 0)
     }
 
     @Test func `a retried command of a session gets its deferred reply from the next leader`() throws {
@@ -76,7 +77,7 @@ import Testing
         #expect(rig.fleet.server("c", on: 1)?.failure != nil)
         #expect(client.rejections[waiting]?.code == .halted)
         let link = try #require(client.link)
-        #expect(rig.fleet[1].kernel.links[link]?.openCommands == 0)
+        #expect(rig.fleet[1].kernel.engine.links[link]?.openCommands == 0)
     }
 
     @Test func `a disconnected client is removed even if the state machine never replies`() throws {

@@ -6,6 +6,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaLog
 
@@ -18,7 +19,7 @@ import Testing
         let server = try #require(rig.fleet.server("c", on: 1))
         let machine = try #require(server.machine as? MachineHost<Scripted>)
         var seen: [UInt64] = []
-        rig.fleet[1].kernel.stopwatch = {
+        rig.fleet[1].kernel.engine.stopwatch = {
             seen.append(UInt64(machine.state.told.count))
             return UInt64(machine.state.told.count) * nanoseconds
         }
@@ -60,7 +61,7 @@ import Testing
             _ = try submit(10, rig)
             rig.fleet.run(milliseconds: 1_000)
         }
-        let reports = rig.fleet[1].events.count { if case .machineIsSlow = $0 { true } else { false } }
+        let reports = rig.fleet[1].events.count { if case .engine(.machineIsSlow) = $0 { true } else { false } }
         #expect(reports == (isSlow ? 1 : 0))
         let server = try #require(rig.fleet.server("c", on: 1))
         #expect(server.pace.slowAverage(at: rig.fleet[1].kernel.now) == (isSlow ? nanoseconds : nil))
@@ -104,11 +105,11 @@ import Testing
         let numbers = try submit(50, rig)
         rig.fleet.settle()
         guard isOtherBusy else {
-            return #expect(kernel.budget.restEnd == nil && rig.client(1).results[numbers[49]] != nil)
+            return #expect(kernel.engine.budget.restEnd == nil && rig.client(1).results[numbers[49]] != nil)
         }
-        let next = try #require(kernel.budget.restEnd)
+        let next = try #require(kernel.engine.budget.restEnd)
         #expect(next >= kernel.now + .milliseconds(8))
-        #expect(kernel.deadline <= next)
+        #expect(kernel.engine.deadline <= next)
         let number = rig.client(1).submit([command], to: quick.uid)[0]
         rig.fleet.settle()
         #expect(rig.client(1).results[number] != nil && rig.client(1).results[numbers[49]] == nil)
@@ -126,7 +127,7 @@ import Testing
             let number = try submit(1, rig)[0]
             #expect(rig.fleet.run { rig.client(1).results[number] != nil })
         }
-        let warnings = rig.fleet[1].events.filter { if case .copiedState = $0 { true } else { false } }
-        #expect(warnings == (isFrozen ? [.copiedState(server.creation.id, milliseconds: 300)] : []))
+        let warnings = rig.fleet[1].events.filter { if case .engine(.copiedState) = $0 { true } else { false } }
+        #expect(warnings == (isFrozen ? [.engine(.copiedState(server.creation.id, milliseconds: 300))] : []))
     }
 }

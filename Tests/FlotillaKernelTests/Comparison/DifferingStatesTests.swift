@@ -6,6 +6,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests the detection of members whose states have diverged although their replies are equal.
@@ -26,7 +27,7 @@ import Testing
                 while let piece = try state.pieces() {
                     checksum = piece.withUnsafeReadableBytes { Checksum.crc32c($0, continuing: checksum) }
                 }
-                node.kernel.jobEnded(
+                node.kernel.engine.jobEnded(
                     StorageOutcome(
                         number: job.number, server: job.server, result: .success(.summedUp(checksum, bytes: 0))))
                 count += 1
@@ -66,7 +67,7 @@ import Testing
         #expect(try sumUpStates(in: fleet) == 3)
         #expect((hurt.failure != nil) == isSpoilt)
         let found = fleet[leader].events.compactMap { event in
-            if case .membersDiffer(let difference) = event { difference } else { nil }
+            if case .engine(.membersDiffer(let difference)) = event { difference } else { nil }
         }
         #expect(found.map(\.last) == (isSpoilt ? [40] : []) && found.allSatisfy(\.isOfState))
         fleet.run(milliseconds: 100)

@@ -7,6 +7,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests members that apply the same entries but produce different results.
@@ -23,7 +24,7 @@ import Testing
         configuration.haltDiffering = halts
         let fleet = try KernelFleet(count, machines: machines, configuration: configuration)
         // Simulate a node of an earlier release, which does not report the checksum of its executable.
-        if let older { fleet[older].kernel.program = nil }
+        if let older { fleet[older].kernel.engine.program = nil }
         try fleet.start("c", machine: machine, on: Array(1...count))
         fleet.run(milliseconds: 300)
         return fleet
@@ -42,7 +43,7 @@ import Testing
     }
 
     private func differences(on node: KernelFleet.Node) -> [MemberDifference] {
-        node.events.compactMap { if case .membersDiffer(let difference) = $0 { difference } else { nil } }
+        node.events.compactMap { if case .engine(.membersDiffer(let difference)) = $0 { difference } else { nil } }
     }
 
     private func name(_ number: Int) throws -> ServerID {
@@ -125,7 +126,7 @@ import Testing
             await files.run(atMost: 30_000) {
                 (1...count).allSatisfy { $0 == leader || isReplaced(old[$0 - 1], on: $0, in: fleet) }
             })
-        #expect(fleet[leader].kernel.knownDifference(of: old[leader - 1]) == nil)
+        #expect(fleet[leader].kernel.engine.knownDifference(of: old[leader - 1]) == nil)
         guard count > 2 else { return }
         fleet.kill(fleet[leader])
         #expect(await files.run { fleet.leader(of: "c").map { $0 != leader } ?? false })
@@ -178,7 +179,8 @@ import Testing
             let digest = MemberDigest(
                 address: ConsensusAddress(cluster: server.creation.clusterID, sender: sender, target: server.uid),
                 subject: .replies, first: 801, last: 808, term: 1, version: 0, checksum: UInt32(number))
-            fleet[leader].kernel.receive(digest, from: try #require(fleet[leader].kernel.peersByID[fleet[number].id]))
+            fleet[leader].kernel.engine.receive(
+                digest, from: try #require(fleet[leader].kernel.peersByID[fleet[number].id]))
         }
         try #require(server.comparison.open.first?.results.count == 2)
         let client = fleet.client(of: fleet[leader])
@@ -197,7 +199,7 @@ import Testing
         let found = try #require(differences(on: fleet[1]).first)
         let groups: Set<[ServerID]> = try [[name(1)], [name(2)]]
         #expect(found.verdict == .undecided && Set(found.groups) == groups)
-        #expect(differences(on: fleet[3]).isEmpty && fleet[3].kernel.counters.unknownFrames == 0)
+        #expect(differences(on: fleet[3]).isEmpty && fleet[3].kernel.engine.counters.unknownFrames == 0)
         #expect(!fleet[3].sentToPeers.contains(.memberDigest))
         for number in 1...3 { #expect(fleet.server("c", on: number)?.failure == nil) }
     }
@@ -216,7 +218,7 @@ import Testing
 
     @Test func `members that run different executables are not compared`() throws {
         let fleet = try fleet(3)
-        for number in 1...3 { fleet[number].kernel.program = UInt64(number) }
+        for number in 1...3 { fleet[number].kernel.engine.program = UInt64(number) }
         fleet.run(milliseconds: 300)
         try #require(fleet.server("c", on: 2)).spoil(with: 5 as Int64)
         try add(100, in: fleet)
@@ -257,7 +259,7 @@ import Testing
         let restarted = try #require(fleet.server("c", on: follower))
         #expect(restarted.uid == second.uid && restarted.failure != nil)
         #expect(await files.run { isReplaced(second, on: follower, in: fleet) })
-        #expect(fleet[follower].kernel.distrusted.value.isEmpty)
+        #expect(fleet[follower].kernel.engine.distrusted.value.isEmpty)
     }
 
     @Test func `a restarted member takes part in comparisons without false reports of divergence`() throws {

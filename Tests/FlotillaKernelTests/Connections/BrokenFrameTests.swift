@@ -3,6 +3,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests that malformed and truncated frames are rejected with an error, without a trap and without allocating the
@@ -32,7 +33,7 @@ import Testing
         let link = try #require(client.link)
         var bytes = frame(to: server.uid, count: count, broken)
         var refusal: WireError?
-        do throws(WireError) { try fleet[1].kernel.receive(&bytes, on: link) } catch { refusal = error }
+        do throws(WireError) { try fleet[1].kernel.engine.receive(&bytes, on: link) } catch { refusal = error }
         fleet.settle()
         // Send another command, so that the caller can check that the member still works and has applied the command
         // before the malformed item.
@@ -125,11 +126,11 @@ import Testing
         for round in 0..<100_000 {
             // Send a hello in most rounds, and leave the connection unidentified in the others. The kernel must respond
             // or throw in both cases.
-            let link = fleet[1].kernel.accepted()
+            let link = fleet[1].kernel.engine.accepted()
             if round % 8 != 0 {
                 var hello = ByteBuffer()
                 hello.writeFrame(.hello) { Hello(role: .client(1)).encode(into: &$0) }
-                try fleet[1].kernel.receive(&hello, on: link.id)
+                try fleet[1].kernel.engine.receive(&hello, on: link.id)
             }
             var bytes = round % 2 == 0 ? commands : queries
             for _ in 0...(random.next() % 4) {
@@ -140,8 +141,8 @@ import Testing
             // legitimately succeed.
             if bytes.getInteger(at: bytes.readerIndex + 4) == FrameType.deleteCluster.rawValue { continue }
             // Ignore protocol errors, which are expected. The test checks only that the kernel does not trap.
-            try? fleet[1].kernel.receive(&bytes, on: link.id)
-            fleet[1].kernel.closed(link.id, reason: "the round is over")
+            try? fleet[1].kernel.engine.receive(&bytes, on: link.id)
+            fleet[1].kernel.engine.closed(link.id, reason: "the round is over")
             if round % 1_000 == 0 { fleet.settle() }
         }
         let client = fleet.client(of: fleet[1])

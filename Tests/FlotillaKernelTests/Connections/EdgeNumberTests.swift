@@ -5,6 +5,7 @@ import Foundation
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests a running node with frames that contain boundary values in their numeric fields.
@@ -58,10 +59,10 @@ import Testing
             for frame in variants {
                 // Send the hello twice, because the second hello is compared with the values stored from the first.
                 for _ in 0..<2 {
-                    let link = rig.kernel.accepted().id
+                    let link = rig.kernel.engine.accepted().id
                     var buffer = ByteBuffer(bytes: frame)
-                    try? rig.kernel.receive(&buffer, on: link)
-                    rig.kernel.closed(link, reason: "the next one comes")
+                    try? rig.kernel.engine.receive(&buffer, on: link)
+                    rig.kernel.engine.closed(link, reason: "the next one comes")
                 }
             }
             rig.fleet.settle()
@@ -127,12 +128,12 @@ import Testing
         func room(_ length: UInt32, come: Int) -> Int? {
             var buffer = ByteBuffer(integer: length, endianness: .little)
             buffer.writeRepeatingByte(0, count: come - 4)
-            return Kernel.expectedLength(of: buffer)
+            return Engine.expectedLength(of: buffer)
         }
         #expect(room(.max, come: 4) == 16)
         #expect(room(16 << 20, come: 100_000) == 400_000)
         #expect(room(1_000, come: 500) == 1_004, "the whole frame")
         #expect(room(.max, come: 8 << 20) == Limits.frameBytes + 4)
-        #expect(Kernel.expectedLength(of: ByteBuffer(bytes: [1, 2])) == nil)
+        #expect(Engine.expectedLength(of: ByteBuffer(bytes: [1, 2])) == nil)
     }
 }

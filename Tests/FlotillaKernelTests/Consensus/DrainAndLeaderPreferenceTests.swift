@@ -3,6 +3,7 @@ import FlotillaMachine
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests nodes that are drained, or that host leaders only as a last resort.
@@ -77,7 +78,7 @@ import Testing
     @Test func `a last-resort node does not transfer leadership to a halted member`() throws {
         for number in 1...2 { try fleet.restart(number) { $0.leadsAsLastResort = true } }
         let halted = try #require(fleet.server("c", on: 3))
-        fleet[3].kernel.halt(
+        fleet[3].kernel.engine.halt(
             halted, MachineFailure(index: halted.applied.next, message: "it has failed"), isLocal: true)
         fleet.run(milliseconds: 5_000)
         let leader = try fleet.servingLeader()

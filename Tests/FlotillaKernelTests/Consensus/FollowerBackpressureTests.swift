@@ -6,6 +6,7 @@ import NIOCore
 import Synchronization
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -49,8 +50,8 @@ import Testing
 
     @Test func `a follower stays within the memory limit, and catches up when disk space is free`() async throws {
         await put(60)
-        #expect(fleet[full].kernel.entryMemory.bytes < Self.limit + 11_000)
-        #expect(fleet[full].kernel.isFull && follower.counters.appendsHeldBack > 0)
+        #expect(fleet[full].kernel.engine.entryMemory.bytes < Self.limit + 11_000)
+        #expect(fleet[full].kernel.engine.isFull && follower.counters.appendsHeldBack > 0)
         #expect(follower.core.leader == leader.server.uid)
         files.disk(full).isFull.withLock { $0 = false }
         #expect(await files.run { follower.applied == leader.server.applied })
@@ -77,7 +78,7 @@ import Testing
     @Test func `a follower far above its memory limit resumes as soon as its disk has space`() async throws {
         await put(20)
         // Simulate memory that is used by uncommitted entries of other clusters.
-        fleet[full].kernel.entryMemory.occupy(3 * Self.limit)
+        fleet[full].kernel.engine.entryMemory.occupy(3 * Self.limit)
         fleet.kill(fleet[third])
         let waiting = submit()
         await files.run(milliseconds: 3_000)
@@ -96,7 +97,10 @@ import Testing
             refusal = put.client.rejections[put.number]
         }
         #expect(refusal?.code == .busy)
-        #expect(await files.run { (1...3).allSatisfy { fleet[$0].kernel.isFull && fleet[$0].kernel.isAnyPeerFull } })
+        #expect(
+            await files.run {
+                (1...3).allSatisfy { fleet[$0].kernel.engine.isFull && fleet[$0].kernel.engine.isAnyPeerFull }
+            })
         await files.run(milliseconds: 1_000)
         #expect(await files.put("k", "v", of: "small"))
     }
@@ -104,7 +108,7 @@ import Testing
     @Test func `a full follower accepts the no-op entry of a new leader`() async throws {
         await put(20)
         // Wait until the node is considered full, so that its member campaigns later than the third member.
-        #expect(await files.run { fleet[full].kernel.isFull })
+        #expect(await files.run { fleet[full].kernel.engine.isFull })
         fleet.kill(fleet[leader.node])
         #expect(await files.run { fleet.server("c", on: third)?.core.readyToServe == true })
         #expect(await files.get("k", on: third, .consistent) == Self.value)
@@ -125,9 +129,9 @@ import Testing
     }
 
     @Test func `entries in the open batch count towards the memory limit`() {
-        #expect(!fleet[full].kernel.needsBackpressure)
-        fleet[full].kernel.open.bytes = ByteBuffer(repeating: 0, count: Self.limit)
-        #expect(fleet[full].kernel.needsBackpressure)
+        #expect(!fleet[full].kernel.engine.needsBackpressure)
+        fleet[full].kernel.engine.open.bytes = ByteBuffer(repeating: 0, count: Self.limit)
+        #expect(fleet[full].kernel.engine.needsBackpressure)
     }
 
     /// After one command, the leader is still pipelining entries to the follower. After more commands, the leader is

@@ -3,6 +3,7 @@ import FlotillaMachine
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 private protocol Code: Sendable { static var range: ClosedRange<MachineVersion> { get } }

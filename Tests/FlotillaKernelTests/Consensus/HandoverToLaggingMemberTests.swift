@@ -3,6 +3,7 @@ import FlotillaMachine
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests a leader whose node lacks the state machine, while the only other running member lags far behind.

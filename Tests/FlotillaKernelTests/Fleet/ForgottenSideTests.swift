@@ -2,6 +2,7 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests nodes that return after a shrink has excluded their members and `node forget` has removed them from the fleet.
@@ -65,7 +66,7 @@ import Testing
         let (client, server) = (fleet.client(of: fleet[2]), try #require(fleet.server("c", on: 2)))
         fleet.heal()
         #expect(fleet.run { fleet.hosts == [1] && (2...3).allSatisfy { !fleet[$0].kernel.servers.stopped.isEmpty } })
-        #expect(client.link.map { fleet[2].kernel.links[$0] == nil } == true)
+        #expect(client.link.map { fleet[2].kernel.engine.links[$0] == nil } == true)
         for number in 2...3 { expectNoService(from: number, term: server.core.term) }
     }
 
@@ -76,7 +77,7 @@ import Testing
         fleet.heal()
         for number in 1...2 { try fleet.restart(number) }
         fleet.run(milliseconds: 3_000)
-        #expect(fleet[1].kernel.counters.refusedConnections > 0 && !fleet.sees(1, 2))
+        #expect(fleet[1].kernel.engine.counters.refusedConnections > 0 && !fleet.sees(1, 2))
         #expect(try fleet.add(1, at: 1) == 3 && fleet.add(1, at: 2) == 2)
     }
 

@@ -4,6 +4,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -105,7 +106,7 @@ import Testing
         fleet.run(milliseconds: 2_000)
         for name in ["c", "d"] { #expect(fleet.server(name, on: 3)?.core.configuration.formatLevel == .original) }
         let job = try #require(fleet[3].jobs.first { if case .markDirectory(.moves) = $0.work { true } else { false } })
-        fleet[3].kernel.jobEnded(StorageOutcome(number: job.number, server: job.server, result: .success(.done)))
+        fleet[3].kernel.engine.jobEnded(StorageOutcome(number: job.number, server: job.server, result: .success(.done)))
         #expect(
             fleet.run { ["c", "d"].allSatisfy { fleet.server($0, on: 3)?.core.configuration.formatLevel == .moves } })
     }

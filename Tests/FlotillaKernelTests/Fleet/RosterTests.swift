@@ -3,6 +3,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -63,7 +64,7 @@ import Testing
         let job = try #require(fleet[1].jobs.last)
         fleet[1].jobs = []
         let full = StorageError(FileSystemError(operation: "write", path: "fleet.tmp", errno: 28))
-        fleet[1].kernel.jobEnded(StorageOutcome(number: job.number, server: job.server, result: .failure(full)))
+        fleet[1].kernel.engine.jobEnded(StorageOutcome(number: job.number, server: job.server, result: .failure(full)))
         fleet.settle()
         #expect(marking.response?.failure?.code == .outcomeUnknown && fleet[1].failure == nil)
         #expect(fleet[1].jobs.isEmpty, "it does not try again at once")

@@ -2,6 +2,7 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests connections between nodes whose rosters have no node ID in common, and which therefore belong to different
@@ -39,7 +40,9 @@ import Testing
         #expect(fleet[1].kernel.roster[fleet[number].id] == nil && fleet[number].kernel.roster[fleet[1].id] == nil)
         #expect(fleet.server("c", on: number) == nil)
         #expect(
-            fleet[1].events.contains { if case .peerRefused(let text) = $0 { text.contains(reason) } else { false } })
+            fleet[1].events.contains {
+                if case .engine(.peerRefused(let text)) = $0 { text.contains(reason) } else { false }
+            })
     }
 
     private func meet(_ number: Int) -> ClientResponse? {

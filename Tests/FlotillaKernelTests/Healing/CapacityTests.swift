@@ -7,6 +7,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// A counter that reports one MiB of memory and of disk space for each unit of its value.
@@ -53,9 +54,9 @@ struct CapacityTests {
     /// Leaves free only a share of the disk space that each node keeps in reserve.
     private func fillDisks(_ numbers: Int..., in fleet: KernelFleet, leaving share: Double = 0.75) {
         for number in numbers {
-            fleet[number].kernel.measured(SystemReading(disk: (1 << 30, 1 << 30)))
-            let free = Int(Double(fleet[number].kernel.diskReserve) * share)
-            fleet[number].kernel.measured(SystemReading(disk: (1 << 30, free)))
+            fleet[number].kernel.engine.measured(SystemReading(disk: (1 << 30, 1 << 30)))
+            let free = Int(Double(fleet[number].kernel.engine.diskReserve) * share)
+            fleet[number].kernel.engine.measured(SystemReading(disk: (1 << 30, free)))
         }
         fleet.run(milliseconds: 2_000)
     }
@@ -89,7 +90,7 @@ struct CapacityTests {
         fillDisks(4, in: fleet, leaving: 1)
         let (leader, old) = (try #require(fleet.server("c", on: 1)), try #require(fleet.server("c", on: 3)))
         _ = try fleet[1].kernel.moveMember(old.uid, to: fleet[4].name, by: leader)
-        fleet[1].kernel.measured(SystemReading(disk: (1 << 30, 200 << 20)))
+        fleet[1].kernel.engine.measured(SystemReading(disk: (1 << 30, 200 << 20)))
         fleet[1].kernel.updateOwnCapacity()
         #expect(fleet.run { fleet.summary()?.obstacle.contains("would lose its working majority") == true })
         #expect(fleet.run { fleet.members()?.members.count == 3 } && fleet.voters() == [1, 2, 3])
@@ -137,12 +138,12 @@ struct CapacityTests {
 
     @Test func `blocked healing reports the missing resource, and resumes once there is capacity`() throws {
         let fleet = try fleet("aaaa")
-        fleet[4].kernel.measured(SystemReading(disk: (1 << 30, 100 << 20)))
+        fleet[4].kernel.engine.measured(SystemReading(disk: (1 << 30, 100 << 20)))
         fleet.kill(fleet[3])
         let reason = "2 of 3 voters; node n3 is dead, and node n4 has too little disk space for the member"
         #expect(fleet.run { fleet.summary()?.shortage == reason } && fleet.obstacle(of: 4) == nil)
         fleet.run(milliseconds: 3_000)
-        fleet[4].kernel.measured(SystemReading(disk: (1 << 30, 900 << 20)))
+        fleet[4].kernel.engine.measured(SystemReading(disk: (1 << 30, 900 << 20)))
         #expect(fleet.run { fleet.voters() == [1, 2, 4] })
     }
 

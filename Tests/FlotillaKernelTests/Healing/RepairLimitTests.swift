@@ -3,6 +3,7 @@ import FlotillaFleet
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 @Suite struct RepairLimitTests {

@@ -5,6 +5,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -36,6 +37,6 @@ import Testing
         let servers = kernel.overview().servers
         #expect(servers.map(\.state) == ["halted", "follower"])
         #expect(servers[0].note.contains("removed"))
-        #expect(kernel.output.events.contains { if case .machineHalted = $0 { true } else { false } })
+        #expect(kernel.drainEvents().contains { if case .engine(.machineHalted) = $0 { true } else { false } })
     }
 }

@@ -3,6 +3,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests the session and node monitors of the auxiliary state, which is local to each member.
@@ -78,7 +79,7 @@ import Testing
         rig.fleet.settle()
         let server = try #require(rig.fleet.server("c", on: other))
         let kernel = rig.fleet[other].kernel
-        kernel.monitorForAux(.session(SessionID(999)), of: server)
+        kernel.engine.monitorForAux(.session(SessionID(999)), of: server)
         #expect(kernel.endTurn(), "there is more to come")
         #expect(server.monitors.aux.undelivered.count == 1)
     }

@@ -4,6 +4,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests commands and queries to a member's unreplicated auxiliary state, and the effects that the auxiliary state
@@ -58,7 +59,7 @@ import Testing
             rig.fleet.settle()
         }
         #expect(try rig.allAreTold(["one", "two"]))
-        let dropped = rig.fleet[other].events.contains { if case .effectDropped = $0 { true } else { false } }
+        let dropped = rig.fleet[other].events.contains { if case .engine(.effectDropped) = $0 { true } else { false } }
         #expect(dropped, "nobody could be told of the reply")
         // Kill the other two nodes, and check that the command is not appended without a leader.
         for number in 1...3 where number != other { rig.fleet.kill(rig.fleet[number]) }

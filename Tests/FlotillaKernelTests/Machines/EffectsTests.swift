@@ -5,6 +5,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -173,7 +174,7 @@ import Testing
         }
         var effects = Effects()
         read(100_000, &effects)
-        rig.fleet[1].kernel.issue(effects, of: server)
+        rig.fleet[1].kernel.engine.issue(effects, of: server)
         #expect(try rig.allAreTold(["end"]))
     }
 
@@ -231,11 +232,11 @@ import Testing
             kind: .snapshot, index: index, term: server.core.term, bytes: 100, liveCount: 0)
         let name = SnapshotName(index: index, term: file.term)
         kernel.simulateTransfer(of: name, from: try rig.uid(rig.leader), to: server, awaiting: nil)
-        kernel.logs.commitIncomingSnapshot(of: server)
-        let commit = try #require(kernel.output.jobs.last)
-        kernel.jobEnded(
+        kernel.engine.logs.commitIncomingSnapshot(of: server)
+        let commit = try #require(kernel.engine.output.jobs.last)
+        kernel.engine.jobEnded(
             StorageOutcome(number: commit.number, server: server.uid, result: .success(.committed(file, metadata, []))))
-        let job = try #require(kernel.output.jobs.last)
+        let job = try #require(kernel.engine.output.jobs.last)
         guard case .restore(_, let take) = job.work else {
             Issue.record("the machine is not made of it")
             return
@@ -246,7 +247,7 @@ import Testing
             try take(.state(piece))
         }
         let follows = rig.recorder.count("follower")
-        kernel.jobEnded(StorageOutcome(number: job.number, server: server.uid, result: .success(.restored(0))))
+        kernel.engine.jobEnded(StorageOutcome(number: job.number, server: server.uid, result: .success(.restored(0))))
         #expect(rig.recorder.count("installed 3 for 1") == 1)
         #expect(server.applied == index)
         _ = kernel.endTurn()

@@ -6,6 +6,7 @@ import NIOCore
 import Synchronization
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests that the kernel attributes every call into an application's state machine to its member.
@@ -68,7 +69,7 @@ import Testing
 
     @Test func `each call is recorded with its kind`() throws {
         let fleet = try KernelFleet(1, machines: .shipped(and: Spy.self))
-        Spy.log.withLock { [gate = fleet[1].kernel.gate] in $0.gate = gate }
+        Spy.log.withLock { [gate = fleet[1].kernel.engine.gate] in $0.gate = gate }
         try fleet.start("c", machine: "Spy", on: [1])
         let (client, uid) = (fleet.client(of: fleet[1]), try #require(fleet.server("c", on: 1)).uid)
         var command = ByteBuffer()
@@ -84,6 +85,6 @@ import Testing
             "estimate": [.statistics], "snapshot": [.freeze],
         ]
         #expect(Spy.log.withLock { $0.calls } == expected)
-        #expect(fleet[1].kernel.gate.runningCalls.isEmpty)
+        #expect(fleet[1].kernel.engine.gate.runningCalls.isEmpty)
     }
 }

@@ -5,6 +5,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -28,7 +29,7 @@ import Testing
         for other in 1...3 where other != first { fleet.cut(fleet[first], fleet[other]) }
         await files.run(milliseconds: 700)
         fleet.heal()
-        fleet[first].kernel.step(try #require(fleet.server("c", on: first)), .triggerElection)
+        fleet[first].kernel.engine.step(try #require(fleet.server("c", on: first)), .triggerElection)
         await files.run(milliseconds: 500)
         #expect(fleet.leader(of: "c") == first)
         #expect(fleet.server("c", on: first)?.hasMachine == false)

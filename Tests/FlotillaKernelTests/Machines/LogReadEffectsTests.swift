@@ -3,6 +3,7 @@ import FlotillaMachine
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests log reads that are addressed to the member on a particular node. That member executes the resulting effects

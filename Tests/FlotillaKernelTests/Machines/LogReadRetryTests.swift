@@ -3,6 +3,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaLog
 @testable import FlotillaStorage
@@ -40,7 +41,7 @@ import Testing
     private func endRead(with result: Result<StorageOutcome.Value, StorageError>) throws {
         let place = node.jobs.lastIndex { if case .lookUp = $0.work { true } else { false } }
         let job = node.jobs.remove(at: try #require(place, "nothing is read"))
-        node.kernel.jobEnded(StorageOutcome(number: job.number, server: job.server, result: result))
+        node.kernel.engine.jobEnded(StorageOutcome(number: job.number, server: job.server, result: result))
         rig.fleet.settle()
     }
 

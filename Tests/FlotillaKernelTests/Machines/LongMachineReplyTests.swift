@@ -4,6 +4,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// A value whose encoding consists of `count` arbitrary bytes.
@@ -76,6 +77,6 @@ private struct Wordy: StateMachine {
         #expect(client.results[number] != nil)
         #expect(server.applied == server.core.lastIndex)
         #expect(client.events.isEmpty)
-        #expect(fleet[1].events.contains { if case .effectDropped = $0 { true } else { false } })
+        #expect(fleet[1].events.contains { if case .engine(.effectDropped) = $0 { true } else { false } })
     }
 }

@@ -5,6 +5,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// A state machine that sums its commands, throws on the command 13, and appends another command on the command 5.
@@ -77,7 +78,7 @@ private struct Greedy: StateMachine {
         // Report the failure at the last index, as happens when another member's log contradicts an entry that is
         // committed here.
         let failure = MachineFailure(index: server.core.lastIndex, message: "some member has lost its data")
-        fleet[1].kernel.halt(server, failure)
+        fleet[1].kernel.engine.halt(server, failure)
         fleet.settle()
         #expect(numbers.filter { client.rejections[$0] == nil } == [])
     }
@@ -95,7 +96,11 @@ private struct Greedy: StateMachine {
         #expect(server.core.lastIndex == 2)
         #expect(
             fleet[1].events.contains {
-                if case .effectDropped(server.creation.id, let reason) = $0 { reason.contains("64") } else { false }
+                if case .engine(.effectDropped(server.creation.id, let reason)) = $0 {
+                    reason.contains("64")
+                } else {
+                    false
+                }
             })
     }
 

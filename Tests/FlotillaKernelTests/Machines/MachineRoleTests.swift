@@ -5,6 +5,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests the notifications that state machines receive when their member's role changes.
@@ -42,7 +43,7 @@ import Testing
         let told = try roles {
             // Offer a snapshot that does not exist, so that the transfer fails when the follower requests it from the
             // leader.
-            rig.fleet[other].kernel.logs.receiveOffer(
+            rig.fleet[other].kernel.engine.logs.receiveOffer(
                 of: SnapshotName(index: server.applied + 10, term: server.core.term), from: try rig.uid(leader),
                 for: server)
             rig.fleet.settle()
@@ -57,7 +58,7 @@ import Testing
         let leader = try rig.leader
         let server = try #require(rig.fleet.server("c", on: leader))
         let told = roles {
-            rig.fleet[leader].kernel.notifyInstalled(server, replacing: server.machine)
+            rig.fleet[leader].kernel.engine.notifyInstalled(server, replacing: server.machine)
             rig.fleet.settle()
         }
         #expect(told == [])

@@ -4,6 +4,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Defines the versions that one release of the `Versioned` state machine supports. The state machine multiplies each

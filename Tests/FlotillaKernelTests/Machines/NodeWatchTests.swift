@@ -1,6 +1,7 @@
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests that a node monitor reports a node's current status, regardless of the order in which connections open and

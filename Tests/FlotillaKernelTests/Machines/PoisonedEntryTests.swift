@@ -3,6 +3,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests members whose log entries have crashed their node while being applied.
@@ -20,7 +21,7 @@ import Testing
 
     /// Kills and restarts node 2 as if the state machine of `uid` had trapped while applying `indexes`.
     private func trap(_ uid: ServerUID, _ indexes: ClosedRange<LogIndex>) throws {
-        fleet[2].kernel.applyMark.begin(uid, from: indexes.lowerBound, through: indexes.upperBound)
+        fleet[2].kernel.engine.applyMark.begin(uid, from: indexes.lowerBound, through: indexes.upperBound)
         fleet.kill(fleet[2])
         try fleet.restart(fleet[2])
     }

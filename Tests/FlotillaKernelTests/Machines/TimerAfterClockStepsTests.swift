@@ -1,6 +1,7 @@
 import FlotillaConsensus
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests timers when the wall clock is repeatedly advanced by less than a second, as a periodic synchronization job

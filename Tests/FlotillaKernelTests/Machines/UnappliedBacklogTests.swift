@@ -6,6 +6,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 @Suite struct UnappliedBacklogTests {
@@ -28,12 +29,12 @@ import Testing
         fleet[1].hasPromptDisk = false
         let numbers = client.submit(commands, to: server.uid)
         // After a step of a minute beside other work, the member must pause for a minute.
-        fleet[1].kernel.budget.charge(1, to: TurnBudget.nodeFlow, now: fleet.now)
-        fleet[1].kernel.budget.charge(60_000_000_000, to: server.flow, now: fleet.now)
+        fleet[1].kernel.engine.budget.charge(1, to: .node, now: fleet.now)
+        fleet[1].kernel.engine.budget.charge(60_000_000_000, to: server.flow, now: fleet.now)
         fleet[1].hasPromptDisk = true
         fleet.sync(fleet[1])
         #expect(await files.run { server.table.firstIndex > server.applied.next })
-        fleet[1].kernel.budget.endRestIfDue(at: fleet.now + .seconds(61))
+        fleet[1].kernel.engine.budget.endRestIfDue(at: fleet.now + .seconds(61))
         #expect(await files.run { numbers.allSatisfy { client.results[$0] != nil } })
         #expect(server.failure == nil && server.counters.entriesFetched > 0)
     }

@@ -4,6 +4,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests `MachineUpgrade.manual`, in which clusters switch to a newer state machine version only after an operator's
@@ -169,7 +170,7 @@ import Testing
                 Issue.record("another job")
                 return
             }
-            node.kernel.jobEnded(StorageOutcome(number: job.number, server: job.server, result: result))
+            node.kernel.engine.jobEnded(StorageOutcome(number: job.number, server: job.server, result: result))
             fleet.settle()
         }
         let request = ClientRequest.approveVersions([Approval(machine: Self.name, version: 1)])

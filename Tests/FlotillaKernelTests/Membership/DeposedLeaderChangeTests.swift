@@ -4,6 +4,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests that only a confirmed leader returns `unknownMember` or `alreadyMember`. Clients treat these errors as

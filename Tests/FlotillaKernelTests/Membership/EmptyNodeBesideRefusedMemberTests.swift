@@ -3,6 +3,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests a node that has lost its data directory while the cluster also has a new member that another node refuses to
@@ -21,7 +22,7 @@ import Testing
             to: server.creation.clusterName, on: fleet[4].name, role: .promotable(target: .zero)
         ).get()
         fleet.run(milliseconds: 3_000)
-        try #require(server.loggedRefusals[fleet[4].name] != nil, "not as planned")
+        try #require(server.fleet.loggedRefusals[fleet[4].name] != nil, "not as planned")
 
         let empty = fleet[leader % 3 + 1]
         fleet.kill(empty)

@@ -2,6 +2,7 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests two nodes with empty data directories. Only one node knows that the first of them is empty, and that node's
@@ -20,12 +21,12 @@ import Testing
         fleet.run(milliseconds: 5_000)
 
         let witness = fleet[1]
-        let down = fleet[2].events.count { if case .peerDown(witness.name, _) = $0 { true } else { false } }
+        let down = fleet[2].events.count { if case .engine(.peerDown(witness.name, _)) = $0 { true } else { false } }
         fleet.delay = { from, _ in from === witness ? Duration.milliseconds(1_500) : .zero }
         fleet.run(milliseconds: 3_000)
         fleet.delay = { _, _ in .zero }
         fleet.run(milliseconds: 3_000)
-        let since = fleet[2].events.count { if case .peerDown(witness.name, _) = $0 { true } else { false } }
+        let since = fleet[2].events.count { if case .engine(.peerDown(witness.name, _)) = $0 { true } else { false } }
         #expect(since > down, "not as planned: no node has missed it")
         #expect(fleet[1].kernel.peersByID[fleet[2].id]?.counters.suspicions == 0, "not as planned: it has noticed that")
         fleet.run(milliseconds: 60_000)

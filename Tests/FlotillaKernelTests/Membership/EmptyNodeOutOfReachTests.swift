@@ -2,6 +2,7 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests a node that restarts with an empty data directory and a wrong advertised address. The node can connect to the
@@ -18,10 +19,10 @@ import Testing
         fleet.run(milliseconds: 3_000)
         let client = fleet.client(of: fleet[1])
         #expect(client.response(client.ask(.rebuildNode(fleet[3].name))) == .done)
-        let before = fleet[1].kernel.dialNumber
+        let before = fleet[1].kernel.engine.dialNumber
         fleet.run(milliseconds: 50_000)
-        #expect(fleet[1].kernel.dialNumber - before <= 5)
-        let event = KernelEvent.emptyNodeIsOutOfReach(fleet[3].name, fleet[3].address)
+        #expect(fleet[1].kernel.engine.dialNumber - before <= 5)
+        let event = KernelEvent.engine(.emptyNodeIsOutOfReach(fleet[3].name, fleet[3].address))
         #expect(fleet[1].events.count { $0 == event } == 1)
         // Once the node can be reached, its member is replaced.
         fleet.closedAddresses = []

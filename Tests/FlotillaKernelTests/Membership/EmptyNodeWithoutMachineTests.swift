@@ -3,6 +3,7 @@ import FlotillaMachine
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests a container that is started without its volume and from the wrong image, whose executable lacks a cluster's

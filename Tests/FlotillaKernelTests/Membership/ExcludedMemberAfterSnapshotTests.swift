@@ -3,6 +3,7 @@ import FlotillaLog
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests a three-member cluster that was shrunk to one member. Before the excluded members return, a snapshot compacts

@@ -3,6 +3,7 @@ import FlotillaLog
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -42,7 +43,7 @@ import Testing
         files.duration = { if case .flush = $0.work { 1_000 } else { 0 } }
         try await files.restart(2)
         let share = WALFileContents.Share(server: server.uid, last: server.core.lastIndex, bytes: 100)
-        fleet[2].kernel.logs.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
+        fleet[2].kernel.engine.logs.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
         #expect(await files.run { fleet.server("c", on: 2) == nil })
         let isReleased = { fleet[2].log.contains { if case .filesReleased = $0 { true } else { false } } }
         #expect(!isReleased())

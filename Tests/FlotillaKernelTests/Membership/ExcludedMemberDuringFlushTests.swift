@@ -3,6 +3,7 @@ import FlotillaLog
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -32,18 +33,18 @@ import Testing
 
         let node = fleet[2]
         let last = second.core.durableIndex
-        node.kernel.logs.flush(second, through: last)
+        node.kernel.engine.logs.flush(second, through: last)
         fleet.settle()
         let flush = try #require(node.jobs.last { if case .flush = $0.work { true } else { false } })
         if isStopped { #expect(node.kernel.stopServer(of: name) == nil) }
         fleet.heal(fleet[1], node)
-        #expect(fleet.run { node.kernel.isConnected(to: fleet[1].name) })
+        #expect(fleet.run { node.kernel.engine.isConnected(to: fleet[1].name) })
         fleet.run(milliseconds: 2_000)
         #expect(fleet.server("c", on: 3) == nil, "it leads the old members on")
         #expect(node.kernel.servers.lost.isEmpty, "what is not in segments yet would be lost with the log files")
 
         let segment = Samples.segment(of: second.uid, 1...last)
-        node.kernel.jobEnded(
+        node.kernel.engine.jobEnded(
             StorageOutcome(number: flush.number, server: second.uid, result: .success(.flushed([segment]))))
         fleet.run(milliseconds: 2_000)
         #expect(node.kernel.servers[lost: second.uid] != nil)

@@ -3,6 +3,7 @@ import FlotillaLog
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -28,7 +29,7 @@ import Testing
         let (last, term) = (second.core.lastIndex, second.core.term)
         // Deliver a snapshot offer from the third member, as if its node had crashed right after sending the offer.
         let offer = InstallSnapshot(term: term, index: last + 100, indexTerm: term)
-        fleet[2].kernel.step(second, .message(.installSnapshot(offer), from: third))
+        fleet[2].kernel.engine.step(second, .message(.installSnapshot(offer), from: third))
         let isFlushed = second.log.work.isWritingSegments || second.log.flushed >= last
         try #require(second.log.incoming != nil && !isFlushed, "not as planned")
         fleet.heal()

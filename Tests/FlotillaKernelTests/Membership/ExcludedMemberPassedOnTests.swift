@@ -1,6 +1,7 @@
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests a five-member cluster that was shrunk to one member, after which the excluded members return. The surviving

@@ -2,6 +2,7 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests a large fleet in which more nodes have empty data directories than one frame can list.
@@ -16,6 +17,6 @@ import Testing
         fleet.cut(fleet[1], fleet[2])
         fleet.heal()
         fleet.run(milliseconds: 500)
-        #expect(peer.isUp && peer.emptyNodes.count == Limits.nodesPerPage)
+        #expect(peer.isUp && peer.fleet.emptyNodes.count == Limits.nodesPerPage)
     }
 }

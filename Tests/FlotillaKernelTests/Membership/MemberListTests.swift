@@ -3,6 +3,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests the member list that a leader reports, and the state that each member reports about itself.

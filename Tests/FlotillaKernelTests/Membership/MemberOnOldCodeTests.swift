@@ -2,6 +2,7 @@ import FlotillaMachine
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests adding a member on a node whose code is too old for the cluster's state machine version.

@@ -3,6 +3,7 @@ import FlotillaFleet
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests a member whose file is unreadable at one start of its node and readable at the next start. In between, the
@@ -20,7 +21,7 @@ import Testing
         fleet.run(milliseconds: 2_000)
         try fleet.restart(fleet[2], refusing: uid)
         fleet.run(milliseconds: 2_000)
-        try #require(first.unusable.lost == [uid], "not as planned")
+        try #require(first.fleet.unusable.lost == [uid], "not as planned")
         fleet.kill(fleet[2])
         fleet.run(milliseconds: 100)
 

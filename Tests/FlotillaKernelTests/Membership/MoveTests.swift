@@ -4,6 +4,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests moving a member to another node. The configuration records the move, so any leader can finish it.
@@ -114,7 +115,8 @@ import Testing
     @Test func `the new member of a move is not promoted while it is halted`() throws {
         try beginStalledMove(3)
         let new = try server(4)
-        fleet[4].kernel.halt(new, MachineFailure(index: new.applied.next, message: "it has failed"), isLocal: true)
+        fleet[4].kernel.engine.halt(
+            new, MachineFailure(index: new.applied.next, message: "it has failed"), isLocal: true)
         releaseDisk()
         fleet.run(milliseconds: 5_000)
         let leader = try server(1)

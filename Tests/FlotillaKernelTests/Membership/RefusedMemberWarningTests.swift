@@ -2,6 +2,7 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests the log output when a node rejects a member, and the leader repeats its request every second.
@@ -25,7 +26,7 @@ import Testing
         #expect(fleet[2].kernel.stopServer(of: try ClusterName("c")) == nil)
         #expect(try fleet.add(1, at: 1) == 2)
         let leader = try #require(fleet.server("c", on: 1))
-        #expect(fleet.run { leader.loggedRefusals[fleet[2].name] != nil })
-        #expect(leader.loggedRefusals[fleet[2].name]?.contains("stopped") == true)
+        #expect(fleet.run { leader.fleet.loggedRefusals[fleet[2].name] != nil })
+        #expect(leader.fleet.loggedRefusals[fleet[2].name]?.contains("stopped") == true)
     }
 }

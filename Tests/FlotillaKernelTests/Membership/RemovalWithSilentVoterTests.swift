@@ -2,6 +2,7 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests removals just after one of three voters has crashed, before any node has detected the failure.

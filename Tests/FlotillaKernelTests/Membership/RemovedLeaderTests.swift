@@ -3,6 +3,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests leaders that are removed from their cluster during a network partition or a crash.

@@ -3,6 +3,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests two independent shrinks of the same three-member cluster. The cluster is shrunk to the member on node 2 (the
@@ -247,12 +248,12 @@ import Testing
     @Test func `an excluded member that follows another excluded member is told that it was removed`() throws {
         let survivor = try #require(fleet.server("c", on: 1))
         let member = try #require(fleet.server("c", on: 2))
-        let leader = try #require(survivor.leftBehind.first { $0.uid != member.uid })
+        let leader = try #require(survivor.fleet.leftBehind.first { $0.uid != member.uid })
         let peer = try #require(fleet[1].kernel.peersByID[fleet[2].id])
         let belief = PeerMessage.Leaderships.Cluster(
             cluster: survivor.creation.clusterID, server: member.uid, term: Term(2), leader: leader.uid)
         fleet[1].sentToPeers.removeAll()
-        fleet[1].kernel.receive(
+        fleet[1].kernel.engine.receive(
             PeerMessage.Leaderships(wantsAnswer: false, isLast: false, clusters: [belief]), from: peer)
         fleet.settle()
         #expect(fleet[1].sentToPeers.contains(.removed))

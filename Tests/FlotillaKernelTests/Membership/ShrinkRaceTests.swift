@@ -2,6 +2,7 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests shrinks of a five-member cluster in which only two members are still running, and are connected to each other.
@@ -44,7 +45,7 @@ import Testing
         // Reconnect the nodes, because a node sends its exclusion records on each new connection.
         fleet.cut(node, fleet[2])
         fleet.heal()
-        #expect(fleet.run { node.kernel.isConnected(to: fleet[2].name) })
+        #expect(fleet.run { node.kernel.engine.isConnected(to: fleet[2].name) })
         fleet.run(milliseconds: 300)
         #expect(fleet.server("c", on: 2) != nil, "a power failure would leave no intact copy")
         node.hasPromptDisk = true

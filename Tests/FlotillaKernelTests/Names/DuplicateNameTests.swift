@@ -3,6 +3,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests two clusters with the same name. The duplicate is reported, and both clusters keep running.
@@ -53,6 +54,6 @@ import Testing
         try fleet.restart(fleet[3])
         fleet.run(milliseconds: 3_000)
         #expect(fleet.hosts == [1, 2] && (1...3).flatMap(reports) == [])
-        #expect(fleet.nodes.allSatisfy { $0.kernel.peers.allSatisfy(\.namesakes.isEmpty) })
+        #expect(fleet.nodes.allSatisfy { $0.kernel.peers.allSatisfy(\.fleet.namesakes.isEmpty) })
     }
 }

@@ -1,6 +1,7 @@
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests that a fleet remembers the names of its trees, so that a gateway does not replace a store with an empty one.

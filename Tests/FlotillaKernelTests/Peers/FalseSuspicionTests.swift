@@ -2,6 +2,7 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 @Suite struct FalseSuspicionTests {
@@ -18,8 +19,8 @@ import Testing
             fleet.setStalled(false, link, of: fleet[2])
             fleet.run(milliseconds: 1_000)
         }
-        #expect(peer.isUp && peer.counters.suspicions == 1 && peer.nameSurveyAt != nil)
-        #expect(fleet.run { peer.nameSurveyAt == nil }, "the names are compared once the connection is calm")
+        #expect(peer.isUp && peer.counters.suspicions == 1 && peer.fleet.nameSurveyAt != nil)
+        #expect(fleet.run { peer.fleet.nameSurveyAt == nil }, "the names are compared once the connection is calm")
         #expect((0..<30).allSatisfy { fleet.server("c\($0)", on: 1)?.core.leader != nil })
     }
 

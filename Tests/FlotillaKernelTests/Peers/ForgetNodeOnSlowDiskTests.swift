@@ -2,6 +2,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests `node forget` while an earlier write-ahead log record about the same node is not durable yet.
@@ -14,7 +15,7 @@ import Testing
         node.hasPromptDisk = false
         // Restart node 2, so that node 1 writes a record about the new run.
         try fleet.restart(fleet[2])
-        #expect(fleet.run { node.kernel.isConnected(to: fleet[2].name) })
+        #expect(fleet.run { node.kernel.engine.isConnected(to: fleet[2].name) })
         fleet.kill(fleet[2])
         fleet.run(milliseconds: 50)
         let earlier = node.unsynced

@@ -3,6 +3,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests `node forget`, with which an operator removes a node from the fleet permanently.
@@ -62,7 +63,11 @@ import Testing
         #expect((1...3).allSatisfy { !knows($0, id) } && fleet[4].kernel.isForgotten)
         #expect(
             fleet[1].events.contains { event in
-                if case .peerRefused(let reason) = event { reason.contains("flotilla node forget") } else { false }
+                if case .engine(.peerRefused(let reason)) = event {
+                    reason.contains("flotilla node forget")
+                } else {
+                    false
+                }
             })
         // With an empty data directory, the node has a new ID and may connect again.
         fleet.kill(fleet[4])

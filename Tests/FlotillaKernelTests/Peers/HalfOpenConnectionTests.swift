@@ -2,6 +2,7 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests a connection that is reset on one node without the other node noticing, as happens when a router drops the
@@ -11,7 +12,7 @@ import Testing
         for (link, wire) in node.wires {
             guard case .node(let target, _) = wire.to, target === other else { continue }
             node.wires[link] = nil
-            node.kernel.closed(link, reason: "connection reset")
+            node.kernel.engine.closed(link, reason: "connection reset")
         }
     }
 

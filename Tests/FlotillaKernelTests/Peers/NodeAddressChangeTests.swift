@@ -3,6 +3,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests that nodes forward the addresses of their peers to each other.
@@ -17,7 +18,7 @@ import Testing
             fleet[number].address = NodeAddress(host: "elsewhere", port: UInt16(number))
             try fleet.restart(fleet[number])
         }
-        #expect(fleet.run { fleet[1].kernel.isConnected(to: fleet[2].name) })
+        #expect(fleet.run { fleet[1].kernel.engine.isConnected(to: fleet[2].name) })
         fleet.kill(fleet[3])
         #expect(fleet.run { fleet.leader(of: "c") != nil })
         #expect(try fleet.add(1, at: try #require(fleet.leader(of: "c"))) == 1)
@@ -32,7 +33,7 @@ import Testing
         let (id, known) = (fleet[2].id, fleet[2].address)
         let reported = isTaken ? fleet[3].address : NodeAddress(host: "elsewhere", port: 2)
         let peer = try #require(fleet[1].kernel.peersByID[id])
-        fleet[1].kernel.receiveAddresses([PeerMessage.Place(node: id, address: reported)])
+        fleet[1].kernel.engine.receiveAddresses([PeerMessage.Place(node: id, address: reported)])
         #expect(peer.reportedAddress == reported)
         // Wait for four failures, so that both addresses have been dialled.
         let failures = peer.dialFailures + 4

@@ -4,6 +4,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests how nodes connect, verify each other's identity and detect failures.
@@ -13,7 +14,7 @@ import Testing
         fleet.run(milliseconds: 300)
         for node in fleet.nodes {
             #expect(node.kernel.peers.filter(\.isUp).count == 2)
-            #expect(node.kernel.links.count == 2)
+            #expect(node.kernel.engine.links.count == 2)
         }
     }
 
@@ -45,14 +46,14 @@ import Testing
         let last = PeerMessage.Leaderships(wantsAnswer: false, isLast: true, clusters: [])
 
         peer.isUp = false
-        fleet[1].kernel.receive(
+        fleet[1].kernel.engine.receive(
             PeerMessage.Leaderships(wantsAnswer: false, isLast: false, clusters: [belief]), from: peer)
         peer.isUp = true
-        fleet[1].kernel.receive(last, from: peer)
+        fleet[1].kernel.engine.receive(last, from: peer)
         #expect(server.core.isUp(member.uid))
 
         // The next list is complete and does not contain the member, so the member is marked as down.
-        fleet[1].kernel.receive(last, from: peer)
+        fleet[1].kernel.engine.receive(last, from: peer)
         #expect(!server.core.isUp(member.uid))
     }
 
@@ -229,7 +230,7 @@ import Testing
         fleet.run(milliseconds: 2_000)
         #expect(fleet[1].kernel.peersByID[fleet[2].id]?.isUp == false)
         #expect(fleet[2].kernel.peers.allSatisfy { !$0.isUp })
-        #expect(fleet[1].events.contains { if case .peerHasForgotten = $0 { true } else { false } })
+        #expect(fleet[1].events.contains { if case .engine(.peerHasForgotten) = $0 { true } else { false } })
         #expect(fleet.leader(of: "c") != nil, "the others go on")
     }
 
@@ -243,7 +244,7 @@ import Testing
             let before = peer.counters.leadershipLists
             fleet.run(milliseconds: 5)
             for digest in digests {
-                kernel.compare(
+                kernel.engine.compare(
                     .init(sequence: 1, digest: digest, count: 1, lastBatch: 0, isFull: false, wallClock: 0), with: peer)
             }
             return peer.counters.leadershipLists - before
@@ -264,7 +265,7 @@ import Testing
         let before = peer.counters.leadershipLists
         // Deliver many mismatched pings together, as if they had waited in a queue.
         for _ in 0..<20 {
-            kernel.compare(
+            kernel.engine.compare(
                 .init(sequence: 1, digest: 1, count: 1, lastBatch: 0, isFull: false, wallClock: 0), with: peer)
         }
         #expect(peer.counters.leadershipLists == before + 1)
@@ -288,7 +289,7 @@ import Testing
         // Mark the peer as down while its connection is still open, as after a long time without messages.
         peer.isUp = false
         peer.lastAnswer = .zero
-        fleet[following].kernel.step(follower, .peerDown(leader.uid))
+        fleet[following].kernel.engine.step(follower, .peerDown(leader.uid))
         #expect(follower.core.leader == nil)
         _ = fleet.client(of: fleet[leading]).add(1, to: leader.uid)
         #expect(follower.core.leader == nil)

@@ -2,6 +2,7 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests a node that restarts with an empty data directory, and therefore has a new node ID under its old name.
@@ -43,7 +44,7 @@ import Testing
         fleet.run(milliseconds: 500)
         #expect(
             fleet[2].events.contains { event in
-                if case .peerHasForgotten(node.name, _) = event { true } else { false }
+                if case .engine(.peerHasForgotten(node.name, _)) = event { true } else { false }
             })
         #expect(fleet[2].kernel.peersByID[node.id]?.isUp == false)
     }

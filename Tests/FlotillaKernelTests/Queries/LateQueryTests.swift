@@ -1,6 +1,7 @@
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -18,7 +19,7 @@ import Testing
 
     @Test func `a query is rejected immediately while the leader restores its state from a snapshot`() throws {
         server.restore.markMachineMissing(afterInstallation: false)
-        fleet[1].kernel.markDirty(server)
+        fleet[1].kernel.engine.markDirty(server)
         let client = fleet.client(of: fleet[1])
         let asked = client.query(server.uid, .consistent)
         fleet.run(milliseconds: 100)
@@ -28,7 +29,7 @@ import Testing
     @Test func `the timeout error of a query that waits for entries does not blame a missing majority`() throws {
         // Simulate that the state machine is being restored from another member's snapshot.
         server.restore.begin(from: Samples.snapshot(of: server.uid, 1))
-        fleet[1].kernel.markDirty(server)
+        fleet[1].kernel.engine.markDirty(server)
         let client = fleet.client(of: fleet[1])
         let asked = client.query(server.uid, .consistent)
         fleet.run(milliseconds: 31_000)

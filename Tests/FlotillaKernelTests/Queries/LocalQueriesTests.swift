@@ -4,6 +4,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests queries that read a state machine directly from the node's own process.
@@ -38,7 +39,7 @@ import Testing
         _ consistency: QueryConsistency, on number: Int, at cluster: ClusterName? = nil, settling: Bool = true
     ) -> Shown {
         let shown = Shown()
-        fleet[number].kernel.look(at: cluster ?? name, consistency, timeout: .seconds(3)) { result in
+        fleet[number].kernel.engine.look(at: cluster ?? name, consistency, timeout: .seconds(3)) { result in
             switch result {
             case .success(let (machine, context)):
                 let counter = (machine as? MachineHost<Counter>)?.state
@@ -80,7 +81,7 @@ import Testing
         // Do not settle, so that the read still waits for the followers to confirm the leader.
         let shown = look(.consistent, on: leader, settling: false)
         #expect(shown.values.isEmpty && shown.errors.isEmpty)
-        fleet[leader].kernel.refuseReads()
+        fleet[leader].kernel.engine.refuseReads()
         fleet.settle()
         #expect(shown.values.isEmpty && shown.errors.map(\.code) == [.shuttingDown])
     }

@@ -8,6 +8,7 @@ import NIOCore
 import Synchronization
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// A state machine whose queries can be answered from log entries only after several evaluations. The state machine
@@ -127,7 +128,7 @@ private struct Fickle: StateMachine {
                 for (index, _) in wanted.prefix(max(most, least)) { entries.append(try result(index)) }
                 return StorageOutcome.Value.lookedUp(entries)
             }
-            fleet[1].kernel.jobEnded(StorageOutcome(number: job.number, server: job.server, result: entries))
+            fleet[1].kernel.engine.jobEnded(StorageOutcome(number: job.number, server: job.server, result: entries))
         }
         fleet.settle()
     }
@@ -212,7 +213,7 @@ private struct Fickle: StateMachine {
     @Test func `a query that is overtaken by a write uses its original entry if that is still available`() throws {
         let (fleet, server, client) = try keys()
         let kernel = fleet[1].kernel
-        let context = kernel.queryContext(of: server)
+        let context = kernel.engine.queryContext(of: server)
         let entry = server.table.entry(at: 4)
         var buffer = ByteBuffer()
         let query = encoded(KeyValue.Query.get(Self.a))
@@ -224,9 +225,9 @@ private struct Fickle: StateMachine {
         }
         let put = encoded(KeyValue.Command.put(Self.a, ByteBuffer(string: "newer"), ifIndex: nil))
         client.submit([put], to: server.uid)
-        kernel.finish(read(1_000), with: ReadEntries(of: [4], entries: [entry]), of: server)
+        kernel.engine.finish(read(1_000), with: ReadEntries(of: [4], entries: [entry]), of: server)
         // If the entry is missing, the query is evaluated again and finds the key's newer value.
-        kernel.finish(read(1_001), with: ReadEntries(of: [4], entries: [nil]), of: server)
+        kernel.engine.finish(read(1_001), with: ReadEntries(of: [4], entries: [nil]), of: server)
         fleet.settle()
         #expect(
             try answer(client, 0)
@@ -238,7 +239,7 @@ private struct Fickle: StateMachine {
         #expect(client.results[1_001]?.index == 5)
         // Completing a read for a client that has disconnected must do nothing.
         fleet.close(link, of: fleet[1])
-        kernel.finish(read(1_002), with: ReadEntries(of: [4], entries: [nil]), of: server)
+        kernel.engine.finish(read(1_002), with: ReadEntries(of: [4], entries: [nil]), of: server)
         #expect(kernel.endTurn() == false)
     }
 
@@ -253,7 +254,7 @@ private struct Fickle: StateMachine {
         // Check that the state machine's `releaseCursor` effects neither append entries nor are reported as dropped.
         #expect(client.number(client.add(7, to: server.uid)[0]) == 7)
         #expect(server.core.lastIndex == 2)
-        #expect(!fleet[1].events.contains { if case .effectDropped = $0 { true } else { false } })
+        #expect(!fleet[1].events.contains { if case .engine(.effectDropped) = $0 { true } else { false } })
         ask([encoded(3 as Int64)], of: server, client, fleet)
         #expect(client.number(1_000) == 7)
         #expect(lookUps.count.withLock { $0 } == 3)

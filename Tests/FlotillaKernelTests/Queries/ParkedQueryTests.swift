@@ -5,6 +5,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests that a watch's query keeps waiting on the node while only unwatched keys change.
@@ -44,7 +45,7 @@ import Testing
         put("a", "b", "c")
         #expect(try page() == nil)
         put("mine")
-        #expect(try page()?.changes.map(\.revision) == [5] && fleet[1].kernel.bytesForAnswers == 0)
+        #expect(try page()?.changes.map(\.revision) == [5] && fleet[1].kernel.engine.bytesForAnswers == 0)
     }
 
     @Test func `a waiting watch query without relevant changes is answered after one second`() throws {

@@ -4,6 +4,7 @@ import FlotillaMachines
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -23,7 +24,7 @@ import Testing
         await files.run(milliseconds: 500)
         let server = try #require(fleet.server("c", on: behind))
         // Flush the lagging member's entries to segments, as happens when a write-ahead log file is full.
-        fleet[behind].kernel.logs.flush(server, through: server.core.durableIndex)
+        fleet[behind].kernel.engine.logs.flush(server, through: server.core.durableIndex)
         await files.run(milliseconds: 100)
         for other in 1...3 where other != behind { fleet.cut(fleet[behind], fleet[other]) }
         #expect(await files.put("k", "new"))

@@ -6,6 +6,7 @@ import Foundation
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -25,7 +26,7 @@ import Testing
         await files.run(milliseconds: 500)
         let server = try #require(fleet.server("c", on: behind))
         let source = try #require(fleet.server("c", on: leader))
-        fleet[behind].kernel.logs.flush(server, through: server.core.durableIndex)
+        fleet[behind].kernel.engine.logs.flush(server, through: server.core.durableIndex)
         await files.run(milliseconds: 100)
         files.holds = { if case .lookUp = $0.work { true } else { false } }
         let client = try #require(files.ask(for: "k", on: behind))

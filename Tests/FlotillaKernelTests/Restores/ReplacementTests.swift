@@ -4,6 +4,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests a restore beside the running cluster `c`, whose counter is at 1. The backup's counter is at 1,000.
@@ -30,7 +31,7 @@ import Testing
     }
 
     private var isOldDeleted: Bool {
-        !fleet.nodes.contains { $0.isRunning && $0.kernel.hasAnything(of: old.clusterID) }
+        !fleet.nodes.contains { $0.isRunning && $0.kernel.engine.hasAnything(of: old.clusterID) }
     }
 
     @Test func `a staged member is hidden, and is deleted when its client has gone`() throws {

@@ -6,6 +6,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests members that are created from the backup of another cluster.
@@ -142,7 +143,7 @@ import Testing
         func end(_ value: StorageOutcome.Value) throws {
             let job = try #require(fleet[1].jobs.first)
             fleet[1].jobs.removeFirst()
-            fleet[1].kernel.jobEnded(
+            fleet[1].kernel.engine.jobEnded(
                 StorageOutcome(number: job.number, server: job.server, result: .success(value)))
             fleet.settle()
         }
@@ -192,7 +193,7 @@ import Testing
                 .restorePart(
                     Self.uid, name, .file(offset: 0), .file(bytes: ByteBuffer(string: "12345"), length: 5))))
         let job = try #require(fleet[1].jobs.first)
-        fleet[1].kernel.jobEnded(
+        fleet[1].kernel.engine.jobEnded(
             StorageOutcome(
                 number: job.number, server: job.server,
                 result: .failure(StorageError(.corrupt, "block 7 of it is damaged"))))
@@ -216,7 +217,7 @@ import Testing
                     Self.uid, name, .file(offset: 0), .file(bytes: ByteBuffer(string: "12345"), length: 5))))
         let job = try #require(fleet[1].jobs.first)
         fleet.run(milliseconds: 31_000)
-        fleet[1].kernel.jobEnded(
+        fleet[1].kernel.engine.jobEnded(
             StorageOutcome(
                 number: job.number, server: job.server, result: .success(.progress(.entries(after: .zero)))))
         // Simulate the network delay of the response and the next chunk.
@@ -251,7 +252,7 @@ import Testing
         let jobs = fleet[1].jobs
         #expect(jobs.count == 2)
         for job in jobs {
-            fleet[1].kernel.jobEnded(
+            fleet[1].kernel.engine.jobEnded(
                 StorageOutcome(
                     number: job.number, server: job.server, result: .success(.progress(.file(offset: 5)))))
         }
@@ -286,13 +287,13 @@ import Testing
         request.mayUseReserve = !isLimited
         #expect(client.response(client.ask(.archive(.restoreServer(request)))) == .done)
         // The node sets a quarter of this disk aside, so 100 MiB remain.
-        fleet[1].kernel.measured(SystemReading(disk: (400 << 20, 200 << 20)))
+        fleet[1].kernel.engine.measured(SystemReading(disk: (400 << 20, 200 << 20)))
         let chunk = SnapshotPart.Content.file(bytes: ByteBuffer(repeating: 0, count: 100), length: 150 << 20)
         let sent = client.ask(
             .archive(.restorePart(Self.uid, SnapshotName(index: 5, term: 1), .file(offset: 0), chunk)))
         #expect(
             client.response(sent)?.failure?.message == (isLimited ? "node n1 lacks at least 57 MiB of disk space" : nil)
         )
-        #expect(fleet[1].kernel.hasAnything(of: request.cluster) == !isLimited)
+        #expect(fleet[1].kernel.engine.hasAnything(of: request.cluster) == !isLimited)
     }
 }

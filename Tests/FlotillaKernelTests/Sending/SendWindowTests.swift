@@ -3,6 +3,7 @@ import FlotillaLog
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -41,7 +42,7 @@ import Testing
         for other in [1, 2] { fleet.cut(fleet[other], fleet[3]) }
         for leader in leaders {
             fleet.client(of: fleet[1]).put(ofBytes: 4_000, to: leader.uid)
-            fleet[1].kernel.logs.flush(leader, through: leader.core.durableIndex)
+            fleet[1].kernel.engine.logs.flush(leader, through: leader.core.durableIndex)
         }
         #expect(await files.run { leaders.allSatisfy { $0.table.byteCount == 0 } })
         fleet.heal()

@@ -4,6 +4,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests settings that apply only to the clusters with a given name or name prefix.
@@ -40,7 +41,7 @@ import Testing
             if isStopped { #expect(fleet[1].kernel.stopServer(of: try ClusterName(name)) == nil) }
             let server = try #require(fleet[1].kernel.servers[runningOrStopped: uid])
             fleet[1].jobs = []
-            fleet[1].kernel.logs.flush(server, through: server.core.durableIndex)
+            fleet[1].kernel.engine.logs.flush(server, through: server.core.durableIndex)
             fleet.settle()
             #expect(fleet[1].jobs.map(\.limits?.maxEntries) == [entries])
         }

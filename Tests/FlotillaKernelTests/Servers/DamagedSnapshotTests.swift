@@ -3,6 +3,7 @@ import FlotillaWire
 import Foundation
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -22,11 +23,11 @@ import Testing
         let node = fleet[hurt]
         let server = try #require(fleet.server("c", on: hurt))
         server.restore.markMachineMissing(afterInstallation: false)
-        node.kernel.restoreMachine(of: server, from: Samples.snapshot(of: server.uid, 1), nil)
+        node.kernel.engine.restoreMachine(of: server, from: Samples.snapshot(of: server.uid, 1), nil)
         fleet.settle()
         let job = try #require(node.jobs.last { if case .restore = $0.work { true } else { false } })
         let error = StorageError(.corrupt, "a block of it is damaged")
-        node.kernel.jobEnded(StorageOutcome(number: job.number, server: server.uid, result: .failure(error)))
+        node.kernel.engine.jobEnded(StorageOutcome(number: job.number, server: server.uid, result: .failure(error)))
         fleet.run(milliseconds: 5_000)
         #expect(fleet.leader(of: "c") == leader, "two of three have the whole log")
         #expect(try fleet.add(7, at: leader) == 7)

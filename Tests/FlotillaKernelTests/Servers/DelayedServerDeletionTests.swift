@@ -3,6 +3,7 @@ import FlotillaLog
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -20,7 +21,7 @@ import Testing
         try fleet.start("c", on: [1])
         server = try #require(fleet.server("c", on: 1))
         client = fleet.client(of: fleet[1])
-        fleet[1].kernel.logs.receiveOffer(
+        fleet[1].kernel.engine.logs.receiveOffer(
             of: SnapshotName(index: 90, term: 1), from: ServerUID(high: 9, low: 9), for: server)
         fleet[1].kernel.writeSampleChunk(for: server)
         asked = client.ask(.controlServer(server.creation.clusterName, .delete, timeoutMilliseconds: 10_000))
@@ -30,7 +31,7 @@ import Testing
 
     @Test func `a delayed deletion of a member is executed when the blocking write finishes`() throws {
         #expect(client.response(asked) == nil && fleet.server("c", on: 1) === server)
-        fleet[1].kernel.jobEnded(
+        fleet[1].kernel.engine.jobEnded(
             StorageOutcome(number: job.number, server: server.uid, result: .success(.progress(.file(offset: 5)))))
         #expect(fleet.run(atMost: 1_000) { client.response(asked) == .done })
         #expect(fleet.server("c", on: 1) == nil)

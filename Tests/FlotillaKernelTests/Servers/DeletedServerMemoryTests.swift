@@ -2,6 +2,7 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests a client that stays connected after the member to which it sent commands is deleted or stopped.
@@ -15,9 +16,9 @@ import Testing
         let client = fleet.client(of: fleet[1])
         #expect(client.number(client.add(1, to: server.uid)[0]) == 1)
         let kernel = fleet[1].kernel
-        #expect(kernel.links.all.contains { $0.lastServer === server }, "not as planned")
+        #expect(kernel.engine.links.all.contains { $0.lastServer === server }, "not as planned")
         if isStopped { #expect(kernel.stopServer(of: name) == nil) } else { try kernel.deleteServer(of: name) }
         fleet.run(milliseconds: 100)
-        #expect(!kernel.links.all.contains { $0.lastServer === server })
+        #expect(!kernel.engine.links.all.contains { $0.lastServer === server })
     }
 }

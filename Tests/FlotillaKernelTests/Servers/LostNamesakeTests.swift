@@ -2,6 +2,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests a node that has a `lost` member of one cluster and a member of a newer cluster with the same name, as after a

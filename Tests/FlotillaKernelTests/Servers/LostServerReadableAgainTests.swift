@@ -2,6 +2,7 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -29,7 +30,7 @@ import Testing
         try fleet.restart(fleet[1])
         #expect(fleet.run { fleet.server("c", on: 2)?.core.isUp(uid) == true })
         // Either node could win the election, so trigger an election on node 2 to fix the outcome.
-        if let second = fleet.server("c", on: 2) { fleet[2].kernel.step(second, .triggerElection) }
+        if let second = fleet.server("c", on: 2) { fleet[2].kernel.engine.step(second, .triggerElection) }
         fleet.run(milliseconds: 60_000)
         let next = try #require(fleet.leader(of: "c"), "two of three are up, and whole")
         let other = fleet.client(of: fleet[next])

@@ -5,6 +5,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests members that are found to have lost data when their node starts.
@@ -101,7 +102,7 @@ import Testing
         try fleet.restart(fleet[follower], damaged: [old])
         // Run only until the leader has learned about the lost member, which is too early for the replacement to
         // finish.
-        _ = fleet.run(atMost: 1_000) { fleet.server("c", on: leader)?.unusable.lost == [old] }
+        _ = fleet.run(atMost: 1_000) { fleet.server("c", on: leader)?.fleet.unusable.lost == [old] }
         fleet.kill(fleet[leader])
         try fleet.restart(fleet[leader])
         #expect(fleet.run { isReplaced(on: follower) })

@@ -3,6 +3,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests a leader that is killed after applying an entry that was not durable on its own disk. The node restarts, an

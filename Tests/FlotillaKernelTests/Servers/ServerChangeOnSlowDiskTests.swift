@@ -2,6 +2,7 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests deleting a member, or shrinking its cluster, while the disk of the member's node is slow.

@@ -2,6 +2,7 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests a request to stop a member while an earlier request to restart the member waits for a slow disk.

@@ -6,6 +6,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests stopping, starting and deleting individual members while their nodes keep running.
@@ -148,13 +149,14 @@ import Testing
         let server = try #require(fleet.server("c", on: number))
         let kernel = fleet[number].kernel
         // Start writing a snapshot chunk, which cannot be cancelled and therefore delays the stop.
-        kernel.logs.receiveOffer(of: SnapshotName(index: 90, term: 1), from: ServerUID(high: 9, low: 9), for: server)
+        kernel.engine.logs.receiveOffer(
+            of: SnapshotName(index: 90, term: 1), from: ServerUID(high: 9, low: 9), for: server)
         kernel.writeSampleChunk(for: server)
         let clients = (0..<2).map { _ in fleet.client(of: fleet[number]) }
         let asked = clients.map { $0.ask(.controlServer(cluster, .stop, timeoutMilliseconds: 2_000)) }
         #expect(clients[0].response(asked[0]) == nil && clients[1].response(asked[1]) == nil)
         let job = try #require(fleet[number].jobs.last)
-        kernel.jobEnded(
+        kernel.engine.jobEnded(
             StorageOutcome(number: job.number, server: server.uid, result: .success(.progress(.file(offset: 5)))))
         fleet.run(milliseconds: 100)
         #expect(clients[0].response(asked[0]) == .done && clients[1].response(asked[1]) == .done)
@@ -176,7 +178,8 @@ import Testing
         #expect(kernel.stopServer(of: name) == nil)
         #expect(kernel.startServer(of: name)?.code == .busy)
         let file = Samples.snapshot(of: server.uid, server.applied)
-        kernel.jobEnded(StorageOutcome(number: job.number, server: server.uid, result: .success(.snapshot(file))))
+        kernel.engine.jobEnded(
+            StorageOutcome(number: job.number, server: server.uid, result: .success(.snapshot(file))))
         fleet.settle()
         #expect(kernel.startServer(of: name) == nil)
     }

@@ -5,6 +5,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests stopping a halted member that has stored many more entries than it has applied.
@@ -17,7 +18,7 @@ import Testing
         let number = leader % 3 + 1
         let kernel = fleet[number].kernel
         let halted = try #require(fleet.server("c", on: number))
-        kernel.halt(halted, .init(index: halted.applied.next, message: "it has failed"))
+        kernel.engine.halt(halted, .init(index: halted.applied.next, message: "it has failed"))
         let value = String(repeating: "v", count: 10_000)
         for key in 0..<10 { #expect(await files.put("k\(key)", value)) }
         let leading = try #require(fleet.server("c", on: leader))
@@ -26,9 +27,9 @@ import Testing
         let name = halted.creation.clusterName
         #expect(kernel.stopServer(of: name) == nil)
         let stopped = try #require(kernel.servers[stopped: name])
-        kernel.logs.flush(stopped, through: stopped.core.lastIndex)
+        kernel.engine.logs.flush(stopped, through: stopped.core.lastIndex)
         #expect(await files.run { stopped.log.flushed == stopped.core.lastIndex })
-        #expect(kernel.bytesInMemory == 0)
+        #expect(kernel.engine.bytesInMemory == 0)
         #expect(kernel.startServer(of: name) == nil)
         #expect(await files.run { fleet.server("c", on: number)?.applied == leading.core.lastIndex })
         #expect(await files.get("k9", on: number) == value)

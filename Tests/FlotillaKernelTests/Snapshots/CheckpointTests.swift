@@ -4,6 +4,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -37,7 +38,7 @@ import Testing
         let file = SnapshotFile(
             directory: server.log.snapshots.directory, kind: kind, index: index, term: server.core.term, bytes: 100,
             liveCount: 0)
-        rig.fleet[1].kernel.jobEnded(
+        rig.fleet[1].kernel.engine.jobEnded(
             StorageOutcome(number: job.number, server: job.server, result: .success(.snapshot(file))))
         rig.fleet.settle()
     }

@@ -3,6 +3,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaLog
 @testable import FlotillaStorage
@@ -46,7 +47,7 @@ import Testing
         for job in node.jobs {
             guard case .readChunk(_, let segments, _) = job.work else { continue }
             node.jobs = []
-            node.kernel.jobEnded(
+            node.kernel.engine.jobEnded(
                 StorageOutcome(number: job.number, server: job.server, result: .success(.part(content))))
             fleet.settle()
             return segments.lookUp(3)?.number

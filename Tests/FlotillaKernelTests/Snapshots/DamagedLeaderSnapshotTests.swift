@@ -6,6 +6,7 @@ import Foundation
 import Synchronization
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -59,7 +60,7 @@ import Testing
         #expect(await files.put("k", "value"))
         files.disk(1).refuse { $0.hasSuffix(".snap") ? 5 : nil }
         let server = try #require(fleet.server("c", on: 1))
-        fleet[1].kernel.logs.flush(server, through: server.core.durableIndex)
+        fleet[1].kernel.engine.logs.flush(server, through: server.core.durableIndex)
         await files.snapshot(on: 1)
         await files.run(milliseconds: 10_000)
         #expect(server.counters.snapshotsWritten <= 2)

@@ -5,6 +5,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests a snapshot that is received again while a chunk from an earlier transfer of the same snapshot is still being
@@ -21,21 +22,21 @@ import Testing
         server = try #require(fleet.server("c", on: 1))
         let kernel = fleet[1].kernel
         let sender = ServerUID(high: 9, low: 1)
-        kernel.logs.receiveOffer(of: SnapshotName(index: 90, term: 1), from: sender, for: server)
+        kernel.engine.logs.receiveOffer(of: SnapshotName(index: 90, term: 1), from: sender, for: server)
         fleet[1].jobs = []
         kernel.writeSampleChunk(for: server)
         fleet.settle()
         job = try #require(fleet[1].jobs.first { if case .writeChunk = $0.work { true } else { false } })
         // Replace the transfer with a transfer of a newer snapshot, abandon that transfer, and offer the first snapshot
         // again.
-        kernel.logs.receiveOffer(of: SnapshotName(index: 95, term: 1), from: sender, for: server)
+        kernel.engine.logs.receiveOffer(of: SnapshotName(index: 95, term: 1), from: sender, for: server)
         kernel.abandonTransfer(of: server)
-        kernel.logs.receiveOffer(of: SnapshotName(index: 90, term: 1), from: sender, for: server)
+        kernel.engine.logs.receiveOffer(of: SnapshotName(index: 90, term: 1), from: sender, for: server)
         #expect(server.log.incoming?.name == SnapshotName(index: 90, term: 1))
     }
 
     private func end(_ result: Result<StorageOutcome.Value, StorageError>) {
-        kernel.jobEnded(StorageOutcome(number: job.number, server: server.uid, result: result))
+        kernel.engine.jobEnded(StorageOutcome(number: job.number, server: server.uid, result: result))
     }
 
     @Test func `the last chunk of an earlier snapshot transfer does not complete the new transfer`() {

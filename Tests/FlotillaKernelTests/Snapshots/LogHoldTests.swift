@@ -5,6 +5,7 @@ import NIOCore
 import Synchronization
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -78,7 +79,7 @@ import Testing
         let (client, next) = (fleet.client(of: fleet[leader]), server.applied.next)
         _ = await readLog(from: next, by: client)
         #expect(await overwrite(seconds: 12) < 800_000)
-        #expect(fleet[leader].events.contains(.logNotKept(server.creation.id, from: next, members: [])))
+        #expect(fleet[leader].events.contains(.engine(.logNotKept(server.creation.id, from: next, members: []))))
     }
 
     @Test func `a member that is slower than the cluster does not fill the leader's disk`() async throws {
@@ -94,7 +95,7 @@ import Testing
         files.disk(behind).isFull.withLock { $0 = true }
         fleet.heal()
         #expect(await overwrite(seconds: 25) < 350_000)
-        #expect(fleet[behind].events.count { if case .dataDiskFull = $0 { true } else { false } } == 1)
+        #expect(fleet[behind].events.count { if case .engine(.dataDiskFull) = $0 { true } else { false } } == 1)
         files.disk(behind).isFull.withLock { $0 = false }
         #expect(await files.run(atMost: 15_000) { fleet.server("c", on: behind)?.applied == server.applied })
     }

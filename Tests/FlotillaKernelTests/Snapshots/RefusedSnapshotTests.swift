@@ -6,6 +6,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -46,12 +47,12 @@ import Testing
         func end(_ value: StorageOutcome.Value) throws {
             let job = try #require(node.jobs.first)
             node.jobs.removeFirst()
-            kernel.jobEnded(StorageOutcome(number: job.number, server: job.server, result: .success(value)))
+            kernel.engine.jobEnded(StorageOutcome(number: job.number, server: job.server, result: .success(value)))
             fleet.settle()
         }
         let name = SnapshotName(index: source.applied, term: source.core.term)
         kernel.simulateTransfer(of: name, from: source.uid, to: server, awaiting: nil)
-        kernel.logs.commitIncomingSnapshot(of: server)
+        kernel.engine.logs.commitIncomingSnapshot(of: server)
         fleet.settle()
         let metadata = SnapshotMetadata(
             cluster: server.creation.clusterID, index: name.index, term: name.term, time: 1, machineVersion: 0,
@@ -64,7 +65,7 @@ import Testing
             let job = try #require(node.jobs.first)
             node.jobs.removeFirst()
             let error = StorageError(.machine, "the machine refuses a piece")
-            kernel.jobEnded(StorageOutcome(number: job.number, server: job.server, result: .failure(error)))
+            kernel.engine.jobEnded(StorageOutcome(number: job.number, server: job.server, result: .failure(error)))
         case .noSuchMachine: break
         }
         fleet.heal()
@@ -74,7 +75,7 @@ import Testing
 
         // Close twelve write-ahead log files, and complete every flush immediately.
         for sequence in UInt64(1)...12 {
-            kernel.logs.logFilesClosed([
+            kernel.engine.logs.logFilesClosed([
                 WALFileContents(
                     sequence: sequence,
                     shares: [WALFileContents.Share(server: server.uid, last: server.core.durableIndex, bytes: 100_000)])
@@ -83,7 +84,7 @@ import Testing
             for job in node.jobs {
                 guard case .flush(let order) = job.work, let last = order.regions.last?.last else { continue }
                 let segment = Samples.segment(of: server.uid, order.regions[0].first...last, number: order.number)
-                kernel.jobEnded(
+                kernel.engine.jobEnded(
                     StorageOutcome(number: job.number, server: job.server, result: .success(.flushed([segment]))))
             }
             node.jobs = []
@@ -92,6 +93,6 @@ import Testing
         #expect((server.failure == nil) == (fate == .taken))
         #expect(server.applied >= name.index)
         #expect(!server.log.work.isWritingSegments && !server.log.work.isWritingSnapshot)
-        #expect(kernel.logs.closedFileCount < 12)
+        #expect(kernel.engine.logs.closedFileCount < 12)
     }
 }

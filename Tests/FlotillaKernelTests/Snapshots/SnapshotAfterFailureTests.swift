@@ -3,6 +3,7 @@ import FlotillaLog
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -21,7 +22,7 @@ import Testing
         let job = try #require(fleet[1].jobs.first)
         func fail() {
             let error = StorageError(.machine, "the machine can't encode its state")
-            kernel.jobEnded(StorageOutcome(number: job.number, server: server.uid, result: .failure(error)))
+            kernel.engine.jobEnded(StorageOutcome(number: job.number, server: server.uid, result: .failure(error)))
             fleet.settle()
         }
         if !isStopped { fail() }

@@ -5,6 +5,7 @@ import FlotillaWire
 import Synchronization
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -35,7 +36,7 @@ import Testing
                 await files.snapshot(on: leader)
                 await files.run(milliseconds: 3_000)
             }
-            #expect(fleet[behind].kernel.isDataDiskFull)
+            #expect(fleet[behind].kernel.engine.isDataDiskFull)
         }
         files.disk(behind).isFull.withLock { $0 = false }
         let isFirst: (StorageJob) -> Bool = { job in

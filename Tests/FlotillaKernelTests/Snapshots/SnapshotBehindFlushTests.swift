@@ -4,6 +4,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests snapshot transfers that wait for a flush. The entries that a snapshot references must be in segments before
@@ -32,7 +33,7 @@ import Testing
 
     private func end(_ job: StorageJob, _ result: Result<StorageOutcome.Value, StorageError>) {
         fleet[leader].jobs.removeAll { $0.number == job.number }
-        kernel.jobEnded(StorageOutcome(number: job.number, server: server.uid, result: result))
+        kernel.engine.jobEnded(StorageOutcome(number: job.number, server: server.uid, result: result))
         fleet.settle()
     }
 

@@ -5,6 +5,7 @@ import FlotillaWire
 import Synchronization
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -28,7 +29,7 @@ import Testing
         files.disk(full).isFull.withLock { $0 = true }
         for sequence in UInt64(1)...3 {
             let share = WALFileContents.Share(server: server.uid, last: server.core.durableIndex, bytes: 1_000)
-            node.kernel.logs.logFilesClosed([WALFileContents(sequence: sequence, shares: [share])])
+            node.kernel.engine.logs.logFilesClosed([WALFileContents(sequence: sequence, shares: [share])])
         }
         await files.run(milliseconds: 500)
         // Simulate a write-ahead log that is blocked until one of its old files is released.

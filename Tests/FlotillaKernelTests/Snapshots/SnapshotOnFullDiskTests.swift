@@ -3,6 +3,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaLog
 @testable import FlotillaStorage
@@ -41,7 +42,7 @@ import Testing
             })
         node.jobs = []
         let error = StorageError(FileSystemError(operation: "write", path: "/servers/a", errno: 28))
-        node.kernel.jobEnded(StorageOutcome(number: job.number, server: server.uid, result: .failure(error)))
+        node.kernel.engine.jobEnded(StorageOutcome(number: job.number, server: server.uid, result: .failure(error)))
         fleet.run(milliseconds: 1_100)
         #expect(node.failure == nil)
     }
@@ -57,7 +58,7 @@ import Testing
         if hasSegments { server.log.simulateCompaction(into: Samples.segment(of: server.uid, 1...5)) }
         node.kernel.simulateTransfer(
             of: SnapshotName(index: 20, term: 1), from: server.uid, to: server, awaiting: .file(offset: 0))
-        node.kernel.logs.writeChunk(.file(bytes: ByteBuffer(string: "a part"), length: 1_000), for: server)
+        node.kernel.engine.logs.writeChunk(.file(bytes: ByteBuffer(string: "a part"), length: 1_000), for: server)
         fleet.settle()
         try failForDiskSpace()
         #expect(server.log.incoming == nil)

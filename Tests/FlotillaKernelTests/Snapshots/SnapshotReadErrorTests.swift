@@ -4,6 +4,7 @@ import FlotillaMachines
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -48,11 +49,11 @@ import Testing
         for sequence in UInt64(1)...12 {
             for _ in 0..<20 { await files.put("l", String(repeating: "x", count: 5_000)) }
             let share = WALFileContents.Share(server: server.uid, last: server.core.durableIndex, bytes: 100_000)
-            fleet[hurt].kernel.logs.logFilesClosed([WALFileContents(sequence: sequence, shares: [share])])
+            fleet[hurt].kernel.engine.logs.logFilesClosed([WALFileContents(sequence: sequence, shares: [share])])
             await files.run(milliseconds: 1_000)
         }
         #expect(server.core.lastIndex == fleet.server("c", on: leader)?.core.lastIndex)
-        #expect(fleet[hurt].kernel.logs.closedFileCount < 12)
+        #expect(fleet[hurt].kernel.engine.logs.closedFileCount < 12)
         #expect(fleet[hurt].kernel.stopServer(of: try ClusterName("c")) == nil)
     }
 
@@ -76,12 +77,13 @@ import Testing
         await files.run(milliseconds: 70_000)
         let kernel = fleet[hurt].kernel
         #expect(fleet.server("c", on: hurt)?.uid == old.uid, "the disks of other members may refuse too")
-        #expect(await files.run { kernel.serversWithoutReadableSnapshot(for: .seconds(60)).map(\.uid) == [old.uid] })
+        #expect(
+            await files.run { kernel.engine.serversWithoutReadableSnapshot(for: .seconds(60)).map(\.uid) == [old.uid] })
 
         try kernel.deleteServer(of: try ClusterName("c"))
         #expect(await files.run(atMost: 30_000) { fleet.server("c", on: hurt)?.applied ?? .zero > .zero })
         #expect(fleet.server("c", on: hurt)?.uid != old.uid)
         #expect(await files.get("k", on: hurt) == "old")
-        #expect(kernel.serversWithoutReadableSnapshot(for: .zero).isEmpty)
+        #expect(kernel.engine.serversWithoutReadableSnapshot(for: .zero).isEmpty)
     }
 }

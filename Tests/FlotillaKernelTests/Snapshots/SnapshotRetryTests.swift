@@ -7,6 +7,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 @Suite struct SnapshotRetryTests {
@@ -86,7 +87,7 @@ import Testing
         await rig.files.run(milliseconds: 11_000)
         #expect(rig.failing == [1, 1])
         #expect(rig.node.kernel.overview().servers.first?.note.contains("OddSum") == true)
-        #expect(rig.node.events.count { if case .snapshotFailed = $0 { true } else { false } } == 1)
+        #expect(rig.node.events.count { if case .engine(.snapshotFailed) = $0 { true } else { false } } == 1)
 
         try rig.add(1)
         let repaired = rig.server.applied
@@ -104,7 +105,7 @@ import Testing
         let sent = client.submit(Array(repeating: TestClient.addition(2), count: 1_000), to: leading.uid)
         try #require(await rig.files.run { leading.snapshotRetry.hasMachineFault && client.number(sent[999]) != nil })
         func rejection(withFreeBytes free: Int) async -> FlotillaError? {
-            node.kernel.measured(SystemReading(disk: (0, free)))
+            node.kernel.engine.measured(SystemReading(disk: (0, free)))
             await rig.files.run(milliseconds: 2_000)
             let number = client.submit([TestClient.addition(2)], to: leading.uid)[0]
             await rig.files.run(milliseconds: 100)

@@ -7,6 +7,7 @@ import Foundation
 import Synchronization
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 

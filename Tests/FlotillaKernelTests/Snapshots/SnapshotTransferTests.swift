@@ -6,6 +6,7 @@ import NIOCore
 import Synchronization
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaLog
 @testable import FlotillaStorage
@@ -127,7 +128,7 @@ import Testing
         let kernel = fleet[leader].kernel
         let peer = try #require(kernel.peersByID[fleet[behind].id])
         for range in [11_000_000...13_000_000, 3_000_000...4_000_000, 0...0] {
-            #expect(await files.run { range.contains(kernel.queuedBytes(for: peer)) })
+            #expect(await files.run { range.contains(kernel.engine.queuedBytes(for: peer)) })
         }
     }
 

@@ -4,6 +4,7 @@ import FlotillaWire
 import Foundation
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 @Suite struct SnapshotVerificationTests {

@@ -2,6 +2,7 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -21,7 +22,7 @@ import Testing
         client.ask(.takeSnapshot(server.uid, timeoutMilliseconds: 5_000))
         let job = try #require(fleet[1].jobs.first)
         let error = StorageError(FileSystemError(operation: "write", path: "/a", errno: 28))
-        fleet[1].kernel.jobEnded(StorageOutcome(number: job.number, server: job.server, result: .failure(error)))
+        fleet[1].kernel.engine.jobEnded(StorageOutcome(number: job.number, server: job.server, result: .failure(error)))
         fleet.settle()
         #expect(client.number(client.add(2, to: server.uid)[0]) == 3)
     }

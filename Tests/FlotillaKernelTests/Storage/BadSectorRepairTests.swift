@@ -4,6 +4,7 @@ import FlotillaMachines
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -22,7 +23,7 @@ import Testing
         #expect(await files.put("k", "value"))
         await files.run(milliseconds: 500)
         let server = try #require(fleet.server("c", on: leader))
-        fleet[leader].kernel.logs.flush(server, through: server.core.durableIndex)
+        fleet[leader].kernel.engine.logs.flush(server, through: server.core.durableIndex)
         await files.run(milliseconds: 500)
         if isRefused {
             let damaged = files.names(of: server.uid, on: leader).filter { $0.hasSuffix(".seg") }

@@ -2,6 +2,7 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaLog
 @testable import FlotillaStorage
@@ -19,7 +20,7 @@ import Testing
         node.jobs = []
         for index in [5, 8] as [LogIndex] {
             server.log.addWritten(Samples.snapshot(of: server.uid, index))
-            node.kernel.floorIsDurable(server, index)
+            node.kernel.engine.floorIsDurable(server, index)
             fleet.settle()
         }
         func compactions() -> [StorageJob] { node.jobs.filter { if case .compact = $0.work { true } else { false } } }
@@ -27,7 +28,7 @@ import Testing
         #expect(compactions().count == 1)
         node.jobs = []
         let outcome = StorageOutcome.Value.compacted(CompactionOutcome())
-        node.kernel.jobEnded(StorageOutcome(number: first.number, server: server.uid, result: .success(outcome)))
+        node.kernel.engine.jobEnded(StorageOutcome(number: first.number, server: server.uid, result: .success(outcome)))
         fleet.settle()
         #expect(compactions().count == 1, "nothing else may happen to the server for a long time")
     }

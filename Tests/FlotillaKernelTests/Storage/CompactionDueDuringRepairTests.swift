@@ -2,6 +2,7 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaLog
 @testable import FlotillaStorage
@@ -20,15 +21,15 @@ import Testing
         #expect(server.applied > 8)
         server.log.simulateFlush(of: Samples.segment(of: server.uid, 1...server.applied))
         node.jobs = []
-        #expect(node.kernel.logs.repair(server, segment: 1))
+        #expect(node.kernel.engine.logs.repair(server, segment: 1))
         fleet.settle()
         let search = try #require(node.jobs.first)
         server.log.addWritten(Samples.snapshot(of: server.uid, 8))
-        node.kernel.floorIsDurable(server, 8)
+        node.kernel.engine.floorIsDurable(server, 8)
         fleet.cut(fleet[1], fleet[2])
         fleet.settle()
         node.jobs = []
-        node.kernel.jobEnded(
+        node.kernel.engine.jobEnded(
             StorageOutcome(number: search.number, server: server.uid, result: .success(.examined([9]))))
         fleet.settle()
         #expect(server.log.repair != nil)

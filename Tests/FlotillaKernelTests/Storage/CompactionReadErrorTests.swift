@@ -3,6 +3,7 @@ import FlotillaMachines
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaLog
 @testable import FlotillaStorage
@@ -21,7 +22,7 @@ import Testing
         let value = String(repeating: "v", count: 10_000)
         for number in 0..<10 { #expect(await files.put("k\(number)", value)) }
         let server = try #require(fleet.server("c", on: 1))
-        fleet[1].kernel.logs.flush(server, through: server.core.durableIndex)
+        fleet[1].kernel.engine.logs.flush(server, through: server.core.durableIndex)
         #expect(await files.run { server.log.flushed == server.core.lastIndex })
         let unread = files.names(of: server.uid, on: 1).filter { $0.hasSuffix(".seg") }
         #expect(!unread.isEmpty)
@@ -31,7 +32,7 @@ import Testing
         await files.snapshot(on: 1)
         #expect(await files.run { server.log.compaction.pauseEnd != nil })
         #expect(server.counters.failedReads == 1)
-        #expect(fleet[1].events.contains { if case .readFailed = $0 { true } else { false } })
+        #expect(fleet[1].events.contains { if case .engine(.readFailed) = $0 { true } else { false } })
         await files.run(milliseconds: 20_000)
         #expect(server.counters.failedReads == 5, "after 1, 2, 4 and 8 seconds")
 

@@ -3,6 +3,7 @@ import FlotillaMachines
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaLog
 @testable import FlotillaStorage
@@ -35,20 +36,20 @@ import Testing
         for number in 0..<8 { #expect(await files.put("k", "value \(number)")) }
         await files.run(milliseconds: 1_500)
         let server = try #require(fleet.server("c", on: hurt))
-        fleet[hurt].kernel.logs.flush(server, through: server.core.durableIndex)
+        fleet[hurt].kernel.engine.logs.flush(server, through: server.core.durableIndex)
         await files.run(milliseconds: 100)
         await files.snapshot(on: hurt)
         // Take a snapshot on the other member first, so that its flush writes only the entries that the snapshot
         // references.
         await files.snapshot(on: other)
         let second = try #require(fleet.server("c", on: other))
-        fleet[other].kernel.logs.flush(second, through: second.core.durableIndex)
+        fleet[other].kernel.engine.logs.flush(second, through: second.core.durableIndex)
         await files.run(milliseconds: 100)
         files.flipBit(ofEntry: "value 3", of: uid, on: hurt)
         try await files.restart(behind)
         await files.run(milliseconds: 30_000)
         #expect(fleet.server("c", on: hurt)?.uid == uid)
-        #expect(fleet[hurt].kernel.logs.repairingServers.isEmpty)
+        #expect(fleet[hurt].kernel.engine.logs.repairingServers.isEmpty)
         #expect(await files.get("k", on: behind) == "value 7")
     }
 }

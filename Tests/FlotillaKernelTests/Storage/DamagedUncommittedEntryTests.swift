@@ -2,6 +2,7 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaLog
 
@@ -19,7 +20,7 @@ import Testing
         for number in [first, second] { fleet.kill(fleet[number]) }
         #expect(await !files.put("a", "only copy"))
         try #require(server.core.durableIndex > server.core.commitIndex)
-        fleet[hurt].kernel.logs.flush(server, through: server.core.durableIndex)
+        fleet[hurt].kernel.engine.logs.flush(server, through: server.core.durableIndex)
         await files.run(milliseconds: 100)
         fleet.kill(fleet[hurt])
         files.flipBit(ofEntry: "only copy", of: server.uid, on: hurt)

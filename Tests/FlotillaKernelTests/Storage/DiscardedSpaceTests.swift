@@ -2,6 +2,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 @Suite struct DiscardedSpaceTests {
@@ -12,9 +13,9 @@ import Testing
         let kernel = fleet[1].kernel
         /// The node sets 100 MiB of this disk aside.
         func freeMebibytes(measuring free: Int) -> Int? {
-            kernel.measured(SystemReading(disk: (400 << 20, free << 20)))
+            kernel.engine.measured(SystemReading(disk: (400 << 20, free << 20)))
             fleet.run(milliseconds: 300)
-            return kernel.capacity.estimator.free.disk.map { $0.freeBytes >> 20 }
+            return kernel.engine.capacity.estimator.free.disk.map { $0.freeBytes >> 20 }
         }
         kernel.discarded.noteSize(58 << 20, of: member, at: fleet.now)
         kernel.reportDiscarded(member, .kept(at: "discarded"))

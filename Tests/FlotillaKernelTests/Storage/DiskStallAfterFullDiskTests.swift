@@ -2,6 +2,7 @@ import FlotillaConsensus
 import FlotillaStorage
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests a disk that was full and has space again, while no records are pending. The write-ahead log reports the free

@@ -3,6 +3,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests nodes whose disk has stalled, so that no write completes.
@@ -24,11 +25,11 @@ struct DiskStallTests {
     }
 
     private func slowEvents(_ node: KernelFleet.Node) -> [DiskReport] {
-        node.events.compactMap { if case .diskSlow(let report) = $0 { report } else { nil } }
+        node.events.compactMap { if case .engine(.diskSlow(let report)) = $0 { report } else { nil } }
     }
 
     private func recoveries(_ node: KernelFleet.Node) -> [Duration] {
-        node.events.compactMap { if case .diskRecovered(_, let longest) = $0 { longest } else { nil } }
+        node.events.compactMap { if case .engine(.diskRecovered(_, let longest)) = $0 { longest } else { nil } }
     }
 
     @Test func `a leader with a stalled disk transfers leadership to a member that then serves clients`() throws {

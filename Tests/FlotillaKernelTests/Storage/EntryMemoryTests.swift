@@ -3,6 +3,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests the accounting of the memory for log entries. The limit is 32,000 bytes, of which 1,000 bytes are a reserve

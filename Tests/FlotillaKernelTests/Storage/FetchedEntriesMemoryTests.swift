@@ -4,6 +4,7 @@ import FlotillaMachines
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -26,7 +27,7 @@ import Testing
 
     private func flush(_ number: Int) async throws {
         let server = try #require(fleet.server("c", on: number))
-        fleet[number].kernel.logs.flush(server, through: server.core.durableIndex)
+        fleet[number].kernel.engine.logs.flush(server, through: server.core.durableIndex)
         #expect(await files.run { server.log.flushed == server.core.lastIndex })
     }
 

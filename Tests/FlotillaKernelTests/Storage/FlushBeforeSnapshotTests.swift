@@ -3,6 +3,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaLog
 
@@ -32,7 +33,7 @@ import Testing
 
     private func closeFile(_ sequence: UInt64, with bytes: Int) {
         let share = WALFileContents.Share(server: server.uid, last: server.core.durableIndex, bytes: bytes)
-        kernel.logs.logFilesClosed([WALFileContents(sequence: sequence, shares: [share])])
+        kernel.engine.logs.logFilesClosed([WALFileContents(sequence: sequence, shares: [share])])
         fleet.settle()
     }
 
@@ -51,7 +52,8 @@ import Testing
         let file = SnapshotFile(
             directory: like.directory, kind: .snapshot, index: like.index, term: like.term, bytes: bytes,
             liveCount: live)
-        kernel.jobEnded(StorageOutcome(number: job.number, server: server.uid, result: .success(.snapshot(file))))
+        kernel.engine.jobEnded(
+            StorageOutcome(number: job.number, server: server.uid, result: .success(.snapshot(file))))
         fleet.settle()
         return file
     }
@@ -74,7 +76,8 @@ import Testing
         let job = try #require(fleet[1].jobs.first)
         let last = try #require(order.thinned.last?.last)
         let segment = Samples.segment(of: server.uid, last...last, number: order.number)
-        kernel.jobEnded(StorageOutcome(number: job.number, server: job.server, result: .success(.flushed([segment]))))
+        kernel.engine.jobEnded(
+            StorageOutcome(number: job.number, server: job.server, result: .success(.flushed([segment]))))
         fleet.settle()
         #expect(server.log.flushed == last)
         #expect(!server.log.filesInUse.contains(file) || !server.log.compaction.isDue)
@@ -101,7 +104,7 @@ import Testing
         #expect(server.table.contains(1), "what hides it is still to be written")
         let compaction = try #require(fleet[1].jobs.first)
         fleet[1].jobs = []
-        kernel.jobEnded(
+        kernel.engine.jobEnded(
             StorageOutcome(
                 number: compaction.number, server: server.uid, result: .success(.compacted(CompactionOutcome()))))
         for sequence in 2...5 as ClosedRange<UInt64> { closeFile(sequence, with: 1) }
@@ -109,7 +112,8 @@ import Testing
         let job = try #require(fleet[1].jobs.first)
         let first = try #require((order.thinned + order.regions).first?.first)
         let segment = Samples.segment(of: server.uid, first...server.table.lastIndex, number: order.number)
-        kernel.jobEnded(StorageOutcome(number: job.number, server: job.server, result: .success(.flushed([segment]))))
+        kernel.engine.jobEnded(
+            StorageOutcome(number: job.number, server: job.server, result: .success(.flushed([segment]))))
         fleet.settle()
         #expect(first == 1 && !server.log.hasUnwrittenTruncation && isReleased())
     }
@@ -125,7 +129,7 @@ import Testing
 
     @Test func `after a large snapshot, the next snapshot is due after as many bytes of entries`() throws {
         _ = try takeSnapshot(live: 0, bytes: 100_000)
-        #expect((75_000...100_000).contains(kernel.bytesToSnapshot(of: server)), "up to a quarter less")
+        #expect((75_000...100_000).contains(kernel.engine.bytesToSnapshot(of: server)), "up to a quarter less")
     }
 
     @Test func `a flush writes all entries while a snapshot is being sent`() throws {

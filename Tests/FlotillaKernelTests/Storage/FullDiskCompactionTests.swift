@@ -3,6 +3,7 @@ import FlotillaMachines
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaLog
 @testable import FlotillaStorage
@@ -17,7 +18,7 @@ import Testing
         let files = try await FleetFiles(fleet)
         #expect(await files.put("k", "old"))
         let server = try #require(fleet.server("c", on: 1))
-        fleet[1].kernel.logs.flush(server, through: server.core.durableIndex)
+        fleet[1].kernel.engine.logs.flush(server, through: server.core.durableIndex)
         #expect(await files.run { server.log.flushed == server.core.lastIndex })
         let old = try #require(files.names(of: server.uid, on: 1).first { $0.hasSuffix(".seg") })
         #expect(await files.put("k", "new"))
@@ -25,7 +26,7 @@ import Testing
         await files.snapshot(on: 1)
         #expect(await files.run { server.log.compaction.isDue })
         server.log.work.end(.flush)
-        fleet[1].kernel.logs.retries.writeFailed(at: fleet.now)
+        fleet[1].kernel.engine.logs.retries.writeFailed(at: fleet.now)
         #expect(await files.run { !files.names(of: server.uid, on: 1).contains(old) })
     }
 }

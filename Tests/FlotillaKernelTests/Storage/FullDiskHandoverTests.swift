@@ -3,6 +3,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests a node whose write-ahead log cannot write its records because the disk is full.
@@ -28,11 +29,11 @@ import Testing
         #expect(leader != full && node.failure == nil)
         #expect(client.number(number) == 1, "the others have it on their disks")
         #expect(try fleet.add(5, at: leader) == 6)
-        #expect(node.events.contains { if case .outOfRoom = $0 { true } else { false } })
+        #expect(node.events.contains { if case .engine(.outOfRoom) = $0 { true } else { false } })
         node.hasPromptDisk = true
         node.status.diskFull = false
         fleet.sync(node)
         #expect(fleet.run { server.applied == fleet.server("c", on: leader)?.applied })
-        #expect(fleet.run { node.events.contains { if case .roomAgain = $0 { true } else { false } } })
+        #expect(fleet.run { node.events.contains { if case .engine(.roomAgain) = $0 { true } else { false } } })
     }
 }

@@ -4,6 +4,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests leadership transfers when a node's write-ahead log has reached its size limit, so that the node cannot accept
@@ -34,9 +35,9 @@ import Testing
         #expect(fleet.run { fleet.leader(of: "c").map { $0 != old } ?? false })
         let leader = try #require(fleet.leader(of: "c"))
         #expect(try fleet.add(5, at: leader) == 5)
-        #expect(fleet[old].events.contains { if case .outOfRoom = $0 { true } else { false } })
+        #expect(fleet[old].events.contains { if case .engine(.outOfRoom) = $0 { true } else { false } })
         setFull(false, old)
-        #expect(fleet.run { fleet[old].events.contains { if case .roomAgain = $0 { true } else { false } } })
+        #expect(fleet.run { fleet[old].events.contains { if case .engine(.roomAgain) = $0 { true } else { false } } })
     }
 
     /// A member that recently reported a lack of capacity may still have a full disk, and may have free memory only

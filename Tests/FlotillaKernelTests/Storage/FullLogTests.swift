@@ -4,6 +4,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests a write-ahead log that reaches `wal-max-total-bytes` while it retains fewer closed files than
@@ -16,7 +17,7 @@ import Testing
             WALFileContents.Share(server: $0.uid, last: $0.last, bytes: 1_000)
         }
         for sequence in UInt64(1)...2 {
-            node.kernel.logs.logFilesClosed([WALFileContents(sequence: sequence, shares: shares)])
+            node.kernel.engine.logs.logFilesClosed([WALFileContents(sequence: sequence, shares: shares)])
         }
         #expect(!isReleased(node))
         node.status.limitReached = true

@@ -2,6 +2,7 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaLog
 @testable import FlotillaStorage
@@ -34,7 +35,7 @@ import Testing
     }
 
     private func end(_ job: StorageJob, with value: StorageOutcome.Value) {
-        node.kernel.jobEnded(StorageOutcome(number: job.number, server: job.server, result: .success(value)))
+        node.kernel.engine.jobEnded(StorageOutcome(number: job.number, server: job.server, result: .success(value)))
         fleet.settle()
     }
 
@@ -42,13 +43,13 @@ import Testing
         try #require(server.applied >= 9)
         server.log.simulateFlush(of: Samples.segment(of: server.uid, 4...6))
         server.log.raiseFloor(to: Samples.snapshot(of: server.uid, 6))
-        #expect(node.kernel.logs.fillGaps(of: server))
+        #expect(node.kernel.engine.logs.fillGaps(of: server))
         fleet.settle()
         let search = try nextJob()
         fleet.cut(fleet[1], fleet[2])
         end(search, with: .examined([2]))
 
-        node.kernel.logs.flush(server, through: 9)
+        node.kernel.engine.logs.flush(server, through: 9)
         fleet.settle()
         let flush = try nextJob()
         guard case .flush(let flushOrder) = flush.work else {
@@ -58,7 +59,7 @@ import Testing
         end(flush, with: .flushed([Samples.segment(of: server.uid, 7...9, number: flushOrder.number)]))
         server.log.raiseFloor(to: Samples.snapshot(of: server.uid, 9))
         server.log.compaction.request()
-        node.kernel.logs.compactSegmentsIfDue(of: server)
+        node.kernel.engine.logs.compactSegmentsIfDue(of: server)
         fleet.settle()
         let compaction = try nextJob()
         guard case .compact(let compactionOrder) = compaction.work else {

@@ -5,6 +5,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -22,7 +23,7 @@ import Testing
                 uid: job.server, number: order.number, kind: .flushed, salt: order.salt, first: first, last: last,
                 count: last - first + 1, entryBytes: order.regions.reduce(0) { $0 + $1.bytes.readableBytes },
                 fileBytes: 0, hiding: .nothing, termRuns: [], configurations: [], lastTime: 0, isReadable: true)
-            node.kernel.jobEnded(
+            node.kernel.engine.jobEnded(
                 StorageOutcome(number: job.number, server: job.server, result: .success(.flushed([segment]))))
         }
     }
@@ -60,7 +61,7 @@ import Testing
         for node in fleet.nodes { flush(node) }
         let answer = fleet.client(of: fleet[3])
         let sum = answer.add(1, to: other.uid)[0]
-        #expect(fleet[3].kernel.entryMemory.bytes < 1 << 20)
+        #expect(fleet[3].kernel.engine.entryMemory.bytes < 1 << 20)
         #expect(answer.number(sum) == 1)
     }
 }

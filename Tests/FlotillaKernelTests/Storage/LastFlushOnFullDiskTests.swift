@@ -5,6 +5,7 @@ import FlotillaWire
 import Synchronization
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests a member that a shrink has excluded, and that returns with a full disk. The member's entries exist only in its
@@ -25,7 +26,7 @@ import Testing
         files.disk(2).isFull.withLock { $0 = true }
         try await files.restart(2)
         let share = WALFileContents.Share(server: server.uid, last: last, bytes: 100)
-        fleet[2].kernel.logs.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
+        fleet[2].kernel.engine.logs.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
         #expect(await files.run { fleet.server("c", on: 2) == nil })
         await files.run(milliseconds: 3_000)
         let isReleased = { fleet[2].log.contains { if case .filesReleased = $0 { true } else { false } } }

@@ -5,6 +5,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaLog
 
@@ -33,14 +34,14 @@ import Testing
         let servers = kernel.hostedServers.sorted { $0.uid < $1.uid }
         func close(_ sequence: UInt64, with part: ArraySlice<HostedServer>) {
             let shares = part.map { WALFileContents.Share(server: $0.uid, last: $0.core.durableIndex, bytes: 1) }
-            kernel.logs.logFilesClosed([WALFileContents(sequence: sequence, shares: shares)])
+            kernel.engine.logs.logFilesClosed([WALFileContents(sequence: sequence, shares: shares)])
             fleet.settle()
         }
         func flush(_ server: HostedServer) throws {
             let job = try #require(fleet[1].jobs.first { $0.server == server.uid })
             fleet[1].jobs.removeAll { $0.number == job.number }
             let segment = Samples.segment(of: server.uid, 1...server.core.durableIndex)
-            kernel.jobEnded(
+            kernel.engine.jobEnded(
                 StorageOutcome(number: job.number, server: server.uid, result: .success(.flushed([segment]))))
             fleet.settle()
         }
@@ -74,10 +75,10 @@ import Testing
             let server = sequence + ownFiles > 4 ? busy : other
             let share = WALFileContents.Share(
                 server: server.uid, last: server.core.durableIndex, bytes: configuration.snapshotBytes)
-            kernel.logs.logFilesClosed([WALFileContents(sequence: sequence, shares: [share])])
+            kernel.engine.logs.logFilesClosed([WALFileContents(sequence: sequence, shares: [share])])
             fleet.settle()
         }
-        #expect(kernel.logs.closedFileCount == 4)
+        #expect(kernel.engine.logs.closedFileCount == 4)
         #expect(busy.log.work.isWritingSegments == isFlushed)
     }
 
@@ -92,13 +93,13 @@ import Testing
             WALFileContents.Share(server: ServerUID(high: .max, low: .max), last: 1, bytes: otherBytes),
         ]
         let before = fleet[1].log.count
-        kernel.logs.logFilesClosed([WALFileContents(sequence: 1, shares: shares)])
+        kernel.engine.logs.logFilesClosed([WALFileContents(sequence: 1, shares: shares)])
         fleet.settle()
         let rewritten = fleet[1].log.dropFirst(before).reduce(0) { count, record in
             if case .entries(let entries) = record { count + Int(entries.count) } else { count }
         }
         #expect(rewritten == (leaves ? Int(server.core.lastIndex.rawValue) : 0))
-        #expect(kernel.logs.closedFileCount == (leaves ? 0 : 1))
+        #expect(kernel.engine.logs.closedFileCount == (leaves ? 0 : 1))
     }
 
     /// Makes six members write one command to each of 18 write-ahead log files. Returns, for each member, the numbers
@@ -119,7 +120,7 @@ import Testing
             for server in servers { _ = client.submit([command], to: server.uid) }
             fleet.settle()
             let shares = servers.map { WALFileContents.Share(server: $0.uid, last: $0.core.durableIndex, bytes: 1) }
-            kernel.logs.logFilesClosed([WALFileContents(sequence: sequence, shares: shares)])
+            kernel.engine.logs.logFilesClosed([WALFileContents(sequence: sequence, shares: shares)])
             fleet.settle()
             while let job = fleet[1].jobs.popLast() {
                 guard case .flush = job.work, let place = servers.firstIndex(where: { $0.uid == job.server }) else {
@@ -128,11 +129,11 @@ import Testing
                 flushes[place].append(sequence)
                 let range = servers[place].log.flushed.next...servers[place].core.durableIndex
                 let segment = Samples.segment(of: job.server, range, number: sequence)
-                kernel.jobEnded(
+                kernel.engine.jobEnded(
                     StorageOutcome(number: job.number, server: job.server, result: .success(.flushed([segment]))))
                 fleet.settle()
             }
-            #expect(kernel.logs.closedFileCount <= 6)
+            #expect(kernel.engine.logs.closedFileCount <= 6)
         }
         return flushes
     }

@@ -4,6 +4,7 @@ import FlotillaWire
 import Synchronization
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaLog
 @testable import FlotillaStorage
@@ -39,7 +40,7 @@ import Testing
         #expect(await files.run { server.log.incoming != nil })
         // Simulate that other clusters fill the write-ahead log during the transfer.
         let share = WALFileContents.Share(server: server.uid, last: held, bytes: 10_000)
-        node.kernel.logs.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
+        node.kernel.engine.logs.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
         node.hasPromptDisk = false
         node.status.waitingForFile = true
         node.status.limitReached = true
@@ -60,7 +61,7 @@ import Testing
         fleet.kill(fleet[1])
         let share = WALFileContents.Share(server: server.uid, last: last + 300, bytes: 100)
         try fleet.restart(fleet[1], closedFiles: [WALFileContents(sequence: 1, shares: [share])])
-        #expect(fleet[1].kernel.logs.closedFiles.files.first?.share(of: server.uid)?.last == last)
+        #expect(fleet[1].kernel.engine.logs.closedFiles.files.first?.share(of: server.uid)?.last == last)
     }
 
     /// The entries that replace the truncated entries cannot be flushed, because they are not durable until the
@@ -77,7 +78,7 @@ import Testing
         let server = try #require(fleet.server("c", on: follower))
         files.duration = { if case .flush = $0.work { 3_000 } else { 0 } }
         let share = WALFileContents.Share(server: server.uid, last: server.core.lastIndex + 300, bytes: 100_000)
-        node.kernel.logs.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
+        node.kernel.engine.logs.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
         node.hasPromptDisk = false
         #expect(await files.put("l", value))
         try #require(await files.run { server.core.lastIndex > server.core.durableIndex })
@@ -109,7 +110,7 @@ import Testing
         fleet.heal()
         #expect(await files.run { server.log.incoming != nil })
         let share = WALFileContents.Share(server: server.uid, last: held, bytes: 10_000)
-        node.kernel.logs.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
+        node.kernel.engine.logs.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
         node.status.limitReached = true
         node.kernel.walCompleted([], status: node.status)
         #expect(await files.run(atMost: 3_000) { releases(node) == [2] })
@@ -142,11 +143,11 @@ import Testing
             default: 0
             }
         }
-        node.kernel.logs.flush(server, through: LogIndex(1))
+        node.kernel.engine.logs.flush(server, through: LogIndex(1))
         fleet.heal()
         #expect(await files.run(atMost: 15_000) { server.log.incoming != nil })
         let share = WALFileContents.Share(server: uid, last: held, bytes: 10_000)
-        node.kernel.logs.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
+        node.kernel.engine.logs.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
         #expect(await files.run(atMost: 10_000) { releases(node) == [2] })
         #expect(server.log.incoming != nil, "the transfer goes on")
     }
@@ -165,7 +166,7 @@ import Testing
         files.duration = { if case .flush = $0.work { 1_000 } else { 0 } }
         func close(_ sequence: UInt64, _ server: HostedServer) {
             let share = WALFileContents.Share(server: server.uid, last: server.core.durableIndex, bytes: 1_000)
-            node.kernel.logs.logFilesClosed([WALFileContents(sequence: sequence, shares: [share])])
+            node.kernel.engine.logs.logFilesClosed([WALFileContents(sequence: sequence, shares: [share])])
         }
         node.status.limitReached = true
         node.kernel.walCompleted([], status: node.status)
@@ -192,7 +193,7 @@ import Testing
         let server = try #require(fleet.server("c", on: full))
         files.disk(full).isFull.withLock { $0 = true }
         let share = WALFileContents.Share(server: server.uid, last: server.core.durableIndex, bytes: 10_000)
-        node.kernel.logs.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
+        node.kernel.engine.logs.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
         node.hasPromptDisk = false
         #expect(await files.put("l", "v"))
         node.status.waitingForFile = true

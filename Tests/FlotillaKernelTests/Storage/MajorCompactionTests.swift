@@ -2,6 +2,7 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaLog
 @testable import FlotillaStorage
@@ -33,7 +34,7 @@ import Testing
     /// - Returns: Whether the compaction was major, that is, allowed to rewrite segments.
     private func compact(failure: StorageError? = nil) throws -> Bool {
         server.log.compaction.request()
-        fleet[1].kernel.logs.compactSegmentsIfDue(of: server)
+        fleet[1].kernel.engine.logs.compactSegmentsIfDue(of: server)
         fleet.settle()
         return try endCompaction(failure: failure)
     }
@@ -41,7 +42,7 @@ import Testing
     private func endCompaction(failure: StorageError? = nil) throws -> Bool {
         let job = try #require(fleet[1].jobs.first)
         fleet[1].jobs.removeFirst()
-        fleet[1].kernel.jobEnded(
+        fleet[1].kernel.engine.jobEnded(
             StorageOutcome(
                 number: job.number, server: job.server,
                 result: .success(.compacted(CompactionOutcome(failure: failure)))))
@@ -57,7 +58,7 @@ import Testing
         #expect(try !compact())
         let link = try #require(fleet.client(of: fleet[1]).link)
         server.log.clients.beginRead(of: floor, by: link.rawValue, awaitsFlush: false, at: fleet.now)
-        fleet[1].kernel.trackTimeouts(of: server)
+        fleet[1].kernel.engine.trackTimeouts(of: server)
         #expect(try compact())
     }
 
@@ -76,13 +77,14 @@ import Testing
         #expect(try !compact())
         let offered = isOlder ? Samples.snapshot(of: server.uid, 5) : floor
         server.log.outgoing[ServerUID(high: 9, low: 9)] = OutgoingTransfer(.awaitingFlush(offered), at: fleet.now)
-        fleet[1].kernel.trackTimeouts(of: server)
-        fleet[1].kernel.logs.flush(server, through: server.core.durableIndex)
+        fleet[1].kernel.engine.trackTimeouts(of: server)
+        fleet[1].kernel.engine.logs.flush(server, through: server.core.durableIndex)
         fleet.settle()
         let flush = try #require(fleet[1].jobs.first)
         fleet[1].jobs = []
         let error = StorageError(FileSystemError(operation: "write", path: "/servers/a", errno: 28))
-        fleet[1].kernel.jobEnded(StorageOutcome(number: flush.number, server: server.uid, result: .failure(error)))
+        fleet[1].kernel.engine.jobEnded(
+            StorageOutcome(number: flush.number, server: server.uid, result: .failure(error)))
         fleet.run(milliseconds: 1_100)
         #expect(try endCompaction())
     }
@@ -92,13 +94,13 @@ import Testing
     @Test func `a long compaction pauses between its parts, so that a flush can start`() throws {
         #expect(try !compact())
         server.log.compaction.request()
-        fleet[1].kernel.logs.compactSegmentsIfDue(of: server)
+        fleet[1].kernel.engine.logs.compactSegmentsIfDue(of: server)
         fleet.settle()
         let first = try #require(fleet[1].jobs.first)
         fleet[1].jobs = []
         var outcome = CompactionOutcome()
         outcome.isUnfinished = true
-        fleet[1].kernel.jobEnded(
+        fleet[1].kernel.engine.jobEnded(
             StorageOutcome(number: first.number, server: server.uid, result: .success(.compacted(outcome))))
         fleet.settle()
         #expect(!server.log.work.isWritingSegments && fleet[1].jobs.isEmpty)

@@ -4,6 +4,7 @@ import Foundation
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -32,7 +33,7 @@ import Testing
                 count: last - first + 1, entryBytes: order.regions.reduce(0) { $0 + $1.bytes.readableBytes },
                 fileBytes: 0,
                 hiding: .nothing, termRuns: [], configurations: [], lastTime: 0, isReadable: true)
-            fleet[1].kernel.jobEnded(
+            fleet[1].kernel.engine.jobEnded(
                 StorageOutcome(number: job.number, server: job.server, result: .success(.flushed([segment]))))
             count += 1
         }
@@ -70,7 +71,7 @@ import Testing
         #expect(flush(fleet) == 0)
         fleet.run(milliseconds: 50)
         #expect(flush(fleet) == 1)
-        #expect(fleet[1].kernel.entryMemory.bytes < Self.bound / 2)
+        #expect(fleet[1].kernel.engine.entryMemory.bytes < Self.bound / 2)
         #expect(try fill(servers, client, valueBytes: 1_000) > first / 2)
     }
 
@@ -79,7 +80,7 @@ import Testing
         let (servers, client) = (try servers(2, fleet), fleet.client(of: fleet[1]))
         _ = try fill([servers[0]], client, valueBytes: 1_000)
         #expect(try fill([servers[1]], client, valueBytes: 1_000) > 20)
-        #expect(fleet[1].kernel.entryMemory.bytes <= Self.bound + 100)
+        #expect(fleet[1].kernel.engine.entryMemory.bytes <= Self.bound + 100)
     }
 
     @Test func `clusters with similar memory usage are both rejected, while a small cluster is not`() throws {
@@ -93,10 +94,10 @@ import Testing
     @Test func `a node that keeps rejecting large commands reports that it is out of capacity`() throws {
         let fleet = try fleet()
         _ = try fill(try servers(1, fleet), fleet.client(of: fleet[1]), valueBytes: 150_000)
-        #expect(fleet[1].kernel.entryMemory.bytes < Self.bound / 8 * 7)
-        #expect(fleet.run { fleet[1].kernel.isFull })
+        #expect(fleet[1].kernel.engine.entryMemory.bytes < Self.bound / 8 * 7)
+        #expect(fleet.run { fleet[1].kernel.engine.isFull })
         #expect(flush(fleet) == 1)
-        #expect(fleet.run { !fleet[1].kernel.isFull })
+        #expect(fleet.run { !fleet[1].kernel.engine.isFull })
     }
 
     @Test func `a node that rejects a large command but accepts a small one is not out of capacity`() throws {
@@ -107,14 +108,14 @@ import Testing
         KeyValue.Command.put(KeyValue.Key("key"), ByteBuffer(), ifIndex: nil).encode(into: &command)
         let number = client.submit([command], to: servers[0])[0]
         fleet.run(milliseconds: 3_000)
-        #expect(client.rejections[number] == nil && !fleet[1].kernel.isFull)
+        #expect(client.rejections[number] == nil && !fleet[1].kernel.engine.isFull)
     }
 
     @Test func `a command larger than the memory limit does not make a node report a lack of capacity`() throws {
         let fleet = try fleet()
         #expect(try fill(try servers(1, fleet), fleet.client(of: fleet[1]), valueBytes: Self.bound) == 0)
         fleet.run(milliseconds: 3_000)
-        #expect(!fleet[1].events.contains { if case .outOfRoom = $0 { true } else { false } })
+        #expect(!fleet[1].events.contains { if case .engine(.outOfRoom) = $0 { true } else { false } })
     }
 
     @Test func `only as many small members are flushed as are needed to free half of the memory`() throws {
@@ -126,7 +127,7 @@ import Testing
         fleet.run(milliseconds: 50)
         let flushed = flush(fleet)
         #expect((15...25).contains(flushed), "\(flushed)")
-        #expect(fleet[1].kernel.entryMemory.bytes <= Self.bound / 2)
+        #expect(fleet[1].kernel.engine.entryMemory.bytes <= Self.bound / 2)
         fleet.run(milliseconds: 50)
         #expect(flush(fleet) == 0)
         #expect(try fill(servers, client, valueBytes: 1_000) > 200)
@@ -140,7 +141,7 @@ import Testing
         let job = try #require(fleet[1].jobs.first)
         fleet[1].jobs = []
         let error = StorageError(FileSystemError(operation: "write", path: "segment", errno: ENOSPC))
-        fleet[1].kernel.jobEnded(StorageOutcome(number: job.number, server: job.server, result: .failure(error)))
+        fleet[1].kernel.engine.jobEnded(StorageOutcome(number: job.number, server: job.server, result: .failure(error)))
         fleet.run(milliseconds: 500)
         #expect(fleet[1].jobs.isEmpty)
         #expect(fleet[1].tidyings == 1, "what deleted servers had makes room")

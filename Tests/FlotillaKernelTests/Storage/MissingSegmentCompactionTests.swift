@@ -5,6 +5,7 @@ import FlotillaWire
 import Foundation
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -31,7 +32,7 @@ import Testing
             #expect(await files.put(key, "value \(key)"))
             for number in 0..<8 { #expect(await files.put("x", "\(number)")) }
             await files.run(milliseconds: 100)
-            fleet[hurt].kernel.logs.flush(server, through: server.core.durableIndex)
+            fleet[hurt].kernel.engine.logs.flush(server, through: server.core.durableIndex)
             await files.run(milliseconds: 100)
         }
         await files.snapshot(on: hurt)

@@ -4,6 +4,7 @@ import FlotillaMachines
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -21,7 +22,7 @@ import Testing
         #expect(await files.put("k", "value"))
         await files.run(milliseconds: 500)
         let server = try #require(fleet.server("c", on: hurt))
-        fleet[hurt].kernel.logs.flush(server, through: server.core.durableIndex)
+        fleet[hurt].kernel.engine.logs.flush(server, through: server.core.durableIndex)
         await files.run(milliseconds: 100)
         await files.snapshot(on: hurt)
         fleet.kill(fleet[hurt])

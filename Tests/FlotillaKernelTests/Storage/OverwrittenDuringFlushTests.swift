@@ -4,6 +4,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaLog
 @testable import FlotillaStorage
@@ -43,7 +44,7 @@ import Testing
         node.status.waitingForFile = true
         node.status.limitReached = true
         let share = WALFileContents.Share(server: server.uid, last: last, bytes: 10_000)
-        node.kernel.logs.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
+        node.kernel.engine.logs.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
         node.kernel.walCompleted([], status: node.status)
         await files.run(milliseconds: 100)
         if isOverwritten { fleet.heal() }

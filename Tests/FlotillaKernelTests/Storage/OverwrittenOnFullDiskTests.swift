@@ -5,6 +5,7 @@ import NIOCore
 import Synchronization
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaLog
 @testable import FlotillaStorage
@@ -45,7 +46,7 @@ import Testing
         node.status.waitingForFile = true
         node.status.limitReached = true
         let share = WALFileContents.Share(server: server.uid, last: last, bytes: 10_000)
-        node.kernel.logs.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
+        node.kernel.engine.logs.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
         node.kernel.walCompleted([], status: node.status)
         await files.run(milliseconds: 1_000)
         if commands > 0 { fleet.heal() }

@@ -6,6 +6,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -22,7 +23,7 @@ import Testing
         await files.run(milliseconds: 500)
         for number in 1...3 {
             let server = try #require(fleet.server("c", on: number))
-            fleet[number].kernel.logs.flush(server, through: server.core.durableIndex)
+            fleet[number].kernel.engine.logs.flush(server, through: server.core.durableIndex)
             await files.snapshot(on: number)
         }
         await files.run(milliseconds: 1_000)

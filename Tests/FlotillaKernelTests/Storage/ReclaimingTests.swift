@@ -5,6 +5,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaLog
 @testable import FlotillaStorage
@@ -78,7 +79,7 @@ import Testing
         let files = try await started(interval: .seconds(60))
         let old = try #require(files.fleet.server("c", on: 1))
         for number in 0..<20 { #expect(await files.put(number == 0 ? "kept" : "k", Self.value)) }
-        files.fleet[1].kernel.logs.flush(old, through: old.applied)
+        files.fleet[1].kernel.engine.logs.flush(old, through: old.applied)
         await files.run(milliseconds: 1_100)
         if hasSnapshot { await files.snapshot(on: 1) }
         try #require(old.log.segments.fileBytes > 400_000)
@@ -131,7 +132,7 @@ import Testing
         let server = try #require(files.fleet.server("c", on: 1))
         for number in 0..<200 { #expect(await files.put("\(number)" + String(repeating: "k", count: 300), "v")) }
         await files.snapshot(on: 1)
-        files.fleet[1].kernel.logs.flush(server, through: server.applied)
+        files.fleet[1].kernel.engine.logs.flush(server, through: server.applied)
         #expect(await files.run { server.table.isEmpty })
         #expect((9...11).contains(10 * server.log.storedBytes / server.liveBytes))
     }

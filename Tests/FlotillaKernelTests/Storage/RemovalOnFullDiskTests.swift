@@ -2,6 +2,7 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaLog
 @testable import FlotillaStorage
@@ -28,19 +29,19 @@ import Testing
             let newest = Samples.snapshot(of: server.uid, 9)
             for file in [Samples.snapshot(of: server.uid, 5), newest] { server.log.addWritten(file) }
             server.log.raiseFloor(to: newest)
-            kernel.logs.removeObsoleteSnapshots(of: server)
+            kernel.engine.logs.removeObsoleteSnapshots(of: server)
         } else {
             var outcome = CompactionOutcome()
             outcome.needless = [1]
             server.log.work.begin(.compaction)
-            kernel.logs.compactionEnded(outcome, for: server)
+            kernel.engine.logs.compactionEnded(outcome, for: server)
         }
         fleet.settle()
         for _ in 0..<3 {
             let job = try #require(removals(fleet[1]).first)
             fleet[1].jobs = []
             let error = StorageError(FileSystemError(operation: "remove", path: "/servers/a", errno: 28))
-            kernel.jobEnded(StorageOutcome(number: job.number, server: job.server, result: .failure(error)))
+            kernel.engine.jobEnded(StorageOutcome(number: job.number, server: job.server, result: .failure(error)))
             fleet.settle()
             #expect(!server.log.work.isWritingSegments, "other jobs do not wait for that")
             #expect(removals(fleet[1]).isEmpty, "not at once")
@@ -48,7 +49,7 @@ import Testing
         }
         let last = try #require(removals(fleet[1]).first)
         fleet[1].jobs = []
-        kernel.jobEnded(StorageOutcome(number: last.number, server: last.server, result: .success(.done)))
+        kernel.engine.jobEnded(StorageOutcome(number: last.number, server: last.server, result: .success(.done)))
         fleet.run(milliseconds: 2_500)
         #expect(removals(fleet[1]).isEmpty && fleet[1].failure == nil)
     }

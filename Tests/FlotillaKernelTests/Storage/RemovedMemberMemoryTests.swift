@@ -5,6 +5,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -47,8 +48,8 @@ import Testing
         #expect(await files.run { removed.core.isRemoved })
         #expect(removed.core.commitIndex < removed.core.lastIndex)
 
-        fleet[3].kernel.logs.flush(removed, through: removed.core.lastIndex)
+        fleet[3].kernel.engine.logs.flush(removed, through: removed.core.lastIndex)
         #expect(await files.run { removed.log.flushed == removed.core.lastIndex })
-        #expect(fleet[3].kernel.bytesInMemory == 0)
+        #expect(fleet[3].kernel.engine.bytesInMemory == 0)
     }
 }

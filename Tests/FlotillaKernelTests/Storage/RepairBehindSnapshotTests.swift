@@ -5,6 +5,7 @@ import FlotillaMachines
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -32,7 +33,7 @@ import Testing
         await files.run(milliseconds: 100)
         for number in 0..<6 { #expect(await files.put("l", "more \(number)")) }
         await files.run(milliseconds: 200)
-        fleet[hurt].kernel.logs.flush(server, through: server.core.durableIndex)
+        fleet[hurt].kernel.engine.logs.flush(server, through: server.core.durableIndex)
         await files.run(milliseconds: 3_000)
         let floor = try #require(server.log.floor)
         let last = server.log.flushed

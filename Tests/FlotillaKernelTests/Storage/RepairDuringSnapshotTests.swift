@@ -3,6 +3,7 @@ import FlotillaLog
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -25,7 +26,7 @@ import Testing
         for node in fleet.nodes { node.jobs = [] }
         var snapshots = 0
         for _ in 0..<400 where !server.isObsolete {
-            node.kernel.logs.repair(server, segment: 1)
+            node.kernel.engine.logs.repair(server, segment: 1)
             fleet.run(milliseconds: 100)
             for other in fleet.nodes {
                 while !other.jobs.isEmpty {
@@ -51,6 +52,6 @@ import Testing
             case .snapshot: .failure(StorageError(FileSystemError(operation: "write", path: "/a", errno: 28)))
             default: .success(.done)
             }
-        node.kernel.jobEnded(StorageOutcome(number: job.number, server: job.server, result: result))
+        node.kernel.engine.jobEnded(StorageOutcome(number: job.number, server: job.server, result: result))
     }
 }

@@ -3,6 +3,7 @@ import FlotillaLog
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -50,9 +51,9 @@ import Testing
         _ = try fleet.add(1, at: leader)
         _ = keepReading(seconds: 1)
         server.log.simulateFlush(of: Samples.segment(of: server.uid, 7...7, number: 2))
-        #expect(node.kernel.logs.repair(server, segment: 2))
+        #expect(node.kernel.engine.logs.repair(server, segment: 2))
         _ = keepReading(seconds: 15)
-        #expect(node.events.contains { if case .repairBegan(_, segment: 2) = $0 { true } else { false } })
+        #expect(node.events.contains { if case .engine(.repairBegan(_, segment: 2)) = $0 { true } else { false } })
     }
 
     /// Requests the segment's repair ten times per second, as repeated reads of the corrupted entry would.
@@ -61,13 +62,13 @@ import Testing
     private func keepReading(seconds: Int = 40) -> Int {
         var snapshots = 0
         for _ in 0..<10 * seconds where !server.isObsolete {
-            node.kernel.logs.repair(server, segment: 1)
+            node.kernel.engine.logs.repair(server, segment: 1)
             fleet.run(milliseconds: 100)
             for other in fleet.nodes {
                 while !other.jobs.isEmpty {
                     let job = other.jobs.removeFirst()
                     if case .snapshot = job.work { snapshots += 1 }
-                    other.kernel.jobEnded(
+                    other.kernel.engine.jobEnded(
                         StorageOutcome(number: job.number, server: job.server, result: .success(value(of: job))))
                 }
             }

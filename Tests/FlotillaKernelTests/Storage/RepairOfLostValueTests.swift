@@ -2,6 +2,7 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaLog
 @testable import FlotillaStorage
@@ -29,10 +30,10 @@ import Testing
         try fleet.releaseAppliedEntries(of: "c")
         for node in fleet.nodes { node.jobs = [] }
         if givesWay { fleet.cut(node, third) }
-        #expect(node.kernel.logs.startRepair(RepairTarget(segment: 1, isForGap: true), of: server))
+        #expect(node.kernel.engine.logs.startRepair(RepairTarget(segment: 1, isForGap: true), of: server))
         run(fleet, 5)
         if givesWay {
-            #expect(node.kernel.logs.repair(server, segment: 2))
+            #expect(node.kernel.engine.logs.repair(server, segment: 2))
             run(fleet, 30)
             fleet.heal()
         }
@@ -59,6 +60,6 @@ import Testing
             case .lookUp(let wanted, _, _): .lookedUp(wanted.map { _ in nil })
             default: .done
             }
-        node.kernel.jobEnded(StorageOutcome(number: job.number, server: job.server, result: .success(value)))
+        node.kernel.engine.jobEnded(StorageOutcome(number: job.number, server: job.server, result: .success(value)))
     }
 }

@@ -3,6 +3,7 @@ import FlotillaLog
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -39,7 +40,7 @@ import Testing
                 while !node.jobs.isEmpty {
                     let job = node.jobs.removeFirst()
                     if case .snapshot = job.work { hasWritten = true }
-                    node.kernel.jobEnded(
+                    node.kernel.engine.jobEnded(
                         StorageOutcome(number: job.number, server: job.server, result: answer(job, of: node)))
                 }
             }

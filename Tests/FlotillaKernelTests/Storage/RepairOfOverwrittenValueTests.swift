@@ -5,6 +5,7 @@ import FlotillaWire
 import Foundation
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -34,7 +35,7 @@ import Testing
         await files.run(milliseconds: 100)
         for number in 1...3 {
             let server = try #require(fleet.server("c", on: number))
-            fleet[number].kernel.logs.flush(server, through: server.core.durableIndex)
+            fleet[number].kernel.engine.logs.flush(server, through: server.core.durableIndex)
         }
         await files.run(milliseconds: 100)
     }

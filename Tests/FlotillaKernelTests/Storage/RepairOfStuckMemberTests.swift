@@ -5,6 +5,7 @@ import FlotillaMachines
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -26,7 +27,7 @@ import Testing
         // is overwritten.
         for number in 1...3 where number != hurt {
             let other = try #require(fleet.server("c", on: number))
-            fleet[number].kernel.logs.flush(other, through: other.core.durableIndex)
+            fleet[number].kernel.engine.logs.flush(other, through: other.core.durableIndex)
         }
         await files.run(milliseconds: 100)
         // Apply the next commands while the snapshot is being written, and flush all entries to one segment.
@@ -36,7 +37,7 @@ import Testing
         #expect(await files.put("l", "more"))
         #expect(await files.put("a", "new"))
         await files.run(milliseconds: 200)
-        fleet[hurt].kernel.logs.flush(server, through: server.core.durableIndex)
+        fleet[hurt].kernel.engine.logs.flush(server, through: server.core.durableIndex)
         await files.run(milliseconds: 3_000)
         files.duration = { _ in 0 }
 

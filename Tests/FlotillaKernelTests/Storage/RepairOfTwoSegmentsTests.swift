@@ -2,6 +2,7 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaLog
 @testable import FlotillaStorage
@@ -35,7 +36,7 @@ import Testing
         var isSecondMadeGood = false
         var nobodySince: Instant?
         for _ in 0..<900 where !isSecondMadeGood && !server.isObsolete {
-            for number in 1...2 as ClosedRange<UInt64> { node.kernel.logs.repair(server, segment: number) }
+            for number in 1...2 as ClosedRange<UInt64> { node.kernel.engine.logs.repair(server, segment: number) }
             fleet.run(milliseconds: 100)
             for other in fleet.nodes where other.isRunning {
                 while !other.jobs.isEmpty {
@@ -63,6 +64,6 @@ import Testing
             case .repair: .repaired(nil)
             default: .done
             }
-        node.kernel.jobEnded(StorageOutcome(number: job.number, server: job.server, result: .success(value)))
+        node.kernel.engine.jobEnded(StorageOutcome(number: job.number, server: job.server, result: .success(value)))
     }
 }

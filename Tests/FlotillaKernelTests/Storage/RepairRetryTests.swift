@@ -3,6 +3,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaLog
 @testable import FlotillaStorage
@@ -28,10 +29,10 @@ import Testing
         for node in fleet.nodes { node.jobs = [] }
         if isGone {
             server.log.raiseFloor(to: Samples.snapshot(of: server.uid, 6))
-            #expect(node.kernel.logs.fillGaps(of: server))
+            #expect(node.kernel.engine.logs.fillGaps(of: server))
         } else {
             server.log.simulateFlush(of: Samples.segment(of: server.uid, 1...6))
-            #expect(node.kernel.logs.repair(server, segment: 1))
+            #expect(node.kernel.engine.logs.repair(server, segment: 1))
         }
 
         let readableFrom = fleet.now + .milliseconds(500)
@@ -55,7 +56,7 @@ import Testing
                         continue
                     default: break
                     }
-                    node.kernel.jobEnded(
+                    node.kernel.engine.jobEnded(
                         StorageOutcome(number: job.number, server: job.server, result: .success(value)))
                 }
             }

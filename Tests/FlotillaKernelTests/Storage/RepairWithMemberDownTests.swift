@@ -4,6 +4,7 @@ import FlotillaMachines
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -26,7 +27,7 @@ import Testing
         // Flush one follower's log, compact the leader's log with a snapshot, and let the partitioned follower receive
         // that snapshot.
         let server = try #require(fleet.server("c", on: hurt))
-        fleet[hurt].kernel.logs.flush(server, through: server.core.durableIndex)
+        fleet[hurt].kernel.engine.logs.flush(server, through: server.core.durableIndex)
         await files.run(milliseconds: 100)
         await files.snapshot(on: leader)
         fleet.heal()
@@ -44,9 +45,9 @@ import Testing
             guard let server = fleet.server("c", on: hurt) else { break }
             for _ in 0..<20 { await files.put("l", String(repeating: "x", count: 5_000)) }
             let share = WALFileContents.Share(server: server.uid, last: server.core.durableIndex, bytes: 100_000)
-            fleet[hurt].kernel.logs.logFilesClosed([WALFileContents(sequence: sequence, shares: [share])])
+            fleet[hurt].kernel.engine.logs.logFilesClosed([WALFileContents(sequence: sequence, shares: [share])])
             await files.run(milliseconds: 1_000)
-            waiting = fleet[hurt].kernel.logs.closedFileCount
+            waiting = fleet[hurt].kernel.engine.logs.closedFileCount
         }
         #expect(waiting < 12)
     }

@@ -3,6 +3,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaLog
 @testable import FlotillaStorage
@@ -37,7 +38,7 @@ import Testing
     private func end(on node: KernelFleet.Node, with result: Result<StorageOutcome.Value, StorageError>) throws {
         let job = try #require(node.jobs.first)
         node.jobs.removeFirst()
-        node.kernel.jobEnded(StorageOutcome(number: job.number, server: job.server, result: result))
+        node.kernel.engine.jobEnded(StorageOutcome(number: job.number, server: job.server, result: result))
         fleet.settle()
     }
 
@@ -45,7 +46,9 @@ import Testing
         let damage = Damage(
             file: "/servers/x/0000000000000001.seg", offset: 4_096, kind: .entryBody, server: server.uid, entries: 3...3
         )
-        #expect(node.kernel.logs.repair(server, after: StorageError(.corrupt, "entry 3 is damaged", damages: [damage])))
+        #expect(
+            node.kernel.engine.logs.repair(
+                server, after: StorageError(.corrupt, "entry 3 is damaged", damages: [damage])))
         fleet.settle()
         guard case .examine(let order)? = node.jobs.first?.work else {
             Issue.record("nothing is examined")
@@ -81,15 +84,15 @@ import Testing
         try end(on: node, with: .success(.done))
         #expect(!server.log.work.isWritingSegments && server.log.repair == nil)
         #expect(server.counters.entriesRepaired == 2)
-        #expect(node.events.contains(.repairEnded(server.creation.id, entries: 2)))
+        #expect(node.events.contains(.engine(.repairEnded(server.creation.id, entries: 2))))
     }
 
     @Test(arguments: [false, true])
     func `a repair delayed by a snapshot transfer begins when the transfer ends`(isFailure: Bool) throws {
         let kernel = node.kernel
-        kernel.logs.receiveOffer(
+        kernel.engine.logs.receiveOffer(
             of: SnapshotName(index: 90, term: server.core.term), from: ServerUID(high: 9, low: 1), for: server)
-        #expect(kernel.logs.repair(server, segment: try #require(server.log.segments.segments.first).number))
+        #expect(kernel.engine.logs.repair(server, segment: try #require(server.log.segments.segments.first).number))
         #expect(server.log.repair == nil)
         if isFailure {
             kernel.writeSampleChunk(for: server)
@@ -179,9 +182,11 @@ import Testing
             #expect(second > 5 || !server.isObsolete, "not at once: somebody may have it in a moment")
             fleet.run(milliseconds: 1_000)
         }
-        #expect(server.isObsolete && node.kernel.logs.repairingServers.isEmpty)
+        #expect(server.isObsolete && node.kernel.engine.logs.repairingServers.isEmpty)
         #expect(!node.log.contains { if case .serverLost = $0 { true } else { false } }, "it votes until it is removed")
-        #expect(node.events.contains { if case .serverDamaged(server.creation.id, _) = $0 { true } else { false } })
+        #expect(
+            node.events.contains { if case .engine(.serverDamaged(server.creation.id, _)) = $0 { true } else { false } }
+        )
         let leader = try #require(fleet.leader(of: "c"))
         #expect(
             fleet.run {
@@ -202,7 +207,7 @@ import Testing
 
     @Test func `entries that are not committed are not repaired`() throws {
         server.log.simulateCompaction(into: Samples.segment(of: server.uid, 7...99, number: 2))
-        #expect(node.kernel.logs.repair(server, segment: 2))
+        #expect(node.kernel.engine.logs.repair(server, segment: 2))
         fleet.settle()
         #expect(node.jobs.isEmpty && server.log.repair == nil)
     }

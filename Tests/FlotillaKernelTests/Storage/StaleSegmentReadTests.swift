@@ -6,6 +6,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -31,7 +32,7 @@ import Testing
                 into: &command)
             client.submit([command], to: server.uid)
         }
-        fleet[first].kernel.logs.flush(server, through: server.core.durableIndex)
+        fleet[first].kernel.engine.logs.flush(server, through: server.core.durableIndex)
         await files.run(milliseconds: 50)
         fleet.kill(fleet[first])
 
@@ -55,7 +56,7 @@ import Testing
         for number in 0..<6 { #expect(await files.put("k", "new \(number)")) }
         await files.run(milliseconds: 1_500)
         let again = try #require(fleet.server("c", on: first))
-        fleet[first].kernel.logs.flush(again, through: again.core.durableIndex)
+        fleet[first].kernel.engine.logs.flush(again, through: again.core.durableIndex)
         await files.run(milliseconds: 100)
         let leader = try #require(fleet.leader(of: "c"))
         fleet[leader].kernel.transferLeadership(of: fleet.server("c", on: leader)!, to: again.uid)

@@ -4,6 +4,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaLog
 @testable import FlotillaStorage
@@ -21,7 +22,7 @@ import Testing
     private func end(_ fleet: KernelFleet, with result: Result<StorageOutcome.Value, StorageError>) throws {
         let job = try #require(fleet[1].jobs.first)
         fleet[1].jobs.removeFirst()
-        fleet[1].kernel.jobEnded(StorageOutcome(number: job.number, server: job.server, result: result))
+        fleet[1].kernel.engine.jobEnded(StorageOutcome(number: job.number, server: job.server, result: result))
         fleet.settle()
     }
 
@@ -30,7 +31,7 @@ import Testing
     @Test func `reading a snapshot is retried after a file system error, but corruption halts the member`() throws {
         let (fleet, server, client) = try started()
         server.restore.markMachineMissing(afterInstallation: false)
-        fleet[1].kernel.restoreMachine(of: server, from: Samples.snapshot(of: server.uid, 1), nil)
+        fleet[1].kernel.engine.restoreMachine(of: server, from: Samples.snapshot(of: server.uid, 1), nil)
         fleet.settle()
         for round in 0..<3 {
             try end(fleet, with: .failure(readError))
@@ -51,21 +52,21 @@ import Testing
         server.log.simulateFlush(of: Samples.segment(of: server.uid, 1...9))
         server.table.reset(after: 9)
         server.applied = .zero
-        fleet[1].kernel.readForReplay(of: server, through: 9)
+        fleet[1].kernel.engine.readForReplay(of: server, through: 9)
         fleet.settle()
         try end(fleet, with: .failure(readError))
-        fleet[1].kernel.readForReplay(of: server, through: 9)
+        fleet[1].kernel.engine.readForReplay(of: server, through: 9)
         fleet.settle()
         #expect(fleet[1].jobs.isEmpty && server.failure == nil, "not at once")
         fleet.run(milliseconds: 1_100)
-        fleet[1].kernel.readForReplay(of: server, through: 9)
+        fleet[1].kernel.engine.readForReplay(of: server, through: 9)
         fleet.settle()
         #expect(fleet[1].jobs.count == 1)
         // Simulate a compaction that has moved the entry to another segment during the read.
         server.log.simulateCompaction(into: Samples.segment(of: server.uid, 1...9, number: 2))
         try end(fleet, with: .failure(StorageError(.gone, "segment 1 is gone")))
         #expect(server.failure == nil)
-        fleet[1].kernel.readForReplay(of: server, through: 9)
+        fleet[1].kernel.engine.readForReplay(of: server, through: 9)
         fleet.settle()
         try end(fleet, with: .failure(StorageError(.gone, "segment 2 is gone")))
         #expect(server.failure?.message.contains("segment 2 is gone") == true)
@@ -119,7 +120,7 @@ import Testing
     @Test func `a read that fails after its member was stopped does not make the node exit`() throws {
         let (fleet, server, _) = try started()
         server.segmentReads.beginFetch(in: server.core.logEpoch)
-        fleet[1].kernel.start(
+        fleet[1].kernel.engine.start(
             .lookUp([], maxBytes: 1, atLeast: 0), of: server.uid, .fetch(SegmentedEntry(index: 1, segment: nil)))
         fleet.settle()
         #expect(fleet[1].kernel.stopServer(of: server.creation.clusterName) == nil)
@@ -132,7 +133,7 @@ import Testing
         let metadata = SnapshotMetadata(
             cluster: server.creation.clusterID, index: 90, term: 1, time: 1, machineVersion: 0, machine: "counter",
             configuration: server.core.configuration, configurationIndex: .zero)
-        fleet[1].kernel.restoreMachine(of: server, from: Samples.snapshot(of: server.uid, 90), metadata)
+        fleet[1].kernel.engine.restoreMachine(of: server, from: Samples.snapshot(of: server.uid, 90), metadata)
         #expect { try fleet[1].kernel.shrink(server.creation.clusterName) } throws: {
             ($0 as? FlotillaError)?.code == .busy
         }
@@ -142,7 +143,7 @@ import Testing
     @Test func `the result of a segment read is ignored if its member was restarted meanwhile`() throws {
         let (fleet, server, _) = try started()
         server.segmentReads.beginReplay()
-        fleet[1].kernel.start(
+        fleet[1].kernel.engine.start(
             .lookUp([], maxBytes: 1, atLeast: 0), of: server.uid, .replay(SegmentedEntry(index: 1, segment: nil)))
         fleet.settle()
         let name = server.creation.clusterName
@@ -161,7 +162,7 @@ import Testing
         server.log.simulateCompaction(into: Samples.segment(of: server.uid, 10...19, number: 2))
         server.log.raiseFloor(to: Samples.snapshot(of: server.uid, 9))
         server.log.compaction.request()
-        fleet[1].kernel.logs.compactSegmentsIfDue(of: server)
+        fleet[1].kernel.engine.logs.compactSegmentsIfDue(of: server)
         fleet.settle()
         var outcome = CompactionOutcome()
         outcome.needless = [1]
@@ -182,12 +183,12 @@ import Testing
         server.log.raiseFloor(to: Samples.snapshot(of: server.uid, 9))
         server.log.compaction.request()
         for errno in [28, 5] as [Int32] {
-            fleet[1].kernel.logs.compactSegmentsIfDue(of: server)
+            fleet[1].kernel.engine.logs.compactSegmentsIfDue(of: server)
             fleet.settle()
             let operation = errno == 28 ? "write" : "read"
             let error = StorageError(FileSystemError(operation: operation, path: "/servers/a", errno: errno))
             try end(fleet, with: .failure(error))
-            #expect(fleet[1].jobs.isEmpty && fleet[1].kernel.output.failure == nil)
+            #expect(fleet[1].jobs.isEmpty && fleet[1].kernel.engine.output.failure == nil)
             fleet.run(milliseconds: 1_100)
             #expect(fleet[1].jobs.count == 1, "after a second")
             server.log.compaction.request()
@@ -195,10 +196,10 @@ import Testing
         }
         #expect(fleet[1].jobs.count == 1, "the one that became due meanwhile")
         let error = StorageError(FileSystemError(operation: "sync", path: "/servers/a", errno: 5))
-        fleet[1].kernel.jobEnded(
+        fleet[1].kernel.engine.jobEnded(
             StorageOutcome(
                 number: try #require(fleet[1].jobs.first).number, server: server.uid, result: .failure(error)))
-        #expect(fleet[1].kernel.output.failure != nil, "a disk that can't write ends the node")
+        #expect(fleet[1].kernel.engine.output.failure != nil, "a disk that can't write ends the node")
     }
 
     @Test func `an old snapshot is retained while it is offered to a follower`() throws {
@@ -207,10 +208,10 @@ import Testing
         let new = Samples.snapshot(of: server.uid, 9)
         server.log.addWritten(old)
         server.log.outgoing[ServerUID(high: 9, low: 9)] = OutgoingTransfer(.offered(old), at: fleet[1].kernel.now)
-        fleet[1].kernel.trackTimeouts(of: server)
+        fleet[1].kernel.engine.trackTimeouts(of: server)
         fleet[1].kernel.simulateSnapshot(new, of: server)
         fleet.settle()
-        fleet[1].kernel.floorIsDurable(server, 9)
+        fleet[1].kernel.engine.floorIsDurable(server, 9)
         fleet.settle()
         #expect(server.log.snapshots.snapshots.contains(old))
         #expect(!fleet[1].jobs.contains { if case .removeSnapshots = $0.work { true } else { false } })
@@ -270,7 +271,7 @@ import Testing
         let kernel = fleet[1].kernel
         let name = SnapshotName(index: 9, term: 1)
         kernel.simulateTransfer(of: name, from: server.uid, to: server, awaiting: nil)
-        kernel.logs.commitIncomingSnapshot(of: server)
+        kernel.engine.logs.commitIncomingSnapshot(of: server)
         fleet.settle()
         let metadata = SnapshotMetadata(
             cluster: server.creation.clusterID, index: 9, term: 1, time: 1, machineVersion: 0,
@@ -282,7 +283,7 @@ import Testing
             Issue.record("the machine is not made: \(fleet[1].jobs)")
             return
         }
-        kernel.logs.flush(server, through: server.table.lastIndex)
+        kernel.engine.logs.flush(server, through: server.table.lastIndex)
         fleet.settle()
         #expect(!fleet[1].jobs.contains { if case .flush = $0.work { true } else { false } })
         #expect(server.log.segments.lookUp(2)?.number == 7)
@@ -298,11 +299,11 @@ import Testing
         kernel.simulateTransfer(of: name, from: first, to: server, awaiting: .file(offset: 100))
         if isWriting { kernel.writeSampleChunk(for: server) }
         fleet.settle()
-        kernel.logs.receiveOffer(of: name, from: first, for: server)
+        kernel.engine.logs.receiveOffer(of: name, from: first, for: server)
         let phase: IncomingTransfer.Phase =
             isWriting ? .writingChunk(restarts: false) : .awaitingChunk(.file(offset: 100))
         #expect(server.log.incoming?.phase == phase, "the same sender only repeats itself")
-        kernel.logs.receiveOffer(of: name, from: second, for: server)
+        kernel.engine.logs.receiveOffer(of: name, from: second, for: server)
         #expect(server.log.incoming?.sender == second)
         // Complete the first sender's write as if it were the last chunk. The transfer must still restart from the
         // beginning.
@@ -318,7 +319,7 @@ import Testing
     func `the result of a flush is ignored if its member was deleted meanwhile`(fails: Bool) throws {
         let (fleet, server, client) = try started()
         _ = client.add(3, to: server.uid)
-        fleet[1].kernel.logs.flush(server, through: server.table.lastIndex)
+        fleet[1].kernel.engine.logs.flush(server, through: server.table.lastIndex)
         fleet.settle()
         guard case .flush? = fleet[1].jobs.first?.work else {
             Issue.record("nothing is flushed: \(fleet[1].jobs)")
@@ -348,7 +349,7 @@ import Testing
         }
         let own = server.applied
         kernel.simulateTransfer(of: SnapshotName(index: 9, term: 1), from: server.uid, to: server, awaiting: nil)
-        kernel.logs.commitIncomingSnapshot(of: server)
+        kernel.engine.logs.commitIncomingSnapshot(of: server)
         fleet.settle()
         #expect(fleet[1].jobs.count == 1, "not beside the other")
         try end(fleet, with: .success(.snapshot(Samples.snapshot(of: server.uid, own))))
@@ -372,7 +373,8 @@ import Testing
         let sender = try #require(fleet.server("c", on: leader))
         let receiver = try #require(fleet.server("c", on: 3 - leader))
         sender.log.addWritten(Samples.snapshot(of: sender.uid, 9))
-        fleet[3 - leader].kernel.logs.receiveOffer(of: SnapshotName(index: 9, term: 1), from: sender.uid, for: receiver)
+        fleet[3 - leader].kernel.engine.logs.receiveOffer(
+            of: SnapshotName(index: 9, term: 1), from: sender.uid, for: receiver)
         fleet.settle()
         // The sender's read never completes, and repeated requests must not start a second read of the same chunk.
         func asked() -> Int { fleet[3 - leader].sentToPeers.count { $0 == .snapshotRequest } }
@@ -386,7 +388,8 @@ import Testing
         fleet.run(milliseconds: 30_000)
         #expect(receiver.log.incoming == nil)
         // When the snapshot is offered again, the transfer begins with the first chunk.
-        fleet[3 - leader].kernel.logs.receiveOffer(of: SnapshotName(index: 9, term: 1), from: sender.uid, for: receiver)
+        fleet[3 - leader].kernel.engine.logs.receiveOffer(
+            of: SnapshotName(index: 9, term: 1), from: sender.uid, for: receiver)
         #expect(receiver.log.incoming?.awaitedChunk == .file(offset: 0))
     }
 
@@ -403,7 +406,7 @@ import Testing
         server.log.simulateFlush(of: Samples.segment(of: server.uid, 6...last, number: 2))
         let file = Samples.snapshot(of: server.uid, last)
         server.log.addWritten(file)
-        fleet[1].kernel.floorIsDurable(server, last)
+        fleet[1].kernel.engine.floorIsDurable(server, last)
         #expect(server.core.logTerms.baseIndex == 5, "of 900 bytes the older segment is too much")
     }
 
@@ -415,12 +418,12 @@ import Testing
         let first = try #require(fleet.server("a", on: 1))
         let second = try #require(fleet.server("b", on: 1))
         for server in [first, second] {
-            fleet[1].kernel.logs.receiveOffer(
+            fleet[1].kernel.engine.logs.receiveOffer(
                 of: SnapshotName(index: 9, term: 1), from: ServerUID(high: 9, low: 9), for: server)
         }
         #expect(first.log.incoming != nil && second.log.incoming == nil)
         fleet[1].kernel.abandonTransfer(of: first)
-        fleet[1].kernel.logs.receiveOffer(
+        fleet[1].kernel.engine.logs.receiveOffer(
             of: SnapshotName(index: 9, term: 1), from: ServerUID(high: 9, low: 9), for: second)
         #expect(second.log.incoming != nil, "it has its turn when it is offered again")
     }

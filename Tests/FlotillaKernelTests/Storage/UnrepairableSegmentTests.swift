@@ -3,6 +3,7 @@ import FlotillaLog
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -25,7 +26,7 @@ import Testing
         try fleet.releaseAppliedEntries(of: "c")
         for node in fleet.nodes { node.jobs = [] }
         for _ in 0..<300 where !server.isObsolete {
-            for number in 1...segments { #expect(node.kernel.logs.repair(server, segment: number)) }
+            for number in 1...segments { #expect(node.kernel.engine.logs.repair(server, segment: number)) }
             fleet.run(milliseconds: 100)
             for other in fleet.nodes {
                 while !other.jobs.isEmpty { answer(other.jobs.removeFirst(), on: other) }
@@ -41,6 +42,6 @@ import Testing
             case .lookUp(let wanted, _, _): .lookedUp(wanted.map { _ in nil })
             default: .done
             }
-        node.kernel.jobEnded(StorageOutcome(number: job.number, server: job.server, result: .success(value)))
+        node.kernel.engine.jobEnded(StorageOutcome(number: job.number, server: job.server, result: .success(value)))
     }
 }

@@ -1,6 +1,7 @@
 import FlotillaConsensus
 import NIOCore
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 extension EntryMemory {

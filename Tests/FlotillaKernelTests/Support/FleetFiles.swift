@@ -6,6 +6,7 @@ import NIOCore
 import Synchronization
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -136,7 +137,7 @@ final class FleetFiles {
                         held.append((node.name, job))
                         continue
                     }
-                    node.kernel.jobEnded(await places[node.name]!.worker.run(job))
+                    node.kernel.engine.jobEnded(await places[node.name]!.worker.run(job))
                     isQuiet = false
                 }
                 places[node.name]!.waiting += jobs.filter { !$0.isUrgent }
@@ -147,7 +148,7 @@ final class FleetFiles {
                     places[node.name]!.waiting.removeFirst()
                     places[node.name]!.endsAt = nil
                     let outcome = await places[node.name]!.worker.run(next)
-                    node.kernel.jobEnded(outcome)
+                    node.kernel.engine.jobEnded(outcome)
                     isQuiet = false
                 }
             }
@@ -165,7 +166,7 @@ final class FleetFiles {
         holds = { _ in false }
         for (name, job) in jobs {
             guard let node = fleet.nodes.first(where: { $0.name == name }) else { continue }
-            node.kernel.jobEnded(await places[name]!.worker.run(job))
+            node.kernel.engine.jobEnded(await places[name]!.worker.run(job))
         }
         fleet.settle()
     }

@@ -4,6 +4,7 @@ import Foundation
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// One encoded frame from the reference test vectors in `Tests/Vectors/wire`.
@@ -116,7 +117,7 @@ final class FrameRig {
         let link = try open(sender)
         var buffer = ByteBuffer(bytes: bytes)
         // Ignore errors, because the node may reject the bytes as long as it does not crash.
-        let isRead = (try? kernel.receive(&buffer, on: link)) != nil && buffer.readableBytes == 0
+        let isRead = (try? kernel.engine.receive(&buffer, on: link)) != nil && buffer.readableBytes == 0
         if !isRead { close(sender) }
     }
 
@@ -129,24 +130,24 @@ final class FrameRig {
     }
 
     private func open(_ sender: Sender) throws -> LinkID {
-        if let id = links[sender], let link = kernel.links[id] {
+        if let id = links[sender], let link = kernel.engine.links[id] {
             switch link.role {
             case .client: return id
             case .peer(let peer) where peer.isUp && peer.link === link: return id
             default: close(sender)
             }
         }
-        let link = kernel.accepted().id
+        let link = kernel.engine.accepted().id
         links[sender] = link
         var client = ByteBuffer()
         client.writeFrame(.hello) { Hello(role: .client(1)).encode(into: &$0) }
         var hello = sender == .client ? client : ByteBuffer(bytes: hello())
-        try kernel.receive(&hello, on: link)
+        try kernel.engine.receive(&hello, on: link)
         return link
     }
 
     private func close(_ sender: Sender) {
-        if let link = links.removeValue(forKey: sender) { kernel.closed(link, reason: "the test has closed it") }
+        if let link = links.removeValue(forKey: sender) { kernel.engine.closed(link, reason: "the test has closed it") }
     }
 }
 

@@ -2,6 +2,7 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 extension HostedServer {

@@ -1,5 +1,6 @@
 import FlotillaConsensus
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 extension HostedServer {

@@ -3,6 +3,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -96,11 +97,11 @@ extension KernelFleet {
     func damageSnapshot(on number: Int) throws -> HostedServer {
         let (node, server) = (self[number], try #require(self.server("c", on: number)))
         server.restore.markMachineMissing(afterInstallation: false)
-        node.kernel.restoreMachine(of: server, from: Samples.snapshot(of: server.uid, 1), nil)
+        node.kernel.engine.restoreMachine(of: server, from: Samples.snapshot(of: server.uid, 1), nil)
         settle()
         let job = try #require(node.jobs.last { if case .restore = $0.work { true } else { false } })
         let error = StorageError(.corrupt, "a block of it is damaged")
-        node.kernel.jobEnded(StorageOutcome(number: job.number, server: server.uid, result: .failure(error)))
+        node.kernel.engine.jobEnded(StorageOutcome(number: job.number, server: server.uid, result: .failure(error)))
         return server
     }
 

@@ -1,6 +1,7 @@
 import FlotillaConsensus
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 extension KernelFleet {

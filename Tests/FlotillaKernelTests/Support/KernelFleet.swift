@@ -6,6 +6,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// A fleet of kernels that run in one thread, with in-memory connections and disks, and a clock that only the test
@@ -74,7 +75,7 @@ final class KernelFleet {
         func endMachineJobs() {
             for job in exchange(&machineJobs, with: []) {
                 job.run { 0 }
-                kernel.machineJobEnded(job)
+                kernel.engine.machineJobEnded(job)
             }
         }
     }
@@ -173,7 +174,7 @@ final class KernelFleet {
             recovered: recovered, seed: identity.id.low &* 31 &+ identity.incarnation.rawValue, now: now,
             wallClock: wallClock(of: identity.name),
             applyMark: try marks[identity.name].map { try ApplyMark($0) } ?? ApplyMark())
-        kernel.programIsKnown(1)
+        kernel.engine.programIsKnown(1)
         return kernel
     }
 
@@ -206,7 +207,7 @@ final class KernelFleet {
         for _ in 0..<(milliseconds / 5) {
             now = now + .milliseconds(5)
             for node in nodes where node.isRunning {
-                node.kernel.setTime(now, wallClock: wallClock(of: node.name))
+                node.kernel.engine.setTime(now, wallClock: wallClock(of: node.name))
                 node.kernel.advance()
             }
             settle()
@@ -227,8 +228,8 @@ final class KernelFleet {
     private func turn(_ node: Node) -> Bool {
         var more = node.kernel.endTurn()
         checkLists(of: node)
-        let output = node.kernel.output
-        node.kernel.output = Kernel.Output()
+        let events = node.kernel.drainEvents()
+        let output = node.kernel.engine.drainOutput()
         if let failure = output.failure { node.failure = failure }
         node.machineJobs += output.machineJobs
         if !node.holdsMachineJobs, !node.machineJobs.isEmpty {
@@ -237,10 +238,10 @@ final class KernelFleet {
         }
         // Return early if the turn has no output, which is the usual case, because a debug build is slow even with
         // empty arrays.
-        let reports: Int = output.events.count + output.calls.count
+        let reports: Int = events.count + output.calls.count
         let writes: Int = output.jobs.count + output.settledDeletions.count + output.records.count
         if reports + writes + output.links.count + output.dials.count == 0 { return more }
-        node.events += output.events
+        node.events += events
         node.audits += output.audits.map(\.description)
         let wasNoted = acceptJobs(output.jobs, of: node)
         node.calls += output.calls
@@ -271,7 +272,7 @@ final class KernelFleet {
                 node.jobs.append(job)
                 continue
             }
-            node.kernel.jobEnded(StorageOutcome(number: job.number, server: job.server, result: .success(.done)))
+            node.kernel.engine.jobEnded(StorageOutcome(number: job.number, server: job.server, result: .success(.done)))
             wasNoted = true
         }
         return wasNoted
@@ -320,18 +321,18 @@ final class KernelFleet {
 
     // MARK: Connections
 
-    private func connect(_ dial: Kernel.Dial, from node: Node) {
+    private func connect(_ dial: Engine.Dial, from node: Node) {
         guard let target = nodes.first(where: { $0.address == dial.address }), target.isRunning,
             !cuts.contains([node.name, target.name]), !closedAddresses.contains(dial.address)
-        else { return node.kernel.connectFailed(dial) }
-        let near = node.kernel.connected(dial, as: speakers[target.name] ?? .anybody)
-        let far = target.kernel.accepted(as: speakers[node.name] ?? .anybody)
+        else { return node.kernel.engine.connectFailed(dial) }
+        let near = node.kernel.engine.connected(dial, as: speakers[target.name] ?? .anybody)
+        let far = target.kernel.engine.accepted(as: speakers[node.name] ?? .anybody)
         node.wires[near.id] = Wire(to: .node(target, far.id))
         target.wires[far.id] = Wire(to: .node(node, near.id))
     }
 
     func connect(_ client: TestClient, to node: Node, as speaker: Speaker = .anybody) {
-        let link = node.kernel.accepted(as: speaker)
+        let link = node.kernel.engine.accepted(as: speaker)
         client.link = link.id
         node.wires[link.id] = Wire(to: .client(client))
     }
@@ -339,7 +340,7 @@ final class KernelFleet {
     private func send(_ link: Link, from node: Node) {
         guard let wire = node.wires[link.id] else { return link.drain { _ in } }
         link.drain { wire.bytes.writeImmutableBuffer($0) }
-        if wire.isStalled { node.kernel.socketHolds(wire.bytes.readableBytes, of: link) }
+        if wire.isStalled { node.kernel.engine.socketHolds(wire.bytes.readableBytes, of: link) }
         if link.closesAfterFlush {
             _ = deliver(wire, from: node)
             close(link.id, of: node)
@@ -370,7 +371,7 @@ final class KernelFleet {
             case .node(let target, let link):
                 note(bytes, from: node)
                 if olderNodes.contains(node.name) { removeFeatures(from: &bytes) }
-                do { try target.kernel.receive(&bytes, on: link) } catch { Issue.record("\(error)") }
+                do { try target.kernel.engine.receive(&bytes, on: link) } catch { Issue.record("\(error)") }
                 #expect(bytes.readableBytes == 0, "a kernel left whole frames behind")
             }
         }
@@ -404,10 +405,10 @@ final class KernelFleet {
 
     func close(_ link: LinkID, of node: Node) {
         guard let wire = node.wires.removeValue(forKey: link) else { return }
-        node.kernel.closed(link, reason: "closed")
+        node.kernel.engine.closed(link, reason: "closed")
         if case .node(let target, let far) = wire.to {
             target.wires[far] = nil
-            target.kernel.closed(far, reason: "closed")
+            target.kernel.engine.closed(far, reason: "closed")
         }
     }
 
@@ -435,9 +436,9 @@ final class KernelFleet {
 
     /// Stalls or resumes the data that `node` sends on the connection `id`.
     func setStalled(_ isStalled: Bool, _ id: LinkID?, of node: Node) {
-        guard let id, let link = node.kernel.links[id] else { return }
+        guard let id, let link = node.kernel.engine.links[id] else { return }
         node.wires[id]?.isStalled = isStalled
-        if !isStalled { node.kernel.socketHolds(0, of: link) }
+        if !isStalled { node.kernel.engine.socketHolds(0, of: link) }
         settle()
     }
 

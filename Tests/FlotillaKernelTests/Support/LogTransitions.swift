@@ -2,6 +2,7 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaLog
 
@@ -29,7 +30,7 @@ extension Kernel {
     /// Simulates that `server` has finished writing its own snapshot `file`.
     func simulateSnapshot(_ file: SnapshotFile, of server: HostedServer) {
         server.log.work.beginSnapshot()
-        logs.snapshotWritten(file, for: server)
+        engine.logs.snapshotWritten(file, for: server)
     }
 
     /// Simulates an incoming snapshot transfer whose earlier chunks are already written. No message is sent.
@@ -38,19 +39,19 @@ extension Kernel {
     func simulateTransfer(
         of name: SnapshotName, from sender: ServerUID, to server: HostedServer, awaiting next: SnapshotPosition?
     ) {
-        var transfer = IncomingTransfer(id: logs.receivers.add(server.uid), name: name, sender: sender, at: now)
+        var transfer = IncomingTransfer(id: engine.logs.receivers.add(server.uid), name: name, sender: sender, at: now)
         transfer.beginWriting()
         transfer.endWriting(next: next, at: now)
         server.log.incoming = transfer
-        trackTimeouts(of: server)
+        engine.trackTimeouts(of: server)
     }
 
     /// Starts the job that writes a chunk of the incoming snapshot. The test must complete the job with a `progress`
     /// result or an error.
     func writeSampleChunk(for server: HostedServer) {
-        logs.writeChunk(.file(bytes: ByteBuffer(string: "12345"), length: 5), for: server)
+        engine.logs.writeChunk(.file(bytes: ByteBuffer(string: "12345"), length: 5), for: server)
     }
 
     /// Aborts the incoming snapshot transfer as if the sender no longer had the snapshot.
-    func abandonTransfer(of server: HostedServer) { logs.writeChunk(.gone, for: server) }
+    func abandonTransfer(of server: HostedServer) { engine.logs.writeChunk(.gone, for: server) }
 }

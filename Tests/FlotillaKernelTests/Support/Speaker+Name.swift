@@ -1,5 +1,6 @@
 import FlotillaWire
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 extension Speaker {

@@ -28,7 +28,7 @@ final class TestClient {
         guard let link else { return }
         var buffer = ByteBuffer()
         write(&buffer)
-        do { try node.kernel.receive(&buffer, on: link) } catch { Issue.record("\(error)") }
+        do { try node.kernel.engine.receive(&buffer, on: link) } catch { Issue.record("\(error)") }
     }
 
     func hello(features: UInt64 = 0) {

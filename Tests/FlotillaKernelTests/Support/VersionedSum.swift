@@ -2,6 +2,7 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Simulates one release of an application by defining the state machine versions that the release supports.

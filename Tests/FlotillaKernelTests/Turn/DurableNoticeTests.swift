@@ -4,6 +4,7 @@ import FlotillaStorage
 import FlotillaWire
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests that a notice of durable entries schedules a member for processing only if work may be waiting for those
@@ -44,7 +45,7 @@ import Testing
     @Test func `a halted member is deleted when its cluster's deletion entry is durable on its disk`() throws {
         let slow = try #require(fleet.nodes.first { $0 !== leader })
         let member = try #require(slow.kernel.hostedServers.first)
-        slow.kernel.halt(member, .init(index: member.applied.next, message: "it has failed"))
+        slow.kernel.engine.halt(member, .init(index: member.applied.next, message: "it has failed"))
         slow.hasPromptDisk = false
         client.ask(.deleteCluster(server.uid, timeoutMilliseconds: 5_000))
         fleet.settle()
@@ -61,7 +62,7 @@ import Testing
         let index = server.core.lastIndex
         let again = AppendReply(term: server.core.term, outcome: .matched(index))
         for member in server.members {
-            leader.kernel.acknowledge(by: server) {
+            leader.kernel.engine.acknowledge(by: server) {
                 $0.step(.appendReply(again), from: member.uid, now: leader.kernel.now, actions: &$1)
             }
         }

@@ -3,6 +3,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests that the periodic checks do almost no work for idle members, of which a node may have thousands.
@@ -13,9 +14,9 @@ import Testing
         fleet.run(milliseconds: 3_000)
         let written = fleet.nodes.map(\.log.count)
         for node in fleet.nodes {
-            #expect(node.kernel.trackedServers.isEmpty)
-            #expect(node.kernel.unrecordedServers.isEmpty)
-            #expect(node.kernel.dirtyServers.isEmpty)
+            #expect(node.kernel.engine.trackedServers.isEmpty)
+            #expect(node.kernel.engine.unrecordedServers.isEmpty)
+            #expect(node.kernel.engine.dirtyServers.isEmpty)
         }
         fleet.run(milliseconds: 3_000)
         #expect(fleet.nodes.map(\.log.count) == written)
@@ -25,7 +26,7 @@ import Testing
         let fleet = try KernelFleet(3)
         for number in 0..<40 { try fleet.start("c\(number)", on: [1, 2, 3]) }
         fleet.run(milliseconds: 1_000)
-        for node in fleet.nodes { #expect(node.kernel.deadlines.earliest == nil) }
+        for node in fleet.nodes { #expect(node.kernel.engine.deadlines.earliest == nil) }
         fleet.kill(fleet[1])
         #expect(fleet.run { (0..<40).allSatisfy { fleet.leader(of: "c\($0)") != nil } })
     }
@@ -37,7 +38,7 @@ import Testing
         let leader = try #require(fleet.leader(of: "c"))
         func idleNodes() -> [Int] {
             (1...3).filter { number in
-                fleet.server("c", on: number).map { fleet[number].kernel.sweep.isIdle($0.slot) } ?? false
+                fleet.server("c", on: number).map { fleet[number].kernel.engine.sweep.isIdle($0.slot) } ?? false
             }
         }
         #expect(idleNodes() == (1...3).filter { $0 != leader })
@@ -58,7 +59,7 @@ import Testing
         let client = fleet.client(of: fleet[leader])
         let entry = AppliedEntry(index: server.applied + 9, term: .zero)
         let waiting = client.ask(.awaitApplied(server.uid, entry, timeoutMilliseconds: 500))
-        #expect(kernel.trackedServers.map(\.uid) == [server.uid])
+        #expect(kernel.engine.trackedServers.map(\.uid) == [server.uid])
         fleet.run(milliseconds: 400)
         #expect(client.response(waiting) == nil)
         fleet.run(milliseconds: 200)
@@ -67,7 +68,7 @@ import Testing
             return
         }
         #expect(error.code == .timeout)
-        #expect(kernel.trackedServers.isEmpty)
+        #expect(kernel.engine.trackedServers.isEmpty)
     }
 
     @Test func `stopping a member fails its waiting request and ends its periodic checks`() throws {
@@ -84,8 +85,8 @@ import Testing
             return
         }
         #expect(error.code == .unknownServer)
-        #expect(fleet[2].kernel.trackedServers.isEmpty)
-        #expect(fleet[2].kernel.unrecordedServers.isEmpty)
+        #expect(fleet[2].kernel.engine.trackedServers.isEmpty)
+        #expect(fleet[2].kernel.engine.unrecordedServers.isEmpty)
     }
 
     // MARK: Once a second

@@ -4,6 +4,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 
 /// Tests nodes with so many busy members that the kernel prefetches their state, and uses the fast path for members
@@ -76,8 +77,8 @@ import Testing
                 frame.writeRepeatingByte(0xff, count: 64)
                 frame.moveWriterIndex(to: arrived)
                 // An out-of-bounds read would trap here, because the tests are built with assertions.
-                fleet[1].kernel.expectServers(ofFrames: frame)
-                fleet[1].kernel.prefetcher.advance()
+                fleet[1].kernel.engine.expectServers(ofFrames: frame)
+                fleet[1].kernel.engine.prefetcher.advance()
             }
         }
         try addToAll()

@@ -5,6 +5,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -50,16 +51,18 @@ import Testing
     @Test func `an endless command halts its member, whose state counts until the job ends`() throws {
         let rig = try ScriptedRig.withWorkers(nodes: 1)
         let (kernel, server) = (rig.fleet[1].kernel, try rig.member())
-        kernel.capacity.states.note(bytes: 1_000_000, history: 0, of: server.slot)
+        kernel.engine.capacity.states.note(bytes: 1_000_000, history: 0, of: server.slot)
         let command = try rig.hold("say a")
         rig.fleet.run(milliseconds: 2_500)
         #expect(server.failure == nil)
         kernel.machineJobIsOverdue(try #require(rig.fleet[1].machineJobs.first))
         rig.fleet.settle()
         #expect(server.failure?.message.contains("machineCallLimit") == true)
-        #expect(rig.client(1).rejection(command)?.code == .outcomeUnknown && kernel.capacity.states.bytes > 1_000_000)
+        #expect(
+            rig.client(1).rejection(command)?.code == .outcomeUnknown && kernel.engine.capacity.states.bytes > 1_000_000
+        )
         rig.release()
-        #expect(server.applied < server.core.commitIndex && kernel.capacity.states.bytes < 1_000_000)
+        #expect(server.applied < server.core.commitIndex && kernel.engine.capacity.states.bytes < 1_000_000)
         _ = try kernel.deleteCluster(named: ClusterName("c")).get()
         #expect(rig.fleet.run { rig.fleet.server("c", on: 1) == nil })
     }
@@ -102,7 +105,7 @@ import Testing
 
     @Test func `sixteen abandoned jobs are replaced by new threads`() throws {
         var (workers, jobs) = (MachineWorkers(count: 1), [MachineJob]())
-        for flow in 1...18 {
+        for flow in (1...18).map(Flow.init(index:)) {
             workers.request(.apply, for: flow)
             guard workers.next() != nil else { break }
             let job = MachineJob(
@@ -112,7 +115,7 @@ import Testing
             _ = workers.abandon(flow)
             jobs.append(job)
         }
-        #expect(workers.isWaiting(18) && !workers.areAllStuck)
+        #expect(workers.isWaiting(Flow(index: 18)) && !workers.areAllStuck)
         #expect(jobs.count == 17 && jobs.compactMap(workers.markOverdue).isEmpty && workers.areAllStuck)
     }
 
@@ -120,14 +123,14 @@ import Testing
         let rig = try ScriptedRig.withWorkers(nodes: 1)
         let session = try rig.session(at: 1)
         try rig.hold("say a")
-        rig.fleet[1].kernel.measured(SystemReading(disk: (8 << 20, 0)))
+        rig.fleet[1].kernel.engine.measured(SystemReading(disk: (8 << 20, 0)))
         rig.fleet.run(milliseconds: 250)
         let server = try rig.member()
         let last = server.core.lastIndex
         let command = try rig.send("say b", CommandPrefix.Session(id: session, serial: 1, lowestOpenSerial: 1))
-        #expect(!rig.fleet[1].kernel.end([session], of: server) && server.core.lastIndex == last)
+        #expect(!rig.fleet[1].kernel.engine.end([session], of: server) && server.core.lastIndex == last)
         rig.release()
         #expect(rig.text(command) != nil || rig.client(1).rejection(command)?.code == .busy)
-        #expect(rig.fleet[1].kernel.end([session], of: server))
+        #expect(rig.fleet[1].kernel.engine.end([session], of: server))
     }
 }

@@ -5,6 +5,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
+@testable import FlotillaEngine
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
@@ -26,7 +27,7 @@ import Testing
         let queries = try [QueryConsistency.consistent, .local].map { rig.client(1).query(try rig.uid(1), $0) }
         let aux = rig.client(1).ask(.auxCommand(try rig.uid(1), CapacityRig.encoded(Text("x")), .ask))
         var seen: [String]?
-        rig.fleet[1].kernel.look(at: try ClusterName("c"), .local, timeout: .seconds(5)) {
+        rig.fleet[1].kernel.engine.look(at: try ClusterName("c"), .local, timeout: .seconds(5)) {
             seen = ((try? $0.get())?.machine as? MachineHost<Scripted>)?.state.told ?? []
         }
         rig.fleet.run(milliseconds: 100)
@@ -79,7 +80,7 @@ import Testing
         try rig.hold("say a")
         let request = rig.client(1).ask(.takeSnapshot(try rig.uid(1), timeoutMilliseconds: 5_000))
         // This check also runs when no entry is being applied.
-        rig.fleet[1].kernel.takeSnapshotIfDue(of: try rig.member())
+        rig.fleet[1].kernel.engine.takeSnapshotIfDue(of: try rig.member())
         await files.run(milliseconds: 100)
         #expect(rig.client(1).response(request) == nil)
         rig.release()
@@ -113,7 +114,7 @@ import Testing
         let applied = try rig.member().applied
         let abandoned = rig.fleet[1].machineJobs.removeFirst()
         abandoned.run { 0 }
-        rig.fleet[1].kernel.machineJobEnded(abandoned)
+        rig.fleet[1].kernel.engine.machineJobEnded(abandoned)
         #expect(try rig.member().isLent && rig.member().applied == applied)
         rig.release()
         #expect(rig.fleet.run { rig.fleet.server("c", on: 1)?.core.readyToServe == true })

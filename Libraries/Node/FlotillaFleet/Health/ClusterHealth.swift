@@ -29,15 +29,15 @@ struct ClusterHealth {
         }
         let unable = voters.nodes { $0.isReached && !$0.storesEntries }
         // A full leader rejects commands until it has transferred its leadership.
-        if !voters.can(.store) || fleet[leader.id.node]?["out_of_room"] == 1 {
-            let isStalled = unable.contains { fleet[$0]?["out_of_room"] != 1 }
+        if !voters.can(.store) || fleet[leader.id.node]?[.outOfRoom] == 1 {
+            let isStalled = unable.contains { fleet[$0]?[.outOfRoom] != 1 }
             let cause = isStalled ? "the disk is stalled or full" : "memory or write-ahead log space is used up"
             return (.noWriteQuorum, "rejects writes: \(cause) on \(unable.listed)")
         }
         if let cause = obstacleToGrowth(under: leader, voters) {
             return (.noRoom, "rejects commands that add data: \(cause)")
         }
-        let seconds = (leader["oldest_command_nanoseconds"] ?? 0) / 1_000_000_000
+        let seconds = (leader[.oldestCommandNanoseconds] ?? 0) / 1_000_000_000
         guard seconds >= Self.longestWaitSeconds else { return nil }
         return (.noWriteQuorum, "does not complete writes: a command has waited \(seconds) seconds on \(leader.id)")
     }
@@ -45,7 +45,7 @@ struct ClusterHealth {
     private func obstacleToGrowth(under leader: NodeOverview.Server, _ voters: ClusterFitness) -> String? {
         // A full node rejects only the commands that a state machine declares as growing. Whether an application's
         // state machine declares any is known only from a rejection.
-        guard Self.growingMachines.contains(leader.machine) || leader["refused_growth_bytes"] != nil else { return nil }
+        guard Self.growingMachines.contains(leader.machine) || leader[.refusedGrowthBytes] != nil else { return nil }
         let withoutMemory = voters.nodesWithoutMemory
         guard withoutMemory.isEmpty else { return "memory-max-bytes is reached on \(withoutMemory.listed)" }
         guard !voters.can(.grow) else { return nil }
@@ -62,36 +62,36 @@ struct ClusterHealth {
 
     private mutating func addWarnings() {
         if cluster.needsID { add(.duplicateName, "shares its name with another cluster, so new clients can't open it") }
-        if let server = cluster.servers.first(where: { $0["members_differ"] == 1 }) {
+        if let server = cluster.servers.first(where: { $0[.membersDiffer] == 1 }) {
             add(.membersDiffer, "has members whose states differ" + server.explanation)
-        } else if cluster.servers.contains(where: { $0["differences_total"] ?? 0 > 0 }) {
+        } else if cluster.servers.contains(where: { $0[.differencesTotal] ?? 0 > 0 }) {
             add(.membersDiffered, "had members whose states differed, so its state machine may not be deterministic")
         }
-        if let leader = cluster.leader, leader["short"] == 1 || leader.note.hasPrefix("blocked: ") {
+        if let leader = cluster.leader, leader[.short] == 1 || leader.isHealingBlocked {
             add(.underReplicated, "is not healed" + leader.explanation)
         }
         if cluster.servers.contains(where: \.isAtLimit) { add(.clusterFull, "has reached its own size limit") }
         for seat in cluster.seats { addWarning(about: seat) }
-        for server in cluster.servers where server["snapshot_failing"] == 1 {
+        for server in cluster.servers where server[.snapshotFailing] == 1 {
             add(.snapshotFailing, on: server.id.node, "can't write a snapshot" + server.explanation)
         }
         for server in cluster.servers {
-            guard let nanoseconds = server["slow_call_nanoseconds"] else { continue }
+            guard let nanoseconds = server[.slowCallNanoseconds] else { continue }
             let text = "has spent \(nanoseconds / 1_000_000_000) s in one call of its state machine"
             add(.slowCall, on: server.id.node, text + server.explanation)
         }
     }
 
     private mutating func addWarning(about seat: ReportedMembership.Seat) {
-        guard let server = cluster.server(on: seat.node), server.state != "removed" else {
+        guard let server = cluster.server(on: seat.node), server.status != .removed else {
             let state = fleet[seat.node] == nil ? "is on a node that does not respond" : "is missing"
             return add(.memberMissing, on: seat.node, state)
         }
         let lag = cluster.commitIndex - min(cluster.commitIndex, server.soundIndex)
-        switch server.state {
-        case "halted": add(.memberHalted, on: seat.node, "is halted" + server.explanation)
-        case "lost": add(.memberLost, on: seat.node, "is lost" + server.explanation)
-        case "stopped": add(.memberMissing, on: seat.node, "is stopped")
+        switch server.status {
+        case .halted: add(.memberHalted, on: seat.node, "is halted" + server.explanation)
+        case .lost: add(.memberLost, on: seat.node, "is lost" + server.explanation)
+        case .stopped: add(.memberMissing, on: seat.node, "is stopped")
         case _ where lag > Self.toleratedLag: add(.memberLagging, on: seat.node, "is \(lag) entries behind")
         default: break
         }

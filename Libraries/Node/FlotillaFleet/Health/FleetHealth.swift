@@ -17,7 +17,7 @@ package struct FleetHealth: Sendable {
         // Only the catalogue knows whether a cluster of which only removed members remain was deleted or lost.
         let clusters = fleet.clusters.filter { cluster in
             !cluster.isReplaced && !cluster.servers.contains { $0.membership?.isEnding == true }
-                && !cluster.servers.allSatisfy { $0.state == "removed" }
+                && !cluster.servers.allSatisfy { $0.status == .removed }
         }
         var found = Self.problemsOfObservation(fleet) + Self.sharedAddresses(fleet) + Self.separateFleets(fleet)
         for node in fleet.nodes { found += NodeHealth(node, in: fleet).problems }

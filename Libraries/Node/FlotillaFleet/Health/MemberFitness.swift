@@ -79,11 +79,8 @@ package struct MemberFitness: Equatable, Sendable {
         Ability.allCases.count { !can($0) } + [Capacity.low, .ample].count { memory < $0 }
     }
 
-    /// Whether the member should start elections later than the other members. The member can still be elected.
-    package var isReluctantToLead: Bool { !appliesEntries || !storesEntries }
-
     /// Whether the member is a suitable target for an optional leadership transfer, such as one that balances leaders.
-    package var canLead: Bool { !isReluctantToLead && !hasUnfitDisk && seesQuorum }
+    package var canLead: Bool { appliesEntries && storesEntries && !hasUnfitDisk && seesQuorum }
 }
 
 extension MemberFitness.Ability {

@@ -20,7 +20,7 @@ package struct ObservedCluster: Sendable {
 
     init(name: ClusterName, id: ClusterID?, servers: [NodeOverview.Server]) {
         (self.name, self.id, self.servers) = (name, id, servers)
-        leader = servers.filter { $0.state == "leader" && $0.appliesEntries }.max { $0.term < $1.term }
+        leader = servers.filter { $0.status == .leader && $0.appliesEntries }.max { $0.term < $1.term }
         let latest = servers.filter { $0.membership != nil }.max {
             ($0.isLiving ? 1 : 0, $0.term) < ($1.isLiving ? 1 : 0, $1.term)
         }
@@ -30,7 +30,7 @@ package struct ObservedCluster: Sendable {
     /// Returns the member on a node, and prefers a member that is not `lost`.
     package func server(on node: NodeName) -> NodeOverview.Server? {
         let there = servers.filter { $0.id.node == node }
-        return there.first { $0.state != "lost" } ?? there.first
+        return there.first { $0.status != .lost } ?? there.first
     }
 
     /// Whether the cluster has a member that is running or can be restarted.
@@ -40,53 +40,54 @@ package struct ObservedCluster: Sendable {
     package var missingNodes: [NodeName] { seats.map(\.node).filter { server(on: $0) == nil } }
 
     /// The highest commit index that any member reports.
-    var commitIndex: UInt64 { servers.compactMap { $0["commit_index"] }.max() ?? 0 }
+    var commitIndex: UInt64 { servers.compactMap { $0[.commitIndex] }.max() ?? 0 }
 
     func member(on node: NodeName) -> ServerID { ServerID(cluster: name, node: node) }
 }
 
 extension NodeOverview.Server {
     /// The metrics of a member that the rules in this folder read, apart from the metrics behind `usedRatio`.
-    private static let healthMetrics: Set<String> = [
-        "term", "durable_index", "commit_index", "applied_index", "intended_voters", "live_bytes", "state_bytes",
-        "short",
-        "members_differ", "differences_total", "snapshot_failing", "refused_growth_bytes", "oldest_command_nanoseconds",
-        "slow_call_nanoseconds",
+    private static let healthMetrics: Set<HealthMetric> = [
+        .term, .durableIndex, .commitIndex, .appliedIndex, .intendedVoters, .liveBytes, .stateBytes, .short,
+        .membersDiffer, .differencesTotal, .snapshotFailing, .refusedGrowthBytes, .oldestCommandNanoseconds,
+        .slowCallNanoseconds,
     ]
 
     /// Removes the metrics that do not affect the health of the fleet, and adds the state machine's metrics only if the
     /// state machine has reached its limit.
     package mutating func reduceToHealth(adding machineValues: [NamedValue]) {
-        let kept = values.filter { $0.value > 0 && Self.healthMetrics.contains($0.name) }
+        let kept = values.filter {
+            $0.value > 0 && HealthMetric(rawValue: $0.name).map(Self.healthMetrics.contains) == true
+        }
         values = machineValues
         values = isAtLimit ? kept + machineValues : kept
     }
 
-    var term: UInt64 { self["term"] ?? 0 }
+    var term: UInt64 { self[.term] ?? 0 }
 
     /// Whether the member is running or can be restarted.
-    var isLiving: Bool { state != "lost" && state != "removed" }
+    var isLiving: Bool { status != .lost && status != .removed }
 
     /// Whether the member takes part in replication.
-    package var isRunning: Bool { isLiving && state != "stopped" }
+    package var isRunning: Bool { isLiving && status != .stopped }
 
-    var appliesEntries: Bool { isRunning && state != "halted" && membership?.appliesEntries != false }
+    var appliesEntries: Bool { isRunning && status != .halted && membership?.appliesEntries != false }
 
     /// The last index that the member has made durable and, unless the member is halted, has applied.
     var soundIndex: UInt64 {
-        let durable = self["durable_index"] ?? 0
-        return state == "halted" ? durable : min(durable, self["applied_index"] ?? 0)
+        let durable = self[.durableIndex] ?? 0
+        return status == .halted ? durable : min(durable, self[.appliedIndex] ?? 0)
     }
 
     /// The size in bytes that counts towards the state machine's limit. For state machines other than queues and trees,
     /// the size of the state on disk.
-    package var size: UInt64 { self["queue_bytes"] ?? self["tree_used_bytes"] ?? self["live_bytes"] ?? 0 }
-    package var limit: UInt64? { self["tree_max_bytes"] ?? self["queue_bytes_max"] }
+    package var size: UInt64 { self[.queueBytes] ?? self[.treeUsedBytes] ?? self[.liveBytes] ?? 0 }
+    package var limit: UInt64? { self[.treeMaxBytes] ?? self[.queueBytesMax] }
 
     /// The number of a queue's messages that are ready, held by consumers or delayed. `nil` for other state machines.
     package var queueDepth: UInt64? {
-        self["queue_messages_ready"].map {
-            $0 &+ (self["queue_messages_held"] ?? 0) &+ (self["queue_messages_delayed"] ?? 0)
+        self[.queueMessagesReady].map {
+            $0 &+ (self[.queueMessagesHeld] ?? 0) &+ (self[.queueMessagesDelayed] ?? 0)
         }
     }
 
@@ -95,8 +96,8 @@ extension NodeOverview.Server {
     package var usedRatio: Double? {
         guard let limit else { return nil }
         let bytes = Double(size) / Double(max(1, limit))
-        guard let most = self["queue_messages_max"] else { return bytes }
-        return max(bytes, (Double(queueDepth ?? 0) + Double(self["queue_dead_letters"] ?? 0)) / Double(max(1, most)))
+        guard let most = self[.queueMessagesMax] else { return bytes }
+        return max(bytes, (Double(queueDepth ?? 0) + Double(self[.queueDeadLetters] ?? 0)) / Double(max(1, most)))
     }
 
     /// Whether the state machine has reached its own size limit. A byte limit is rarely reached exactly.

@@ -21,7 +21,7 @@ package struct ObservedFleet: Sendable {
         let unexpected = observation.roster?.candidates ?? []
         // A node may know that it is a candidate before the node that supplied the roster does.
         func isCandidate(_ node: NodeOverview) -> Bool {
-            node["candidate_disk"] == 1 || unexpected.contains(node.node.id)
+            node[.candidateDisk] == 1 || unexpected.contains(node.node.id)
         }
         candidates = observation.nodes.filter(isCandidate).map(\.node.name).sorted()
         nodes = Dictionary(observation.nodes.map { ($0.node.name, $0) }) { isCandidate($0) ? $1 : $0 }
@@ -72,14 +72,14 @@ package struct ObservedFleet: Sendable {
     func fitness(on name: NodeName, of cluster: ObservedCluster, ledFrom leader: NodeName) -> MemberFitness {
         guard let node = self[name], self[leader]?.reaches(name) == true else { return .absent }
         let (server, source) = (cluster.server(on: name), cluster.leader ?? cluster.server(on: name))
-        func bytes(_ metric: String) -> Int { Int(clamping: source?[metric] ?? 0) }
+        func bytes(_ metric: HealthMetric) -> Int { Int(clamping: source?[metric] ?? 0) }
         var fitness = MemberFitness()
         fitness.isReached = server?.isRunning == true
         fitness.storesEntries = node.storesEntries
         fitness.appliesEntries = server?.appliesEntries == true
-        let refused = bytes("refused_growth_bytes")
-        fitness.memory = MemberFitness.Capacity(node.freeCapacity.memory, size: bytes("state_bytes"), needing: refused)
-        fitness.disk = MemberFitness.Capacity(node.freeCapacity.disk, size: bytes("live_bytes"), needing: refused)
+        let refused = bytes(.refusedGrowthBytes)
+        fitness.memory = MemberFitness.Capacity(node.freeCapacity.memory, size: bytes(.stateBytes), needing: refused)
+        fitness.disk = MemberFitness.Capacity(node.freeCapacity.disk, size: bytes(.liveBytes), needing: refused)
         return fitness
     }
 
@@ -112,12 +112,12 @@ package struct ObservedFleet: Sendable {
 
 extension NodeOverview {
     /// Whether the node can write new log entries.
-    package var storesEntries: Bool { self["out_of_room"] != 1 && self["disk_stalled"] != 1 }
+    package var storesEntries: Bool { self[.outOfRoom] != 1 && self[.diskStalled] != 1 }
 
     /// The connections that count towards the node's limit for clients.
     package var countedConnections: UInt64? {
-        let exempt = min(self["operator_connections"] ?? 0, self["max_operator_connections"] ?? 0)
-        return self["connections"].map { $0 - min($0, exempt) }
+        let exempt = min(self[.operatorConnections] ?? 0, self[.maxOperatorConnections] ?? 0)
+        return self[.connections].map { $0 - min($0, exempt) }
     }
 
     /// Returns whether `name` is this node, or a peer that this node considers up.
@@ -136,7 +136,7 @@ extension NodeOverview {
     /// Whether the node is cut off from its fleet: no voter on the node reaches a majority of its cluster, and the node
     /// does not reach a leader of the catalogue. A node also appears isolated if most other nodes are down.
     var isIsolated: Bool {
-        guard self["catalogue_unreachable"] == 1 || !peers.contains(where: \.isUp) else { return false }
+        guard self[.catalogueUnreachable] == 1 || !peers.contains(where: \.isUp) else { return false }
         let voters = sharedVoters
         return !voters.isEmpty
             && !voters.contains { server in

@@ -37,7 +37,7 @@ package struct StopCheck: Sendable {
     ///   all entries that were committed by then. Later entries may still be in flight.
     package init(stopping: Set<NodeName>, in fleet: ObservedFleet, after earlier: ObservedFleet) {
         (self.stopping, self.fleet) = (stopping, fleet)
-        leaders = stopping.flatMap { fleet[$0]?.servers ?? [] }.count { $0.state == "leader" }
+        leaders = stopping.flatMap { fleet[$0]?.servers ?? [] }.count { $0.status == .leader }
         let committed = Dictionary(
             earlier.clusters.compactMap { cluster in cluster.id.map { ($0, cluster.commitIndex) } },
             uniquingKeysWith: max)
@@ -53,18 +53,18 @@ package struct StopCheck: Sendable {
         cluster.servers.contains { server in
             // A member learns of its promotion later than its leader does.
             stopping.contains(server.id.node) && server.isRunning
-                && (server.state != "nonVoter" && server.state != "promotable"
+                && (server.status != .nonVoter && server.status != .promotable
                     || cluster.seats.contains { $0.node == server.id.node && $0.isVoter })
         }
     }
 
-    private func isDrained(_ node: NodeName) -> Bool { fleet[node]?["drained"] == 1 }
+    private func isDrained(_ node: NodeName) -> Bool { fleet[node]?[.drained] == 1 }
 
     /// An obstacle if the catalogue would be left without a majority. A catalogue with fewer than three voters is never
     /// an obstacle, because it loses its majority whichever voter stops.
     private var obstacleOfCatalogue: Obstacle? {
-        let voting = fleet.nodes.filter { $0["catalogue_vote"] == 1 }
-        guard let voters = voting.first(where: { stopping.contains($0.node.name) })?["catalogue_voters"], voters >= 3
+        let voting = fleet.nodes.filter { $0[.catalogueVote] == 1 }
+        guard let voters = voting.first(where: { stopping.contains($0.node.name) })?[.catalogueVoters], voters >= 3
         else { return nil }
         let others = voting.count { !stopping.contains($0.node.name) && !isDrained($0.node.name) }
         guard others <= voters / 2 else { return nil }
@@ -77,13 +77,13 @@ package struct StopCheck: Sendable {
         let voters = cluster.seats.filter(\.isVoter)
         guard !voters.isEmpty else { return ("it has just been started", .noQuorum) }
         // A cluster whose voters are all halted serves nobody, and needs a restart with corrected code.
-        if voters.allSatisfy({ cluster.server(on: $0.node)?.state == "halted" }) { return nil }
+        if voters.allSatisfy({ cluster.server(on: $0.node)?.status == .halted }) { return nil }
         guard voters.count > 2 else {
             let intended = intendedVoters(of: cluster)
             guard intended <= 2 else {
                 return ("only \(voters.count) of its \(intended) voters have their vote yet", .noQuorum)
             }
-            let mayGrow = cluster.leader?["short"] == 1 && fleet.nodes.count > 2
+            let mayGrow = cluster.leader?[.short] == 1 && fleet.nodes.count > 2
             return (
                 voters.count == 2 ? "it has only 2 voters" : "it has no other voter",
                 mayGrow ? .growingCluster : .smallCluster
@@ -116,16 +116,16 @@ package struct StopCheck: Sendable {
     private func intendedVoters(of cluster: ObservedCluster) -> Int {
         let source = cluster.leader ?? cluster.servers.first { stopping.contains($0.id.node) }
         // If no member has reported the number, count every member that may become a voter.
-        return source?["intended_voters"].map { Int(clamping: $0) }
-            ?? cluster.seats.count { cluster.server(on: $0.node)?.state != "nonVoter" }
+        return source?[.intendedVoters].map { Int(clamping: $0) }
+            ?? cluster.seats.count { cluster.server(on: $0.node)?.status != .nonVoter }
     }
 
     /// Returns why the member on a node could not take part in a majority at once, or `nil` if it could.
     private func delay(of node: NodeName, in cluster: ObservedCluster, committed: UInt64) -> String? {
         if isDrained(node) { return "is drained" }
         guard let server = cluster.server(on: node) else { return "is down or missing" }
-        if server.state == "preCandidate" || server.state == "candidate" { return "has no leader" }
-        guard ["leader", "follower", "halted"].contains(server.state) else { return "is \(server.state)" }
+        if server.status == .preCandidate || server.status == .candidate { return "has no leader" }
+        guard [.leader, .follower, .halted].contains(server.status) else { return "is \(server.state)" }
         // A member on a full node cannot catch up. Such a member is an obstacle only if the cluster accepts writes now.
         guard server.soundIndex < committed, fleet.fitness(on: node, of: cluster, ledFrom: node).storesEntries else {
             return nil
@@ -144,7 +144,7 @@ package struct StopCheck: Sendable {
     private func missingQuorum(in cluster: ObservedCluster, committed: UInt64) -> String {
         let others = cluster.seats.map(\.node).filter { !stopping.contains($0) }
         let causes = others.compactMap { node in
-            let halt = cluster.server(on: node)?.state == "halted" ? "is halted" : nil
+            let halt = cluster.server(on: node)?.status == .halted ? "is halted" : nil
             return (delay(of: node, in: cluster, committed: committed) ?? halt).map {
                 "\(cluster.member(on: node)) \($0)"
             }

@@ -13,14 +13,16 @@ extension Kernel {
     package var catalogueServer: HostedServer? { rosterBook.summary.catalogue.flatMap { servers[$0] } }
 
     func refusalOfCatalogue(_ place: RequestPlace) -> FlotillaError? {
-        cluster(of: place)?.isCatalogue == true ? FlotillaError(.refused, "only nodes use the catalogue of names") : nil
+        engine.cluster(of: place)?.isCatalogue == true
+            ? FlotillaError(.refused, "only nodes use the catalogue of names") : nil
     }
 
     /// On the catalogue's leader, commits the changes that a node has sent, and then looks up `names` with a
     /// linearizable read. Replies with `nil` if this node cannot serve the request.
     func serve(_ batch: CatalogueBatch, lookingUp names: [ClusterName], in catalogue: ClusterID) {
-        guard let server = catalogueServer, server.clusterID == catalogue, mayAppend(server), server.core.readyToServe,
-            !server.cannotServe, let state = server.catalogue, batch.changes.isEmpty || !isFull
+        guard let server = catalogueServer, server.clusterID == catalogue, engine.mayAppend(server),
+            server.core.readyToServe,
+            !server.cannotServe, let state = server.catalogue, batch.changes.isEmpty || !engine.isFull
         else { return send(.catalogueReply(batch.stamp, nil), to: batch.node) }
         if !batch.changes.isEmpty {
             var needed = batch
@@ -29,24 +31,20 @@ extension Kernel {
             }
             append(needed, to: server)
         }
-        var ticket = WaitingReads.Ticket(link: .none, body: ByteBuffer(), deadline: now + configuration.readPatience)
-        ticket.isForLeader = true
-        ticket.after = AppliedEntry(index: server.core.lastIndex)
-        // Capturing `self` as `unowned` is safe, because only this kernel calls the closure.
-        ticket.look = { [unowned self] result in
+        // Capturing `self` as `unowned` is safe, because only this kernel's engine calls the closure.
+        engine.lookConsistently(at: server, asLeaderAfter: server.core.lastIndex) { [unowned self] result in
             guard case .success(let found) = result, let state = (found.machine as? MachineHost<Catalogue>)?.state,
                 batch.changes.isEmpty || state.hasApplied(batch)
             else { return send(.catalogueReply(batch.stamp, nil), to: batch.node) }
             let rows = names.map { Array(state.clusters(named: $0).prefix(Limits.members)) }
             send(.catalogueReply(batch.stamp, rows), to: batch.node)
         }
-        serve(ticket, .consistent, 0, by: server)
     }
 
     func append(_ batch: CatalogueBatch, to server: HostedServer) {
         var command = ByteBuffer()
         batch.encode(into: &command)
-        appendMachineCommand(command, .none, for: server)
+        engine.appendMachineCommand(command, .none, for: server)
     }
 
     /// Deletes local members of earlier catalogues, and catalogue members that are lost or removed. Waits until the
@@ -55,7 +53,7 @@ extension Kernel {
         guard let current = rosterBook.summary.catalogue, registrar.target?.catalogue == current, rosterBook.isSaved
         else { return }
         for server in servers.catalogues where server.clusterID != current || server.core.isRemoved {
-            if !hasUncancellableJob(server) { delete(server) }
+            if !engine.hasUncancellableJob(server) { delete(server) }
         }
         for cluster in servers.lost.filter(\.isCatalogue).compactMap(\.creation?.clusterID).sorted() {
             deleteLostServers(of: cluster)
@@ -80,13 +78,13 @@ extension Kernel {
     var catalogueValues: [NamedValue] {
         let server = catalogueServer.flatMap { $0.core.isRemoved ? nil : $0 }
         let isSound = server.map {
-            $0.core.configuration.isVoter($0.uid) && knownLeader(of: $0) != nil && !$0.cannotServe
+            $0.core.configuration.isVoter($0.uid) && engine.knownLeader(of: $0) != nil && !$0.cannotServe
         }
         return [
-            NamedValue("catalogue_unreachable", founding.usesCatalogue && registrar.target == nil ? 1 : 0),
-            NamedValue("catalogue_voters", UInt64(server?.core.configuration.seats ?? 0)),
+            NamedValue(.catalogueUnreachable, founding.usesCatalogue && registrar.target == nil ? 1 : 0),
+            NamedValue(.catalogueVoters, UInt64(server?.core.configuration.seats ?? 0)),
             NamedValue("catalogue_names", UInt64(ledCatalogue?.nameCount ?? 0)),
-            NamedValue("catalogue_vote", isSound == true ? 1 : 0),
+            NamedValue(.catalogueVote, isSound == true ? 1 : 0),
         ]
     }
 }

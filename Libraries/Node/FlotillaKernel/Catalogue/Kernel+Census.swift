@@ -31,7 +31,7 @@ extension Kernel {
         let ballot = Ballot(
             number: min(standing.latest.number + 1, Limits.position), catalogue: .random(using: &random))
         census = Census(ballot, electorate: standing.electorate, fleets: standing.fleets, now: now)
-        output.events.append(.censusBegun(ballot, reason: reason))
+        log(.censusBegun(ballot, reason: reason))
         for node in standing.electorate {
             send(.censusQuery(ballot, electorate: standing.electorateHash, page: 0), to: node)
         }
@@ -129,11 +129,13 @@ extension Kernel {
             machineConfiguration: ByteBuffer(),
             initial: initial, createdAt: .max)
         do { _ = try createServer(request) } catch { return fail(census, error.message) }
-        for peer in initial.members.compactMap({ peersByID[$0.nodeID] }) { send(.startServer(request), to: peer) }
+        for peer in initial.members.compactMap({ peersByID[$0.nodeID] }) {
+            engine.send(.startServer(request), to: peer)
+        }
     }
 
     private func seed(_ server: HostedServer, with rows: [Registration]) {
-        guard server.core.readyToServe, mayAppend(server) else { return step(server, .triggerElection) }
+        guard server.core.readyToServe, engine.mayAppend(server) else { return engine.step(server, .triggerElection) }
         for page in rows.pages(of: catalogueBatchSize) {
             append(
                 CatalogueBatch(node: identity.id, stamp: registrar.nextStamp(), changes: page.map { .add($0) }),
@@ -151,19 +153,19 @@ extension Kernel {
             row.facts.finished = finished.ballot
             row.facts.fleetsCovered = UInt32(max(1, finished.fleets.count))
         }
-        output.events.append(.censusFinished(finished.ballot, names: names))
+        log(.censusFinished(finished.ballot, names: names))
     }
 
     private func fail(_ failed: Census, _ reason: String) {
         census = nil
         nextCensus = now + catalogueTimeout
-        output.events.append(.censusFailed(failed.ballot, reason: reason))
+        log(.censusFailed(failed.ballot, reason: reason))
         // Delete the new catalogue. It never became the current catalogue, so it contains no name that is not stored
         // elsewhere.
         guard let server = servers[failed.ballot.catalogue] else { return }
         delete(server)
         for peer in server.creation.initial.members.compactMap({ peersByID[$0.nodeID] }) {
-            send(.deleteServer(server.clusterID), to: peer)
+            engine.send(.deleteServer(server.clusterID), to: peer)
         }
     }
 }

@@ -45,7 +45,7 @@ extension Kernel {
     /// have granted the name.
     private var hostedRegistrations: [Registration] {
         let holders = servers.filter {
-            !$0.core.isRemoved && $0.core.committedEnd == nil && $0.staging?.visibility != .hidden
+            !$0.core.isRemoved && $0.core.committedEnd == nil && (!$0.isHidden || $0.fleet.staging?.holdsName == true)
         }
         let damaged = servers.lost.compactMap(\.creation)
         let rows =
@@ -61,7 +61,7 @@ extension Kernel {
     /// Returns the registrations of an earlier catalogue after applying the whole log of `server`. Entries beyond the
     /// local commit index are included, because members that have since failed may have committed them.
     private func copy(of server: HostedServer) -> CensusPage {
-        seal(server)
+        engine.seal(server)
         var state = server.catalogue ?? Catalogue()
         var index = server.applied.next
         while index <= server.core.lastIndex {

@@ -31,7 +31,9 @@ extension Kernel {
     /// Continues `cluster forget` by asking all nodes whether they host a member with the name. Only the `clusters`
     /// that the catalogue returned beforehand are released, so a cluster that starts in the meantime keeps its name.
     func forget(_ clusters: [ClusterID]?, named name: ClusterName, isForced: Bool, _ ticket: RequestTicket) {
-        guard let clusters else { return respond(.error(FlotillaError(.noLeader, doubt(about: name))), to: ticket) }
+        guard let clusters else {
+            return engine.respond(.error(FlotillaError(.noLeader, doubt(about: name))), to: ticket)
+        }
         askAllNodes(PeerMessage.NameQuestion(name: name), for: .forget(clusters, isForced: isForced, ticket))
     }
 
@@ -40,7 +42,7 @@ extension Kernel {
         _ ticket: RequestTicket
     ) {
         func refuse(_ code: FlotillaError.Code, _ reason: String) {
-            respond(.error(FlotillaError(code, reason)), to: ticket)
+            engine.respond(.error(FlotillaError(code, reason)), to: ticket)
         }
         if let holder = holders.first {
             guard !holder.isStaged else { return refuse(.refused, nameIsHeld(by: holder).message) }

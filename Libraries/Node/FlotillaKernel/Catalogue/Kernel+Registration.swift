@@ -36,12 +36,12 @@ extension Kernel {
     /// Registers the cluster of the leader `server`, once per catalogue. The registration may be missing because the
     /// cluster is older than the catalogue, or was started without it.
     func register(_ server: HostedServer) {
-        guard server.registeredEpoch != registrar.epoch, registrar.target != nil,
+        guard server.fleet.registeredEpoch != registrar.epoch, registrar.target != nil,
             server.core.readyToServe || server.isFrozen
         else {
             return
         }
-        server.registeredEpoch = registrar.epoch
+        server.fleet.registeredEpoch = registrar.epoch
         guard !server.isCatalogue else { return }
         let row = Registration(name: server.creation.clusterName, cluster: server.clusterID)
         registrar.add(.init(change: server.isRestored ? .replace(row) : .add(row)))
@@ -80,7 +80,9 @@ extension Kernel {
         let (stamp, items) = registrar.beginBatch(of: catalogueBatchSize - changes.count, deletionsEnd: next)
         // Drop the registrations of clusters whose local member has been deleted, because they would undo the release
         // of the name.
-        changes += items.compactMap(\.change).filter { $0.registration.map { hasAnything(of: $0.cluster) } ?? true }
+        changes += items.compactMap(\.change).filter {
+            $0.registration.map { engine.hasAnything(of: $0.cluster) } ?? true
+        }
         let batch = CatalogueBatch(node: identity.id, stamp: stamp, changes: changes)
         send(.catalogueRequest(target.catalogue, batch, items.compactMap(\.question?.name)), to: target.node)
     }
@@ -117,7 +119,7 @@ extension Kernel {
         case .forgotten(let released, let ticket):
             let error = FlotillaError(
                 .outcomeUnknown, "the catalogue has not confirmed that the name \(name) is released")
-            respond(clusters?.contains(where: released.contains) == false ? .done : .error(error), to: ticket)
+            engine.respond(clusters?.contains(where: released.contains) == false ? .done : .error(error), to: ticket)
         }
     }
 

@@ -28,9 +28,9 @@ extension Kernel {
             let peer =
                 member.nodeID.isPlaceholder
                 ? peers.first { $0.name == member.id.node && $0.isUp } : peersByID[member.nodeID]
-            if let peer { send(.deleteServer(cluster), to: peer) }
+            if let peer { engine.send(.deleteServer(cluster), to: peer) }
         }
-        for ticket in starts.removeValue(forKey: cluster)?.tickets ?? [] { respond(.error(error), to: ticket) }
+        for ticket in starts.removeValue(forKey: cluster)?.tickets ?? [] { engine.respond(.error(error), to: ticket) }
     }
 
     /// Handles the message that `peer` has abandoned the creation of `cluster`.
@@ -43,10 +43,10 @@ extension Kernel {
         // failed.
         if let server = servers[cluster], server.isCatalogue, server !== catalogueServer { return delete(server) }
         guard let node = peer.id, let server = servers[cluster], mayBeGivenUp(server) else { return }
-        server.nameCheck = server.nameCheck ?? NameCheck()
-        server.nameCheck?.givenUp.insert(node)
+        server.fleet.nameCheck = server.fleet.nameCheck ?? NameCheck()
+        server.fleet.nameCheck?.givenUp.insert(node)
         let members = server.creation.initial.members
-        let left = members.count { server.nameCheck?.givenUp.contains($0.nodeID) != true }
+        let left = members.count { server.fleet.nameCheck?.givenUp.contains($0.nodeID) != true }
         if 2 * left <= members.count {
             let reason = "a majority of \(server.creation.clusterName) has abandoned the cluster's creation"
             giveUp(server, FlotillaError(.clusterNotFormed, reason))
@@ -63,7 +63,7 @@ extension Kernel {
     }
 
     private func hasCommands(_ server: HostedServer) -> Bool {
-        seal(server)
+        engine.seal(server)
         guard server.core.lastIndex > .zero else { return false }
         // The first entries are no longer in memory, so assume that they include commands.
         guard server.table.firstIndex == LogIndex(1) else { return true }

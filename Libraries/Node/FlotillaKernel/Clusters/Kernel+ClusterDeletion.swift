@@ -21,11 +21,11 @@ extension Kernel {
     func deleteCluster(of server: HostedServer, _ ticket: RequestTicket) {
         if server.isFrozen { return changeDurably(server.creation.clusterName, only: server.uid, .delete, ticket) }
         do throws(FlotillaError) {
-            _ = try end(server)
-            wait(ticket, for: (), in: &server.endWaiters)
+            _ = try engine.proposeEnd(by: server)
+            engine.wait(ticket, for: (), in: &server.fleet.endWaiters)
             addToEnding(server)
         } catch {
-            respond(.error(error), to: ticket)
+            engine.respond(.error(error), to: ticket)
         }
     }
 
@@ -38,33 +38,16 @@ extension Kernel {
             return .failure(
                 FlotillaError(.unknownCluster, "node \(identity.name) has no member of cluster \(name)"))
         }
-        return Result { () throws(FlotillaError) in try end(server) }
-    }
-
-    /// Appends the `endOfLife` entry that deletes the cluster, unless the log already contains that entry, and returns
-    /// the entry's index.
-    private func end(_ server: HostedServer) throws(FlotillaError) -> LogIndex {
-        guard server.core.role == .leader else { throw notLeader(server) }
-        if let index = server.core.endIndex { return index }
-        if let refusal = refusalOfEntries(by: server) { throw refusal }
-        guard case .success(let index) = server.core.proposeEnd() else { throw notLeader(server) }
-        append(.endOfLife, body: ByteBuffer(), at: index, for: server)
-        markDirty(server)
-        return index
-    }
-
-    /// Returns the error for requests to a member whose log contains the entry that deletes its cluster.
-    func beingDeleted(_ server: HostedServer) -> FlotillaError {
-        FlotillaError(.deleted, "cluster \(server.creation.clusterName) is being deleted")
+        return Result { () throws(FlotillaError) in try engine.proposeEnd(by: server) }
     }
 
     /// Fails the waiting deletion requests after the `endOfLife` entry was truncated from this member's log. The
     /// outcome is unknown, because another member may still have the entry.
-    func clusterEndTruncated(of server: HostedServer) {
+    package func clusterEndTruncated(of server: HostedServer) {
         let error = FlotillaError(
             .outcomeUnknown, "a new leader has overwritten the entry that was to delete the cluster",
             leader: server.name(of: server.core.leader))
-        respond(.error(error), to: server.endWaiters.drain())
+        engine.respond(.error(error), to: server.fleet.endWaiters.drain())
     }
 
     // MARK: Deleting the members
@@ -80,10 +63,10 @@ extension Kernel {
     func deleteIfClusterEnded(_ server: HostedServer) -> Bool {
         guard let end = server.core.committedEnd, let term = server.core.logTerms.term(at: end) else { return false }
         guard server.applied >= end || needNotApply(server), server.core.durableIndex >= end else { return false }
-        if server.ending == nil {
-            guard !server.isLent || isBlockedByJob(server) else { return false }
-            server.ending = ClusterEnding(since: now, nextNotice: now)
-            notifyEndOfLife(of: server)
+        if server.fleet.ending == nil {
+            guard !server.isLent || engine.isBlockedByJob(server) else { return false }
+            server.fleet.ending = ClusterEnding(since: now, nextNotice: now)
+            engine.notifyEndOfLife(of: server)
             addToEnding(server)
         }
         var deleted = PeerMessage.DeletedCluster(cluster: server.creation.clusterID, index: end, term: term)
@@ -97,7 +80,7 @@ extension Kernel {
     /// failed or is blocked, or because it is a follower that cannot read its entries. No other member will remain to
     /// resend the entries, and no client will query the state machine.
     private func needNotApply(_ server: HostedServer) -> Bool {
-        server.failure != nil || isBlockedByJob(server) || server.core.role != .leader && server.isApplyStalled
+        server.failure != nil || engine.isBlockedByJob(server) || server.core.role != .leader && server.isApplyStalled
     }
 
     /// How long the leader of a deleted cluster waits for the other nodes to delete their members.
@@ -111,36 +94,36 @@ extension Kernel {
     ///
     /// - Returns: whether all running nodes have acknowledged the deletion, or `deletionTimeout` has elapsed.
     private func hasWaitedForOthers(_ server: HostedServer, _ end: PeerMessage.DeletedCluster) -> Bool {
-        guard let ending = server.ending, now < ending.since + Self.deletionTimeout else { return true }
+        guard let ending = server.fleet.ending, now < ending.since + Self.deletionTimeout else { return true }
         let following = server.members.filter { server.core.isUp($0.uid) }
         let others = peers.filter { peer in
             peer.isUp && peer.id.map(ending.heardBy.contains) == false
                 && !following.contains { $0.peer === peer }
         }
         if ending.nextNotice <= now {
-            server.ending?.nextNotice = now + Self.noticeInterval
-            for peer in others { send(.clustersDeleted([end]), to: peer) }
+            server.fleet.ending?.nextNotice = now + Self.noticeInterval
+            for peer in others { engine.send(.clustersDeleted([end]), to: peer) }
         }
         return following.isEmpty && others.isEmpty
     }
 
     /// Records that `peer` has confirmed the deletion of `cluster`, so that the leader stops waiting for that node.
     func endWasHeard(of cluster: ClusterID, by peer: Peer) {
-        guard let server = servers[cluster], server.ending != nil, let node = peer.id else { return }
-        server.ending?.heardBy.insert(node)
-        markDirty(server)
+        guard let server = servers[cluster], server.fleet.ending != nil, let node = peer.id else { return }
+        server.fleet.ending?.heardBy.insert(node)
+        engine.markDirty(server)
     }
 
     /// Deletes `server` because its whole cluster is deleted, and notifies the nodes of the other members.
     private func deleteWithCluster(_ server: HostedServer, _ end: PeerMessage.DeletedCluster) {
-        respond(.done, to: server.endWaiters.drain())
+        engine.respond(.done, to: server.fleet.endWaiters.drain())
         let error = FlotillaError(.deleted, "not applied: the cluster was deleted")
-        reject(server.pending.drain(from: end.index), by: server, error)
+        engine.rejectCommands(of: server, from: end.index, error)
         // Use the members' nodes rather than `sharingPeers`, which omits temporarily excluded nodes that may host their
         // member again by now.
         let others = server.members.compactMap(\.peer)
         delete(server, end)
-        for peer in others where peer.isUp { send(.clustersDeleted([end]), to: peer) }
+        for peer in others where peer.isUp { engine.send(.clustersDeleted([end]), to: peer) }
     }
 
     /// Deletes `server` after another node has reported the deletion of its cluster. The caller has checked that the
@@ -148,12 +131,12 @@ extension Kernel {
     func clusterEnded(_ end: PeerMessage.DeletedCluster, _ server: HostedServer) {
         // A follower that has the `endOfLife` entry treats the report as a commit notice, and is deleted after applying
         // the entry.
-        if server.core.confirmEnd(at: end.index, term: end.term) { return markDirty(server) }
+        if engine.confirmEnd(end, to: server) { return }
         // Any other member is deleted immediately, and this node notifies the other members' nodes. The exception is a
         // member whose commit index has reached the reported index, because its cluster was evidently not deleted by
         // that entry.
         guard server.core.commitIndex < end.index else { return }
-        notifyEndOfLife(of: server)
+        engine.notifyEndOfLife(of: server)
         deleteWithCluster(server, end)
     }
 
@@ -167,30 +150,16 @@ extension Kernel {
     /// again.
     func checkDeletions() {
         for server in endingServers {
-            _ = server.endWaiters.remove { links[$0.ticket.link] == nil }
+            _ = server.fleet.endWaiters.remove { engine.links[$0.ticket.link] == nil }
             let error = FlotillaError(
                 .timeout,
                 "the deletion of cluster \(server.creation.clusterName) is not committed yet, and may still be")
-            respond(server.ending == nil ? .error(error) : .done, to: server.endWaiters.removeExpired(at: now))
-            if server.ending != nil { markDirty(server) }
+            engine.respond(
+                server.fleet.ending == nil ? .error(error) : .done, to: server.fleet.endWaiters.removeExpired(at: now))
+            if server.fleet.ending != nil { engine.markDirty(server) }
         }
-        endingServers.removeAll { $0.endWaiters.isEmpty && $0.ending == nil }
+        endingServers.removeAll { $0.fleet.endWaiters.isEmpty && $0.fleet.ending == nil }
     }
 
     // MARK: Storage
-
-    /// Returns the index of the `endOfLife` entry in a recovered log, or `nil` if there is none. Searches backwards,
-    /// because only the no-op entries of later leaders can follow that entry.
-    func endOfCluster(in table: MemoryTable) -> LogIndex? {
-        var index = table.lastIndex
-        while index >= table.firstIndex, index > .zero, let entry = table.entry(at: index) {
-            switch entry.withUnsafeReadableBytes({ $0.baseAddress.flatMap { EntryHeader.loadTrusted(from: $0) } })?.kind
-            {
-            case .endOfLife: return index
-            case .noop: index = index.previous
-            default: return nil
-            }
-        }
-        return nil
-    }
 }

@@ -33,7 +33,7 @@ extension Kernel {
     func retryWaitingStarts() {
         let waiting = waitingStarts
         waitingStarts = []
-        for start in waiting where links[start.ticket.link] != nil { startOrWait(start) }
+        for start in waiting where engine.links[start.ticket.link] != nil { startOrWait(start) }
     }
 
     private func startOrWait(_ start: WaitingStart) {
@@ -42,7 +42,8 @@ extension Kernel {
             // Ignore the error for an unknown node here, because `startNow` reports it later.
             let row = (try? findNode(name)).flatMap { roster[$0.0] }
             return unmet.contains(name)
-                || isUp(name) && row.map { $0.zone != nil && FormatRules($0.level).needsUpgrade(to: level) } ?? false
+                || engine.isUp(name)
+                    && row.map { $0.zone != nil && FormatRules($0.level).needsUpgrade(to: level) } ?? false
         }
         guard isEarly, now < start.limit, !rosterBook.isOutOfSpace else {
             return startNow(start.request, ticket: start.ticket)
@@ -73,14 +74,14 @@ extension Kernel {
             starts[request.cluster] = start
             begin(start, mode)
         } catch {
-            respond(.error(error), to: ticket)
+            engine.respond(.error(error), to: ticket)
         }
     }
 
     /// Returns the local member of a cluster that an equivalent earlier request created under a different cluster ID,
     /// provided that the earlier request timed out and the cluster is still unused.
     private func unansweredServer(of request: ClientRequest.StartCluster) -> HostedServer? {
-        guard let server = servers[request.name], server.isStartUnanswered,
+        guard let server = servers[request.name], server.fleet.isStartUnanswered,
             server.creation.machine == request.machine,
             server.creation.machineConfiguration == request.machineConfiguration,
             Set(server.creation.initial.members.map(\.id.node)) == Set(request.nodes), isUnused(server)
@@ -212,7 +213,7 @@ extension Kernel {
             // This node could not create its own member. No other node has been asked to start a member yet, so there
             // is nothing to undo.
             starts[start.request.cluster] = nil
-            for ticket in start.tickets { respond(.error(error), to: ticket) }
+            for ticket in start.tickets { engine.respond(.error(error), to: ticket) }
             return
         }
         for member in start.members where member.nodeID != identity.id { ask(member, to: start.request) }
@@ -229,7 +230,7 @@ extension Kernel {
         guard let peer = peersByID[member.nodeID], peer.isUp else { return }
         if let last = starts[request.cluster]?.askedAt[member.nodeID], now < last + Self.startTimeout { return }
         starts[request.cluster]?.askedAt[member.nodeID] = now
-        send(.startServer(request), to: peer)
+        engine.send(.startServer(request), to: peer)
     }
 
     func receiveStartReply(_ reply: PeerMessage.StartServerReply, from peer: Peer) {
@@ -246,8 +247,10 @@ extension Kernel {
     private func receiveLateStartReply(_ reply: PeerMessage.StartServerReply, from peer: Peer) {
         guard let server = servers[reply.cluster] else { return }
         guard let refusal = reply.refusal else {
-            for member in server.members where member.peer === peer { markMemberUp(member.uid, of: server, on: peer) }
-            server.loggedRefusals[peer.name] = nil
+            for member in server.members where member.peer === peer {
+                engine.markMemberUp(member.uid, of: server, on: peer)
+            }
+            server.fleet.loggedRefusals[peer.name] = nil
             return
         }
         // Don't record a `busy` error as a rejection. The node is asked again, so its member is still considered to be
@@ -286,7 +289,7 @@ extension Kernel {
             start.isElecting = true
             starts[cluster] = start
             if let server = servers[cluster] {
-                if server.core.leader == nil { step(server, .triggerElection) }
+                if server.core.leader == nil { engine.step(server, .triggerElection) }
                 finishStartIfLed(server)
             }
             return
@@ -298,10 +301,10 @@ extension Kernel {
     /// From then on the start can no longer be abandoned.
     func finishStartIfLed(_ server: HostedServer) {
         guard let start = starts[server.creation.clusterID], start.isElecting || start.isResumed,
-            server.core.commitIndex > .zero, let leader = knownLeader(of: server)
+            server.core.commitIndex > .zero, let leader = engine.knownLeader(of: server)
         else { return }
         starts[server.creation.clusterID] = nil
-        server.isStartUnanswered = false
+        server.fleet.isStartUnanswered = false
         register(server)
         recordTreeName(of: server)
         var response = ClusterStarted(
@@ -309,7 +312,7 @@ extension Kernel {
             started: start.members.filter { start.started.contains($0.nodeID) }.map(\.id),
             notStarted: start.members.filter { !start.started.contains($0.nodeID) }.map(\.id))
         response.silent = start.silent
-        for ticket in start.tickets { respond(.clusterStarted(response), to: ticket) }
+        for ticket in start.tickets { engine.respond(.clusterStarted(response), to: ticket) }
     }
 
     /// Resends start requests to the nodes that have not started their member, and fails the starts whose deadline has
@@ -336,7 +339,7 @@ extension Kernel {
     /// abandoned.
     private func expire(_ start: ClusterStart) {
         if let server = servers[start.request.cluster], server.core.term == .zero,
-            let obstacle = server.nameCheck?.obstacle
+            let obstacle = server.fleet.nameCheck?.obstacle
         {
             return abandon(start, obstacle)
         }
@@ -354,11 +357,11 @@ extension Kernel {
     /// leader.
     private func timeOut(_ start: ClusterStart) {
         starts[start.request.cluster] = nil
-        if let server = servers[start.request.cluster], !start.isResumed || server.isStartUnanswered {
-            server.isStartUnanswered = true
+        if let server = servers[start.request.cluster], !start.isResumed || server.fleet.isStartUnanswered {
+            server.fleet.isStartUnanswered = true
             // Trigger an election now, because the members of a new cluster wait a long time before campaigning on
             // their own.
-            if !start.isElecting, server.core.leader == nil { step(server, .triggerElection) }
+            if !start.isElecting, server.core.leader == nil { engine.step(server, .triggerElection) }
         }
         let error = FlotillaError(
             .timeout,
@@ -366,7 +369,7 @@ extension Kernel {
             \(start.request.name) has no leader yet, though \(start.started.count) of \(start.members.count) members \
             are known to run; the cluster is kept, and you can repeat the request
             """)
-        for ticket in start.tickets { respond(.error(error), to: ticket) }
+        for ticket in start.tickets { engine.respond(.error(error), to: ticket) }
     }
 
     private func noMajority(for start: ClusterStart) -> FlotillaError {

@@ -11,7 +11,7 @@ extension Kernel {
 
     /// Records the deletion of a member, both in memory and in the write-ahead log.
     func addTombstone(_ tombstone: Tombstone) {
-        output.records.append(
+        engine.write(
             .serverDeleted(tombstone.uid, tombstone.clusterID, index: tombstone.index, term: tombstone.term))
         deletions.add(tombstone, .written, at: now)
     }
@@ -52,7 +52,7 @@ extension Kernel {
 
     func sendDeletions(to peer: Peer) {
         guard deletions.endCount > 0 else { return }
-        sendClusterEnds(of: peer.deletions.markDueAsSent(from: deletions, at: now), to: peer)
+        sendClusterEnds(of: peer.fleet.deletions.markDueAsSent(from: deletions, at: now), to: peer)
     }
 
     /// Sends `peer` the deletion records for those `clusters` that are known to be deleted.
@@ -64,7 +64,7 @@ extension Kernel {
         var ends = clusters.compactMap { deletions.end(of: $0) }[...]
         let isAny = !ends.isEmpty
         while !ends.isEmpty {
-            send(.clustersDeleted(Array(ends.prefix(Limits.clustersPerPage))), to: peer)
+            engine.send(.clustersDeleted(Array(ends.prefix(Limits.clustersPerPage))), to: peer)
             ends = ends.dropFirst(Limits.clustersPerPage)
         }
         return isAny
@@ -99,10 +99,10 @@ extension Kernel {
                     if server.core.commitIndex < end.index { delete(server, end) }
                     continue
                 }
-                for member in server.members where member.peer === peer { step(server, .peerDown(member.uid)) }
+                for member in server.members where member.peer === peer { engine.step(server, .peerDown(member.uid)) }
                 // Stop treating the cluster as shared with the peer, which no longer hosts it. Otherwise both nodes
                 // would keep resending their lists of clusters.
-                exclude(server, on: peer)
+                engine.exclude(server, on: peer)
                 clusterEnded(end, server)
                 continue
             }
@@ -122,7 +122,7 @@ extension Kernel {
             }
             if starts[end.cluster] == nil, !deletions.mayForget(end.cluster) { confirmed.append(end.cluster) }
         }
-        if !confirmed.isEmpty { send(.deletionsHeard(confirmed), to: peer) }
+        if !confirmed.isEmpty { engine.send(.deletionsHeard(confirmed), to: peer) }
     }
 
     /// Returns whether `server` trusts a report from `peer` that its cluster was deleted.
@@ -136,10 +136,10 @@ extension Kernel {
 
     private func reportRefusedEnd(of server: HostedServer, from peer: Peer) {
         // Register the cluster in the catalogue again, because the peer has released the cluster's name.
-        server.registeredEpoch = 0
-        guard !server.hasRefusedEnd else { return }
-        server.hasRefusedEnd = true
-        output.events.append(.endRefused(server.creation.id, toldBy: peer.name))
+        server.fleet.registeredEpoch = 0
+        guard !server.fleet.hasRefusedEnd else { return }
+        server.fleet.hasRefusedEnd = true
+        log(.endRefused(server.creation.id, toldBy: peer.name))
     }
 
     /// Returns whether `server` knows no leader, and its cluster has other members whose nodes are all down.
@@ -161,7 +161,7 @@ extension Kernel {
     /// Discards the tombstones of deletions that all nodes have acknowledged, both in memory and in the write-ahead
     /// log.
     func forgetDeletions() {
-        let progress = peers.filter { $0.id?.isPlaceholder == false }.map(\.deletions)
+        let progress = peers.filter { $0.id?.isPlaceholder == false }.map(\.fleet.deletions)
         let heard = progress.map(\.heard).min() ?? deletions.nextNumber
         let told = progress.map(\.next).min() ?? deletions.nextNumber
         // Keep each tombstone until the catalogue has released the cluster's name. If the limit forces a tombstone out
@@ -172,7 +172,7 @@ extension Kernel {
             progress.contains { $0.isAwaited(for: cluster) }
         }
         if let dropped { noteDroppedEnd(dropped) }
-        output.settledDeletions += deletions.drainSettled()
+        engine.settleDeletions(of: deletions.drainSettled())
         warnOfManyDeletions(heard: heard)
     }
 
@@ -185,27 +185,24 @@ extension Kernel {
     ///
     /// - Parameter age: how long ago the cluster was deleted.
     private func noteDroppedEnd(_ age: Duration) {
-        let time = wallClock &- UInt64(clamping: age.wholeNanoseconds)
+        let time = engine.wallClock &- UInt64(clamping: age.wholeNanoseconds)
         let tombstone = Tombstone(droppedAt: time)
-        guard time <= wallClock, let earlier = deletions.noteDropped(at: time, record: tombstone.uid) else { return }
-        if earlier != .none { output.settledDeletions.append(earlier) }
-        output.records.append(
+        guard time <= engine.wallClock, let earlier = deletions.noteDropped(at: time, record: tombstone.uid) else {
+            return
+        }
+        if earlier != .none { engine.settleDeletions(of: [earlier]) }
+        engine.write(
             .serverDeleted(tombstone.uid, tombstone.clusterID, index: tombstone.index, term: tombstone.term))
     }
 
     private func warnOfManyDeletions(heard: UInt64) {
         guard deletions.claimWarning() else { return }
         let nodes = peers.filter {
-            $0.id?.isPlaceholder == false && $0.deletions.heard == heard && !$0.isUp
+            $0.id?.isPlaceholder == false && $0.fleet.deletions.heard == heard && !$0.isUp
         }
         .map(\.name).sorted()
-        output.events.append(.manyDeletions(deletions.endCount, limit: configuration.deletionsMax, unheardBy: nodes))
+        log(.manyDeletions(deletions.endCount, limit: configuration.deletionsMax, unheardBy: nodes))
     }
 
     // MARK: Files
-
-    /// Handles the result of the job that removes a deleted member's files. A failed removal is retried later.
-    func removalEnded(of server: ServerUID, _ result: Result<StorageOutcome.Value, StorageError>) {
-        if case .success = result { deletions.reached(.clean, server) } else { discarded.removalFailed(of: server) }
-    }
 }

@@ -11,7 +11,7 @@ extension Kernel {
         do {
             let isNew = servers[request.cluster] == nil
             let server = try createServer(request)
-            if isNew { server.isStartedByOthers = true }
+            if isNew { server.fleet.isStartedByOthers = true }
             guard durableStarts[server.uid] != nil, let link = peer.link else {
                 return replyToStart(request.cluster, refusal: nil, to: peer, correlation: correlation)
             }
@@ -31,7 +31,7 @@ extension Kernel {
     /// have missed its removal, because the nodes of all members that it knows have failed. The leader responds by
     /// notifying it of the removal.
     private func sendBelief(of server: HostedServer, to peer: Peer) {
-        send(
+        engine.send(
             .leaderships(PeerMessage.Leaderships(wantsAnswer: false, isLast: false, clusters: [server.belief])),
             to: peer)
     }
@@ -48,7 +48,7 @@ extension Kernel {
 
     private func replyToStart(_ cluster: ClusterID, refusal: FlotillaError?, to peer: Peer, correlation: UInt64) {
         let reply = PeerMessage.StartServerReply(cluster: cluster, refusal: refusal)
-        send(.startServerReply(reply), correlation: correlation, to: peer)
+        engine.send(.startServerReply(reply), correlation: correlation, to: peer)
     }
 
     /// Replies to all nodes and clients that requested a new member. Called when the member's creation record has
@@ -57,14 +57,14 @@ extension Kernel {
         guard let tickets = durableStarts.removeValue(forKey: uid), let server = servers[uid] else { return }
         let cluster = server.creation.clusterID
         for ticket in tickets {
-            guard let peer = links[ticket.link]?.peer else {
-                respond(.done, to: ticket)
+            guard let peer = engine.links[ticket.link]?.peer else {
+                engine.respond(.done, to: ticket)
                 continue
             }
             replyToStart(cluster, refusal: nil, to: peer, correlation: ticket.correlation)
         }
         // Process the member again, because the name check before its first election may be waiting for this record.
-        markDirty(server)
+        engine.markDirty(server)
         startSucceeded(cluster, on: identity.id)
         progress(cluster)
     }

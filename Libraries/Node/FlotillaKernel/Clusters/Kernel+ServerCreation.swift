@@ -44,7 +44,7 @@ extension Kernel {
                 // Use the retryable code `busy` if the existing member is corrupted and awaits replacement, because it
                 // will soon learn of its removal.
                 throw FlotillaError(
-                    awaitsReplacement(existing) ? .busy : .clusterExists,
+                    engine.awaitsReplacement(existing) ? .busy : .clusterExists,
                     "node \(identity.name) hosts another member of \(request.name)")
             }
         } else if request.joining == nil, deletions.isGone(request.cluster) {
@@ -70,7 +70,7 @@ extension Kernel {
         try check(member, of: request)
         let size = try admit(request)
         let server = try make(member, of: request, insteadOf: existing, staging: staging)
-        capacity.reservations.add(size, for: server.uid, at: now)
+        reservations.add(size, for: server.uid, at: now)
         return server
     }
 
@@ -136,37 +136,20 @@ extension Kernel {
         let creation = ServerCreation(
             uid: member.uid, clusterID: request.cluster, clusterName: request.name, id: member.id,
             machine: request.machine, machineConfiguration: request.machineConfiguration, initial: request.initial,
-            createdAt: wallClock)
-        addToGate(creation)
-        let machine: HostedMachine
-        do throws(FlotillaError) {
-            machine = try makeMachine(for: creation)
-            // Existing clusters and their backups keep working. A restore begins with a non-voter.
-            let isNewCluster = request.joining == nil && !request.initial.voters.isEmpty
-            if isNewCluster, case let ignored = machine.ignoredDeclarations, !ignored.isEmpty {
-                throw FlotillaError(.invalidArgument, ignored.joined(separator: ". "))
-            }
-        } catch {
-            gate.remove(creation.uid)
-            throw error
-        }
+            createdAt: engine.wallClock)
+        // Existing clusters and their backups keep working. A restore begins with a non-voter.
+        let isNewCluster = request.joining == nil && !request.initial.voters.isEmpty
+        let machine = try engine.makeFirstMachine(for: creation, isNewCluster: isNewCluster)
         if let old {
-            if old.distrust != nil { replacedClusters.insert(request.cluster) }
-            let needsItsDiskSpace = lacksDiskSpace(old)
+            engine.noteReplacement(of: old)
+            let needsItsDiskSpace = engine.lacksDiskSpace(old)
             delete(old)
             if needsItsDiskSpace { _ = discarded.removeOrder(for: old.uid) }
         }
         updateOwnRow { $0.isUsed = true }
         deleteLostServers(of: request.cluster)
-        let log = ServerLog(
-            uid: creation.uid, cluster: creation.clusterID, table: MemoryTable(), files: nil,
-            policy: storagePolicies.policy(for: creation.clusterName))
-        let server = host(
-            creation, machine: machine, state: .fresh(request.initial), log: log, restart: RestartPoint(),
-            staging: staging)
+        let server = engine.create(creation, machine: machine) { resumeStaging(of: $0, staging) }
         durableStarts[server.uid] = []
-        output.records.append(.serverCreated(creation))
-        output.events.append(.serverStarted(creation.id, creation.clusterID))
         return server
     }
 

@@ -74,7 +74,7 @@ extension Kernel {
             guard peer.id != current, namesakes[0] !== peer || namesakes.contains(where: { $0.id == current }) else {
                 continue
             }
-            drop(link, of: peer, reason: "another disk has its name")
+            engine.drop(link, of: peer, reason: "another disk has its name")
         }
     }
 
@@ -95,8 +95,8 @@ extension Kernel {
     /// directory. Clients cannot tell the two nodes apart, and would otherwise treat this node as the current one.
     func shutOut() {
         shutOutUntil = now + configuration.helloPatience
-        for link in links.all where link.isFromClient {
-            refuseConnection(link, refusal(ofCandidate: identity), sendsError: true)
+        for link in engine.links.all where link.isFromClient {
+            engine.refuseConnection(link, refusal(ofCandidate: identity), sendsError: true)
         }
     }
 }

@@ -12,11 +12,7 @@ extension Kernel {
         guard !leader.isCatalogue else { return Eligibility(for: purpose, level: level) }
         return Eligibility(
             for: purpose, level: level, machine: (leader.creation.machine, leader.machineVersion),
-            size: size(of: leader))
-    }
-
-    func size(of server: HostedServer) -> MemberSize {
-        MemberSize(memoryBytes: stateBytes(of: server), diskBytes: server.liveBytes)
+            size: engine.size(of: leader))
     }
 
     /// Returns what this node knows about the node `id`, for an eligibility check. For a node that is down, only the
@@ -35,11 +31,11 @@ extension Kernel {
         }
         if id == identity.id {
             (node.freeCapacity, node.reserved, node.isFull) = (
-                capacity.estimator.free, capacity.reservations.outstanding, isFull
+                engine.freeCapacity, reservations.outstanding, engine.isFull
             )
         } else if let peer = peersByID[id], peer.isUp {
-            (node.freeCapacity, node.machines, node.isFull) = (peer.freeCapacity, peer.machines, peer.isFull)
-            node.hasNamesake = cluster.flatMap { peer.namesakes[$0]?.holder } != nil
+            (node.freeCapacity, node.machines, node.isFull) = (peer.freeCapacity, peer.fleet.machines, peer.isFull)
+            node.hasNamesake = cluster.flatMap { peer.fleet.namesakes[$0]?.holder } != nil
         }
         return node
     }
@@ -61,12 +57,12 @@ extension Kernel {
         // member that it replaces.
         let wanted = request.joining?.size ?? .zero
         let old = servers[request.cluster]
-        let isRepair = old.map(awaitsReplacement) ?? hasAnything(of: request.cluster)
+        let isRepair = old.map(engine.awaitsReplacement) ?? engine.hasAnything(of: request.cluster)
         let share: Eligibility.Share =
             request.joining.map { $0.isOptional ? .optional : $0.mayUseReserve ? .reserve : .ordinary } ?? .reserve
         try Eligibility(
             for: .addition, level: request.initial.formatLevel,
-            size: isRepair ? .zero : wanted - (old.map(size) ?? .zero),
+            size: isRepair ? .zero : wanted - (old.map(engine.size) ?? .zero),
             share: share
         ).check(own)
         return wanted
@@ -75,14 +71,26 @@ extension Kernel {
     /// Updates the memory and disk space reserved for new members that are catching up. A reservation is released when
     /// the member has applied the entry that added it, or has lost its leader.
     func updateReservations() {
-        var reservations = capacity.reservations
+        var reservations = self.reservations
         reservations.update(at: now) { uid in
             guard let server = servers[uid], !server.core.isRemoved, server.failure == nil,
                 server.core.committedConfiguration.member(uid) == nil
                     || server.applied < server.core.committedConfigurationIndex
             else { return nil }
-            return (size(of: server), hasLeader: server.core.leader != nil)
+            return (engine.size(of: server), hasLeader: server.core.leader != nil)
         }
-        capacity.reservations = reservations
+        self.reservations = reservations
+    }
+
+    func updateCapacity() {
+        updateReservations()
+        updateOwnCapacity()
+        engine.updateGrowthGate()
+    }
+
+    /// Lets the engine estimate its free memory and disk space, with the parts that the kernel can release.
+    func updateOwnCapacity() {
+        discarded.update(isNeeded: engine.needsDiscardedSpace, at: now)
+        engine.estimateCapacity(provisionalBytes: provisionalBytes, reclaimableBytes: discarded.reclaimableBytes)
     }
 }

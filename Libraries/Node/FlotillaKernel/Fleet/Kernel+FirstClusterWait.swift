@@ -20,16 +20,16 @@ extension Kernel {
     /// Calls `serve` immediately, or as soon as this node has joined a fleet or may create a new fleet.
     func whenFleetIsKnown(_ ticket: RequestTicket, _ serve: @escaping (Kernel) -> Void) {
         guard obstacleToFounding != nil else { return serve(self) }
-        wait(ticket, for: serve, in: &foundingWaiters)
+        engine.wait(ticket, for: serve, in: &foundingWaiters)
     }
 
     func checkFoundingWaiters() {
         guard !foundingWaiters.isEmpty else { return }
         if let obstacle = obstacleToFounding {
-            return respond(
+            return engine.respond(
                 .error(FlotillaError(.clusterNotFormed, obstacle)), to: foundingWaiters.removeExpired(at: now))
         }
         markDirectoryIfDue()
-        for (ticket, serve) in foundingWaiters.drain() where links[ticket.link] != nil { serve(self) }
+        for (ticket, serve) in foundingWaiters.drain() where engine.links[ticket.link] != nil { serve(self) }
     }
 }

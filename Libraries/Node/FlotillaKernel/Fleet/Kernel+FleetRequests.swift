@@ -4,7 +4,7 @@ import FlotillaWire
 /// of a node.
 extension Kernel {
     func receive(_ request: FleetRequest, correlation: UInt64, on link: Link) {
-        let ticket = ticket(correlation, on: link)
+        let ticket = engine.ticket(correlation, on: link)
         switch request {
         case .findCluster(let name, let size): findCluster(name, size: min(Int(size), Limits.members), ticket)
         case .listServers(let name): list(for: ticket) { .fleet(.servers($0.servers(after: name))) }
@@ -12,14 +12,14 @@ extension Kernel {
             let isDeleted = cluster.map { deletions.end(of: $0) != nil } ?? false
             var page = ServerPage(servers: servers(named: name), isDeleted: isDeleted)
             page.isFromCandidate = isCandidate(identity.id)
-            respond(.fleet(.servers(page)), to: ticket)
+            engine.respond(.fleet(.servers(page)), to: ticket)
         case .readRoster: list(for: ticket) { .fleet(.roster($0.roster)) }
         case .markNode(let node, let mark, let count): markNode(node, mark, count: count, ticket)
         case .drainNode(let isDrained):
             setDrained(isDrained)
-            respond(.done, to: ticket)
+            engine.respond(.done, to: ticket)
         case .controlServer(let name, let uid, let action, let timeout):
-            control(name, only: uid, action, self.ticket(correlation, on: link, timeout: timeout))
+            control(name, only: uid, action, engine.ticket(correlation, on: link, timeout: timeout))
         case .approveFormatLevel(let level): approve(level, ticket)
         }
     }

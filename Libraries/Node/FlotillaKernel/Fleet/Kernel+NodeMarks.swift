@@ -13,10 +13,12 @@ extension Kernel {
     ///   that node. With 0, the request makes a new change that supersedes the mark in this node's roster.
     func markNode(_ id: NodeID, _ mark: NodeMark, count: UInt64, _ ticket: RequestTicket) {
         guard var row = roster[id] else {
-            return respond(
+            return engine.respond(
                 .error(FlotillaError(.invalidArgument, "node \(identity.name) knows no node \(id)")), to: ticket)
         }
-        if let refusal = refusal(of: mark, for: row, isNew: count == 0) { return respond(.error(refusal), to: ticket) }
+        if let refusal = refusal(of: mark, for: row, isNew: count == 0) {
+            return engine.respond(.error(refusal), to: ticket)
+        }
         if count > 0 {
             (row.mark, row.markCount) = (mark, count)
             updateRoster(with: row)
@@ -44,14 +46,14 @@ extension Kernel {
         let count = servers.runningCount + servers.stopped.count + servers.lost.count { !$0.isCatalogue }
         guard count == 0 else { return FlotillaError(.refused, "node \(row.name) still has members: \(count)") }
         if let server = catalogueServer, !server.core.isRemoved, server.core.configuration.isVoter(server.uid),
-            knownLeader(of: server) != nil,
+            engine.knownLeader(of: server) != nil,
             peers.contains(where: { $0.isUp && self.mark(of: $0.id) == .active })
         {
             return FlotillaError(.busy, "node \(row.name) is still transferring its copy of the catalogue of names")
         }
         // The node is not empty until all write-ahead log records are durable, because a power failure would otherwise
         // bring back a deleted member.
-        guard disk.settled < disk.submitted || !output.records.isEmpty else { return nil }
+        guard engine.disk.settled < engine.disk.submitted || !engine.output.records.isEmpty else { return nil }
         return FlotillaError(.busy, "node \(row.name) is still recording that its members are deleted")
     }
 
@@ -59,7 +61,9 @@ extension Kernel {
     /// once a second.
     func deleteRemovedServersIfLeaving() {
         guard ownRow.mark == .leaving else { return }
-        for server in hostedServers where server.core.isRemoved && !hasUncancellableJob(server) { delete(server) }
+        for server in hostedServers where server.core.isRemoved && !engine.hasUncancellableJob(server) {
+            delete(server)
+        }
     }
 
     // MARK: A forgotten node
@@ -79,9 +83,11 @@ extension Kernel {
     /// with members on other removed nodes.
     func stopServing() {
         isForgotten = true
-        output.events.append(.forgottenByFleet)
-        for peer in peers { if let link = peer.link { drop(link, of: peer, reason: "this node is forgotten") } }
-        for link in links.all where link.isFromClient { refuseConnection(link, refusalWhenForgotten, sendsError: true) }
+        log(.forgottenByFleet)
+        for peer in peers { if let link = peer.link { engine.drop(link, of: peer, reason: "this node is forgotten") } }
+        for link in engine.links.all where link.isFromClient {
+            engine.refuseConnection(link, refusalWhenForgotten, sendsError: true)
+        }
     }
 
     /// Stops all members if this node was removed with `node forget`. A member that is busy with a storage job is

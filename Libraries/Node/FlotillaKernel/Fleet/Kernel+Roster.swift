@@ -25,7 +25,8 @@ extension Kernel {
         own.zone = configuration.zone
         own.isUsed = !recovered.servers.isEmpty || !recovered.lost.isEmpty || !recovered.tombstones.isEmpty
         own.level = recovered.formatLevel
-        own.versions = AnnouncedVersions(registry.names.map { ($0, registry.versions(of: $0)?.upperBound ?? 0) })
+        own.versions = AnnouncedVersions(
+            engine.registry.names.map { ($0, engine.registry.versions(of: $0)?.upperBound ?? 0) })
         own.offeredLevel = FormatRules.levelToOffer(
             by: identity.id, recovered: recovered, upgrade: configuration.machineUpgrade)
         _ = rosterBook.merge(own)
@@ -35,7 +36,7 @@ extension Kernel {
             _ = rosterBook.merge(row)
         }
         for peer in recovered.peers where peer.nodeID != identity.id && mark(of: peer.nodeID) != .forgotten {
-            restorePeer(peer)
+            engine.restorePeer(peer)
         }
         for row in roster.nodes { addPeer(for: row) }
         if ownRow.mark == .forgotten { stopServing() }
@@ -50,7 +51,7 @@ extension Kernel {
         guard let changed = rosterBook.merge(row) else { return }
         addPeer(for: changed)
         guard changed.mark != before, !changed.id.isPlaceholder else { return }
-        output.events.append(.nodeMarked(changed.name, changed.id, changed.mark))
+        log(.nodeMarked(changed.name, changed.id, changed.mark))
         switch (changed.mark, changed.id == identity.id) {
         case (.forgotten, true): stopServing()
         case (.forgotten, false): forget(changed)
@@ -88,7 +89,7 @@ extension Kernel {
     /// rows with this node's name.
     private func addPeer(for row: Roster.Node) {
         guard row.mark != .forgotten, row.name != identity.name else { return }
-        _ = findOrAddPeer(row.id, named: row.name, at: row.address)
+        _ = engine.findOrAddPeer(row.id, named: row.name, at: row.address)
     }
 
     // MARK: Other nodes
@@ -98,10 +99,10 @@ extension Kernel {
         // Two empty nodes may have connected to each other and later joined different fleets, so check the fleet ID
         // again.
         if let fleet = peer.id.flatMap({ update.roster[$0]?.facts.fleet }), founding.isForeign(fleet) {
-            if let link = peer.link { drop(link, of: peer, reason: "it has joined another fleet") }
+            if let link = peer.link { engine.drop(link, of: peer, reason: "it has joined another fleet") }
             return
         }
-        peer.willingness = update.willingness
+        engine.note(update.willingness, of: peer)
         merge(update.roster)
     }
 
@@ -130,12 +131,12 @@ extension Kernel {
     func adopt(_ fleet: FleetID) {
         guard founding.mayAdoptFleet else { return }
         updateOwnRow { $0.facts.fleet = fleet }
-        output.events.append(.fleetAdopted(fleet))
+        log(.fleetAdopted(fleet))
     }
 
     /// Sends roster rows to `peer`.
     func send(_ rows: Roster, to peer: Peer) {
-        send(.roster(PeerMessage.RosterUpdate(roster: rows, willingness: willingness)), to: peer)
+        engine.send(.roster(PeerMessage.RosterUpdate(roster: rows, willingness: willingness)), to: peer)
     }
 
     /// Sends the roster's changes to the other nodes, updates the state that depends on the roster, and saves the
@@ -158,7 +159,9 @@ extension Kernel {
     /// needed.
     private func saveRoster() {
         markDirectoryIfDue()
-        if let roster = rosterBook.beginSave() { start(.noteRoster(roster), of: .none, .roster) }
+        if let roster = rosterBook.beginSave() {
+            engine.startJob(.noteRoster(roster)) { [unowned self] in rosterSaved($0) }
+        }
     }
 
     /// Handles the success or failure of the background job that saves the roster.
@@ -172,14 +175,14 @@ extension Kernel {
     /// next such job. Any failure other than a full disk stops the node.
     func rosterJobEnded(_ result: Result<StorageOutcome.Value, StorageError>) {
         if case .failure(let error) = result {
-            guard error.cause?.isOutOfSpace == true else { return endNode(because: error) }
+            guard error.cause?.isOutOfSpace == true else { return engine.endNode(because: error) }
             rosterBook.isOutOfSpace = true
             let reason =
                 """
                 node \(identity.name) has told the other nodes, but has no disk space to store the change: \
                 \(error.message)
                 """
-            respond(.error(FlotillaError(.outcomeUnknown, reason)), to: rosterBook.waiters.drain())
+            engine.respond(.error(FlotillaError(.outcomeUnknown, reason)), to: rosterBook.waiters.drain())
         }
         answerRosterWaiters()
         saveRoster()
@@ -189,13 +192,13 @@ extension Kernel {
     /// `level`.
     func respondOnceRosterIsSaved(to ticket: RequestTicket, wantsRoster: Bool, level: FormatLevel = .original) {
         let awaited = RosterBook.Awaited(wantsRoster: wantsRoster, level: level, version: rosterBook.version)
-        wait(ticket, for: awaited, in: &rosterBook.waiters)
+        engine.wait(ticket, for: awaited, in: &rosterBook.waiters)
         answerRosterWaiters()
     }
 
     private func answerRosterWaiters() {
         for (ticket, awaited) in rosterBook.removeSatisfied(level: ownRow.level) {
-            respond(awaited.wantsRoster ? .fleet(.roster(roster)) : .done, to: ticket)
+            engine.respond(awaited.wantsRoster ? .fleet(.roster(roster)) : .done, to: ticket)
         }
     }
 

@@ -21,17 +21,17 @@ extension Kernel {
         let introduction = PeerMessage.Introduction(
             reason: reason, hasPeers: !configuredPeers.isEmpty,
             up: [identity.id] + peers.filter(\.isUp).compactMap(\.id))
-        write(
+        engine.write(
             .roster(PeerMessage.RosterUpdate(roster: roster, willingness: willingness, introduction: introduction)),
             to: link)
-        link.greeting = Link.Greeting(node: node, start: start, introduction: introduction, founding: founding)
-        if let refusal = refusal(ofForgotten: node) { refuseConnection(link, refusal, sendsError: false) }
+        link.greeting = Greeting(node: node, start: start, introduction: introduction, founding: founding)
+        if let refusal = refusal(ofForgotten: node) { engine.refuseConnection(link, refusal, sendsError: false) }
     }
 
     /// Handles the roster that follows a node's hello, and completes the handshake if both nodes may belong to the same
     /// fleet.
     func receiveIntroduction(
-        _ header: FrameHeader, _ body: ByteBuffer, _ greeting: Link.Greeting, on link: Link, dialled: Peer?
+        _ header: FrameHeader, _ body: ByteBuffer, _ greeting: Greeting, on link: Link, dialled: Peer?
     ) throws(WireError) {
         guard header.type == FrameType.roster.rawValue,
             case .roster(let update)? = try PeerMessage.decode(.roster, body: body),
@@ -48,31 +48,31 @@ extension Kernel {
         case .shutOut where update.roster[identity.id]?.mark == .forgotten: break
         case .shutOut(let candidate):
             if candidate.id == identity.id, !peers.contains(where: \.isUp) { shutOut() }
-            return refuseConnection(link, refusal(ofCandidate: candidate), sendsError: false)
+            return engine.refuseConnection(link, refusal(ofCandidate: candidate), sendsError: false)
         case .differentFleets(let obstacle):
-            dialled?.refusalOfStranger = obstacle
+            dialled?.fleet.refusalOfStranger = obstacle
             let reason =
                 "nodes \(identity.name) at \(identity.address) and \(node.name) at \(node.address) belong to different "
                 + "fleets, and \(obstacle). Correct the address, or join the fleets with: flotilla node meet"
-            return refuseConnection(link, FlotillaError(.refused, reason), sendsError: false)
+            return engine.refuseConnection(link, FlotillaError(.refused, reason), sendsError: false)
         }
         // Repeat the checks of the hello, because the access rules, the roster or the peer's state may have changed
         // since the hello arrived.
         let hello = Hello.Role.peer(node, .log, greeting.start)
-        if let refusal = refusalOfSpeaker(of: link, saying: hello) ?? refusal(ofForgotten: node)
+        if let refusal = engine.refusalOfSpeaker(of: link, saying: hello) ?? refusal(ofForgotten: node)
             ?? refusal(of: node, greeting.start)
         {
-            return refuseConnection(link, refusal, sendsError: true)
+            return engine.refuseConnection(link, refusal, sendsError: true)
         }
         // Wait until the other node has adopted this fleet's ID and sent its roster again, because it may be joining a
         // different fleet at the same time.
         if greeting.founding.offersFleet(to: update.roster) { return }
         if founding.joinsFleet(of: update.roster), dialled == nil, !ownRow.isUsed {
-            output.events.append(.fleetClaimed(by: node))
+            log(.fleetClaimed(by: node))
         }
         merge(update.roster)
         guard !isForgotten, mark(of: node.id) != .forgotten else {
-            return refuseConnection(link, refusal(ofForgotten: node) ?? refusalWhenForgotten, sendsError: false)
+            return engine.refuseConnection(link, refusal(ofForgotten: node) ?? refusalWhenForgotten, sendsError: false)
         }
         if greeting.founding.joinsFleet(of: update.roster) {
             introduce(on: link, to: node, greeting.start, dialled: dialled)
@@ -95,13 +95,13 @@ extension Kernel {
     /// campaign during this time, because a peer may know that this node was forgotten, or that a shrink has excluded
     /// its members.
     var isStarting: Bool {
-        now < startedAt + .seconds(1) && peers.contains { !$0.wasTried && needsDial($0) }
+        now < startedAt + .seconds(1) && peers.contains { !$0.wasTried && engine.needsDial($0) }
     }
 
     /// Returns whether `peer` should be listed to clients as a node of the fleet. The `peers` setting may also name a
     /// node of another fleet, or a node that was forgotten.
     func isInFleet(_ peer: Peer) -> Bool {
-        peer.id != nil || !peer.isStranger && !wasMet(peer.name)
+        peer.id != nil || !peer.fleet.isStranger && !wasMet(peer.name)
     }
 
     /// Whether this node knows no other node, and has never hosted a member.
@@ -112,4 +112,25 @@ extension Kernel {
 
     /// Returns whether a node with this name has ever connected to some node of the fleet, according to the roster.
     func wasMet(_ name: NodeName) -> Bool { roster.nodes.contains { $0.name == name && !$0.id.isPlaceholder } }
+}
+
+/// The handshake state while this node waits for a peer's roster: the peer's hello, and the introduction that this
+/// node sent with its own roster.
+struct Greeting {
+    var node: Hello.Node
+    var start: Hello.Start
+    var introduction: PeerMessage.Introduction
+    /// This node's `FoundingState` at the time when it sent its roster.
+    var founding: FoundingState
+}
+
+extension Link {
+    private final class Handshake { var greeting: Greeting? }
+
+    private var handshake: Handshake { attachment.value { Handshake() } }
+
+    var greeting: Greeting? {
+        get { handshake.greeting }
+        set { handshake.greeting = newValue }
+    }
 }

@@ -27,7 +27,7 @@ extension Kernel {
         case .replace(let member, let disk): added = replace(member, on: disk, for: cluster, by: server)
         }
         guard let added else { return false }
-        output.events.append(.stepTaken(cluster.name, step, reason: reason))
+        log(.stepTaken(cluster.name, step, reason: reason))
         guard !server.isCatalogue else { return true }
         healingThrottle.begin(.init(of: server.clusterID, to: added.server, through: added.index, at: now))
         return true
@@ -47,9 +47,9 @@ extension Kernel {
         guard mayRemove(member, from: server), (try? change(.remove(member.uid), by: server)) != nil else {
             return false
         }
-        output.events.append(.stepTaken(cluster.name, .remove(member), reason: reason))
+        log(.stepTaken(cluster.name, .remove(member), reason: reason))
         if isStalled {
-            server.healingState?.cancelCopy(to: member, isNodeUp: deadNodeDetector.isUp(member.nodeID), at: now)
+            server.fleet.healingState?.cancelCopy(to: member, isNodeUp: deadNodeDetector.isUp(member.nodeID), at: now)
         }
         return true
     }
@@ -69,7 +69,7 @@ extension Kernel {
             let isOptional = healingThrottle.planner.isOptional(toMove: old, of: cluster)
             return try moveMember(old.uid, to: node, by: server, share: isOptional ? .optional : share)
         } catch {
-            server.healingState?.avoid(disk, reason: error.message, at: now)
+            server.fleet.healingState?.avoid(disk, reason: error.message, at: now)
             if let peer = peersByID[disk] { logRefusal(of: server, on: peer, reason: error.message) }
             return nil
         }
@@ -90,8 +90,8 @@ extension Kernel {
         // An error means that the leader may not change the members at the moment.
         guard let index = try? change(.replace(old.uid, by: new), by: server) else { return nil }
         let mayUseReserve = healingThrottle.planner.mayUseReserve(toRepair: old, on: disk, of: cluster)
-        server.healingState?.beginCopy(to: new.uid, share: mayUseReserve ? .reserve : .ordinary, at: now)
-        output.events.append(.memberReplaced(cluster.name, peer.name))
+        server.fleet.healingState?.beginCopy(to: new.uid, share: mayUseReserve ? .reserve : .ordinary, at: now)
+        log(.memberReplaced(cluster.name, peer.name))
         invite(new.uid, of: server, on: peer)
         return (new.uid, index)
     }

@@ -21,7 +21,7 @@ extension Kernel {
         guard server.core.role == .leader else { return nil }
         let basis = LeaderHealingState.Basis(
             fleet: healingThrottle.version, configuration: server.core.configurationIndex)
-        guard server.healingState?.isSettled(on: basis, at: now) == false || !server.unusable.isEmpty,
+        guard server.fleet.healingState?.isSettled(on: basis, at: now) == false || !server.fleet.unusable.isEmpty,
             server.core.membershipRefusal == nil, !server.isCatalogue || server === catalogueServer
         else { return nil }
         let servesClients = !server.cannotServe || server.hasOpenMove
@@ -32,7 +32,7 @@ extension Kernel {
         }
         let decision = decide(for: cluster)
         guard servesClients || decision.step?.isRepair == true else { return nil }
-        server.healingState?.note(decision)
+        server.fleet.healingState?.note(decision)
         if let intent = cluster.configuration.intent, intent != server.core.configuration.intent {
             // The change is not expected to fail, because the guard above has checked that the leader may change the
             // configuration.
@@ -40,7 +40,7 @@ extension Kernel {
         } else if case .take(let step, let reason) = decision {
             return perform(step, for: cluster, by: server, because: reason) ? nil : step
         } else if !server.hasOpenMove, balance(server, cluster), isAtRest(cluster) {
-            server.healingState?.settle(on: basis, at: now)
+            server.fleet.healingState?.settle(on: basis, at: now)
         }
         return nil
     }
@@ -62,10 +62,10 @@ extension Kernel {
             cluster.configuration.intent?.voters = healingThrottle.planner.catalogueSize(with: members)
         }
         cluster.absent = Set(server.core.peerOverview.filter { !$0.isUp }.map(\.uid))
-        cluster.declining = server.healingState?.declining(at: now) ?? []
+        cluster.declining = server.fleet.healingState?.declining(at: now) ?? []
         cluster.fitness = Dictionary(members.members.map { ($0.id.node, fitness(of: $0, in: server)) }) { $1 }
-        cluster.stalled = server.healingState?.stalled(at: now) ?? [:]
-        cluster.avoided = server.healingState?.avoidedNodes(at: now) ?? [:]
+        cluster.stalled = server.fleet.healingState?.stalled(at: now) ?? [:]
+        cluster.avoided = server.fleet.healingState?.avoidedNodes(at: now) ?? [:]
         cluster.healsAutomatically = configuration.healsAutomatically || server.isCatalogue
         addUnusableMembers(of: server, to: &cluster)
         guard members.isManaged || !cluster.absent.isEmpty else { return cluster }
@@ -86,10 +86,10 @@ extension Kernel {
         let isHealthy = !server.cannotServe && !server.isApplyStalled && server.nextReplacementRequest == nil
         for member in cluster.configuration.members {
             guard let peer = peersByID[member.nodeID], peer.isUp else { continue }
-            let isLost = server.unusable.lost.contains(member.uid)
-            guard isLost || server.unusable.damaged.contains(member.uid) else {
+            let isLost = server.fleet.unusable.lost.contains(member.uid)
+            guard isLost || server.fleet.unusable.damaged.contains(member.uid) else {
                 // A member that its node refuses to host will never catch up.
-                if member.isPromotable, server.loggedRefusals[peer.name] == nil { cluster.isCatchingUp = true }
+                if member.isPromotable, server.fleet.loggedRefusals[peer.name] == nil { cluster.isCatchingUp = true }
                 continue
             }
             if isLost { cluster.lost.insert(member.uid) } else if isHealthy { cluster.damaged.insert(member.uid) }
@@ -101,13 +101,13 @@ extension Kernel {
 
     /// Returns what a member can do, as far as its leader `server` knows.
     private func fitness(of member: Member, in server: HostedServer) -> MemberFitness {
-        guard let free = reportedCapacity(of: member.nodeID) else { return .absent }
+        guard let free = engine.reportedCapacity(of: member.nodeID) else { return .absent }
         var fitness = member.uid == server.uid ? fitness(of: server) : MemberFitness()
         if member.uid != server.uid {
-            fitness.storesEntries = !isFull(member.uid, of: server)
-            fitness.appliesEntries = server.healingState?.isHalted(member.uid, at: now) != true
+            fitness.storesEntries = !engine.isFull(member.uid, of: server)
+            fitness.appliesEntries = server.fleet.healingState?.isHalted(member.uid, at: now) != true
         }
-        fitness.memory = MemberFitness.Capacity(free.memory, size: stateBytes(of: server))
+        fitness.memory = MemberFitness.Capacity(free.memory, size: engine.stateBytes(of: server))
         fitness.disk = MemberFitness.Capacity(free.disk, size: server.liveBytes)
         return fitness
     }
@@ -115,7 +115,8 @@ extension Kernel {
     /// Returns what a new member of the leader's cluster could do on a node, once the member has all data.
     func fitness(ofCopyOf server: HostedServer, on peer: Peer) -> MemberFitness {
         var fitness = MemberFitness()
-        fitness.memory = MemberFitness.Capacity(peer.freeCapacity.memory, size: 0, needing: stateBytes(of: server))
+        fitness.memory = MemberFitness.Capacity(
+            peer.freeCapacity.memory, size: 0, needing: engine.stateBytes(of: server))
         fitness.disk = MemberFitness.Capacity(peer.freeCapacity.disk, size: 0, needing: server.liveBytes)
         return fitness
     }
@@ -153,7 +154,7 @@ extension Kernel {
             case .rest: "its members are being changed"
             }
         return
-            "\(voters) of \(server.core.configuration.wantedVoters) voters; \(refusalForFullMembers(of: server)?.message ?? reason)"
+            "\(voters) of \(server.core.configuration.wantedVoters) voters; \(engine.refusalForFullMembers(of: server)?.message ?? reason)"
     }
 
     /// Returns the reason why healing of the leader's cluster is blocked, or `nil` if it is not. For example, a copy to
@@ -161,11 +162,13 @@ extension Kernel {
     func obstacleToHealing(of server: HostedServer) -> String? {
         guard server.core.role == .leader else { return nil }
         // Each step needs a majority that can store a configuration entry.
-        if let refusal = refusalForFullMembers(of: server) { return refusal.message }
-        if let obstacle = server.healingState?.obstacle(at: now) { return obstacle }
+        if let refusal = engine.refusalForFullMembers(of: server) { return refusal.message }
+        if let obstacle = server.fleet.healingState?.obstacle(at: now) { return obstacle }
         for member in server.core.configuration.members
         where !server.core.isUp(member.uid) && deadNodeDetector.isUp(member.nodeID) {
-            if let reason = server.loggedRefusals[member.id.node] { return "\(member.id) is not running: \(reason)" }
+            if let reason = server.fleet.loggedRefusals[member.id.node] {
+                return "\(member.id) is not running: \(reason)"
+            }
         }
         return nil
     }
@@ -185,9 +188,9 @@ extension Kernel {
             let index = try change(nil, by: server) { $0.intent = intent }
             let changed = MemberChanged(
                 member: server.uid, index: index, term: server.core.term, leader: server.creation.id)
-            wait(ticket, for: AwaitedChange(change: changed), in: &server.changeWaiters)
+            engine.wait(ticket, for: AwaitedChange(change: changed), in: &server.fleet.changeWaiters)
         } catch {
-            respond(.error(error), to: ticket)
+            engine.respond(.error(error), to: ticket)
         }
     }
 
@@ -195,7 +198,16 @@ extension Kernel {
 
     /// Creates the healing state that a leader keeps for the duration of `term`, unless that state already exists.
     func beginHealingState(of server: HostedServer, in term: Term) {
-        guard server.healingState?.term != term else { return }
-        server.healingState = LeaderHealingState(term: term, timeout: configuration.stableAfter, now: now)
+        guard server.fleet.healingState?.term != term else { return }
+        server.fleet.healingState = LeaderHealingState(term: term, timeout: configuration.stableAfter, now: now)
+    }
+
+    func fitness(of server: HostedServer) -> MemberFitness {
+        var fitness = MemberFitness()
+        fitness.appliesEntries = server.appliesEntries
+        fitness.storesEntries = !engine.isFull
+        fitness.hasUnfitDisk = engine.disk.slowSince != nil || engine.cannotWriteFiles(server)
+        fitness.seesQuorum = server.core.seesMajority
+        return fitness
     }
 }

@@ -33,7 +33,7 @@ extension Kernel {
         else { return false }
         if now < copy.began + Self.startTime { return true }
         if server.core.configuration.isNewcomer(member.uid) {
-            return follower.isUp && server.healingState?.stalled(at: now)[member.uid] == nil
+            return follower.isUp && server.fleet.healingState?.stalled(at: now)[member.uid] == nil
         }
         if case .hindered = progress(of: member, follower, in: server) { return false }
         return true
@@ -44,7 +44,7 @@ extension Kernel {
         let newcomers = server.core.peerOverview.filter { members.isNewcomer($0.uid) }.compactMap { follower in
             members.member(follower.uid).map { (member: $0, progress: progress(of: $0, follower, in: server)) }
         }
-        server.healingState?.observe(newcomers, at: now)
+        server.fleet.healingState?.observe(newcomers, at: now)
     }
 
     private func progress(
@@ -56,10 +56,10 @@ extension Kernel {
         }
         guard follower.isUp else {
             return .hindered(
-                reason: "\(member.id) is not running" + (server.loggedRefusals[node].map { ": \($0)" } ?? ""))
+                reason: "\(member.id) is not running" + (server.fleet.loggedRefusals[node].map { ": \($0)" } ?? ""))
         }
         if peer.isFull { return .hindered(reason: Eligibility.Obstacle.full.reason(on: node)) }
-        let move = server.moveProgress.flatMap { $0.move.new == member.uid ? $0 : nil }
+        let move = server.fleet.moveProgress.flatMap { $0.move.new == member.uid ? $0 : nil }
         if let move, follower.match >= move.target {
             guard let applied = move.applied else {
                 return .hindered(reason: "\(member.id) applies no entries (\(command: "flotilla node status \(node)"))")
@@ -70,15 +70,15 @@ extension Kernel {
         }
         if let transfer = server.log.outgoing[member.uid] {
             guard let file = transfer.file, !server.log.damagedSnapshots.corruptFiles.contains(file),
-                !transfer.awaitsFlush || !isDataDiskFull
+                !transfer.awaitsFlush || !engine.isDataDiskFull
             else {
-                return server.log.work.isWritingSnapshot && !isDataDiskFull
+                return server.log.work.isWritingSnapshot && !engine.isDataDiskFull
                     ? .waiting : .hindered(reason: "the leader \(server.creation.id) has no snapshot that it can send")
             }
             return transfer.isRepeating ? .hindered(reason: "\(member.id) can't install the snapshot") : .waiting
         }
         // On a slow link, a copy may wait for minutes behind other copies.
-        let isQueued = peer.window.isWaiting(server.flow) || peer.fetches.isWaiting(server.flow)
+        let isQueued = peer.isWaitingToSend(server)
         let awaitsSecondLearner = server.core.configuration.promotesInPairs && server.core.hasReachedTarget(member)
         if isQueued || awaitsSecondLearner { return .waiting }
         return .reached(follower.match.rawValue + (move?.applied?.rawValue ?? 0))
@@ -88,7 +88,7 @@ extension Kernel {
     /// not accept members.
     func copyWasRefused(to member: ServerUID, of server: HostedServer, reason: String, hasBegun: Bool) {
         guard server.core.role == .leader, server.core.configuration.isNewcomer(member) else { return }
-        server.healingState?.noteRefusal(of: member, reason: reason, hasBegun: hasBegun, at: now)
+        server.fleet.healingState?.noteRefusal(of: member, reason: reason, hasBegun: hasBegun, at: now)
     }
 }
 

@@ -9,7 +9,7 @@ extension Kernel {
     func updateReport() {
         var report = NodeReport()
         report.silent = deadNodeDetector.longSilent(among: rosterBook.summary.unforgotten, at: now)
-        report.isTroubled = isFull || disk.slowSince != nil
+        report.isTroubled = engine.isFull || engine.disk.slowSince != nil
         report.electorate = !founding.censusNeedsAllPeers || unmetPeers.isEmpty ? rosterBook.summary.electorateHash : 0
         if let server = catalogueServer, server.core.readyToServe, !server.cannotServe {
             report.catalogue = server.clusterID
@@ -21,7 +21,7 @@ extension Kernel {
     }
 
     func sendReport(to peer: Peer) {
-        if let report = deadNodeDetector[identity.id] { send(.report(report), to: peer) }
+        if let report = deadNodeDetector[identity.id] { engine.send(.report(report), to: peer) }
     }
 
     /// Rebuilds the `MemberReplacementPlanner` from the current roster and the health of the nodes.

@@ -18,13 +18,15 @@ extension Kernel {
     func quarantine(_ server: LostServer, because reason: String?) {
         servers.insert(lost: server)
         guard let reason else { return }
-        if !server.mayComeBack { output.records.append(.serverLost(server.uid)) }
-        output.events.append(.serverLost(server.uid, server.creation?.id, reason: reason))
+        if !server.mayComeBack { engine.write(.serverLost(server.uid)) }
+        log(.serverLost(server.uid, server.creation?.id, reason: reason))
     }
 
     /// Sends `peer` the list of this node's members in the `lost` state, so that their leaders replace them.
     func sendLostServers(to peer: Peer) {
-        for page in servers.lost.map(\.uid).pages(of: Limits.clustersPerPage) { send(.serversLost(page), to: peer) }
+        for page in servers.lost.map(\.uid).pages(of: Limits.clustersPerPage) {
+            engine.send(.serversLost(page), to: peer)
+        }
     }
 
     /// Tells `peer` that the member `uid` is deleted or in the `lost` state on this node, so that the leader replaces
@@ -33,7 +35,7 @@ extension Kernel {
         // First tell the peer which members a shrink has excluded, so that an excluded member does not try to replace
         // the lost member.
         if let cluster = servers[lost: uid]?.creation?.clusterID { sendLeftBehind(to: peer, of: cluster) }
-        send(.serversLost([uid]), to: peer)
+        engine.send(.serversLost([uid]), to: peer)
     }
 
     /// Deletes this node's `lost` members of `cluster`. Called when a new member of the cluster is created on this
@@ -51,7 +53,7 @@ extension Kernel {
                     term: end?.term ?? Tombstone.serverOnly))
         }
         if let end { rememberHistory(of: end) }
-        logs.releaseLogFiles()
+        engine.releaseLogFiles()
     }
 
     // MARK: On other nodes
@@ -63,8 +65,8 @@ extension Kernel {
         let all = Set(servers)
         for server in peer.allSharedServers {
             for member in server.core.configuration.members where member.nodeID == peer.id && all.contains(member.uid) {
-                step(server, .peerDown(member.uid))
-                server.unusable.noteLoss(of: member.uid)
+                engine.step(server, .peerDown(member.uid))
+                server.fleet.unusable.noteLoss(of: member.uid)
                 scheduleRepair(in: server)
             }
         }
@@ -72,7 +74,7 @@ extension Kernel {
 
     /// Makes healing examine the cluster of `server` soon, because a member has become unusable.
     func scheduleRepair(in server: HostedServer) {
-        sweep.markActive(server.slot)
+        engine.resumeVisits(to: server)
         if server.core.role == .leader { healingThrottle.setWaiting(true, server.clusterID) }
     }
 
@@ -80,8 +82,8 @@ extension Kernel {
     /// must not be asked earlier, because it deletes the old member.
     func forgetReplacedMembers(of server: HostedServer) {
         let (latest, committed) = (server.core.configuration, server.core.committedConfiguration)
-        guard !server.unusable.isEmpty,
-            server.unusable.update(at: now, hasLeft: { latest.member($0) == nil && committed.member($0) == nil }),
+        guard !server.fleet.unusable.isEmpty,
+            server.fleet.unusable.update(at: now, hasLeft: { latest.member($0) == nil && committed.member($0) == nil }),
             server.core.role == .leader
         else { return }
         for member in server.core.peerOverview where member.match == .zero {

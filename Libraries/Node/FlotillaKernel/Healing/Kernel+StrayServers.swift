@@ -10,12 +10,12 @@ extension Kernel {
     func reportStrays() {
         guard straySchedule.isDue(at: now) else { return }
         let leaderless = servers.filter {
-            ($0.core.leader == nil || $0.isRemovalHandled) && !$0.isStopped && $0.staging == nil
+            ($0.core.leader == nil || $0.isRemovalHandled) && !$0.isStopped && $0.fleet.staging == nil
         }
         let asking = straySchedule.round(of: leaderless.map { ($0.uid, $0.isRemovalHandled) }, at: now)
         let strays = asking.compactMap { servers[$0] }.map(\.stray)
         for page in strays.pages(of: Limits.clustersPerPage) {
-            for peer in peers where peer.isUp { send(.strays(page), to: peer) }
+            for peer in peers where peer.isUp { engine.send(.strays(page), to: peer) }
         }
     }
 
@@ -30,11 +30,11 @@ extension Kernel {
             let authority = History(of: server.core).authority(over: stray)
             if authority == .remove {
                 server.noteSender(stray.server, on: peer)
-                step(server, .peerState(stray.server, term: stray.term, leader: nil))
+                engine.step(server, .peerState(stray.server, term: stray.term, leader: nil))
             }
             if authority >= .release, !keepsRemovedData(of: server, on: peer) { obsolete.append(stray.server) }
         }
-        if !obsolete.isEmpty { send(.obsolete(obsolete), to: peer) }
+        if !obsolete.isEmpty { engine.send(.obsolete(obsolete), to: peer) }
     }
 
     /// Returns whether a removed member's data on `peer` must be kept. The data is always kept for a pinned cluster.
@@ -56,13 +56,9 @@ extension Kernel {
         for server in uids.filter(straySchedule.isOld).compactMap({ servers[$0] }) {
             let isOut = server.core.isRemoved || !server.core.hasBeenMember && server.core.leader == nil
             let isAllowed = configuration.healsAutomatically || server.isCatalogue
-            if isOut, isAllowed, !hasUncancellableJob(server) { delete(server) }
+            if isOut, isAllowed, !engine.hasUncancellableJob(server) { delete(server) }
         }
     }
-}
-
-extension HostedServer {
-    var stray: Stray { Stray(cluster: clusterID, server: uid, term: core.term, history: History(of: core).id) }
 }
 
 extension Array {

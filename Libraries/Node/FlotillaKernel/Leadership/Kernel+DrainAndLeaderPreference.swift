@@ -17,16 +17,11 @@ extension Kernel {
         drainedUntil != nil ? .drained : configuration.leadsAsLastResort ? .lastResort : .willing
     }
 
-    /// Returns the preference for hosting leaders of the node that hosts `member`.
-    func willingness(of member: ServerUID, in server: HostedServer) -> Willingness {
-        server.members.first { $0.uid == member }?.peer?.willingness ?? .willing
-    }
-
     /// Returns the error for a client's request to transfer leadership to `member` if the member's node should not host
     /// leaders. Returns `nil` if the transfer is allowed.
     func refusalOfTransfer(to member: Member, by server: HostedServer) -> FlotillaError? {
         let node = member.id.node
-        switch willingness(of: member.uid, in: server) {
+        switch engine.willingness(of: member.uid, in: server) {
         case .drained:
             return FlotillaError(
                 .refused, "node \(node) is drained, and gets no leaders: \(command: "flotilla node undrain \(node)")")
@@ -42,10 +37,7 @@ extension Kernel {
     func setDrained(_ isDrained: Bool) {
         drainedUntil = isDrained ? now + Self.drainTime : nil
         rosterBook.announce()
-        for server in hostedServers where !server.isStopped {
-            server.core.setLastChoice(willingness != .willing, now: now)
-            arm(server)
-        }
+        engine.setLastChoice(willingness != .willing)
     }
 
     /// Undrains this node if its drain has expired.
@@ -63,7 +55,8 @@ extension Kernel {
     /// once per second for each leader.
     func lookForWillingLeader(of server: HostedServer) {
         guard shedsLeaders, server.core.readyToServe else { return }
-        for member in server.members where member.isVoter && willingness(of: member.uid, in: server) < willingness {
+        for member in server.members
+        where member.isVoter && engine.willingness(of: member.uid, in: server) < willingness {
             askForProgress(of: member.uid, server)
         }
     }
@@ -71,9 +64,9 @@ extension Kernel {
     /// Transfers leadership to `member` if this node should not host leaders and the member's node is preferred. Called
     /// when `member` has reported that it can become leader.
     func handOverIfUnwilling(_ server: HostedServer, to member: Member) {
-        guard shedsLeaders, willingness(of: member.uid, in: server) < willingness,
-            handOver(server, because: .unwilling, to: { $0.filter { $0.uid == member.uid } })
+        guard shedsLeaders, engine.willingness(of: member.uid, in: server) < willingness,
+            engine.handOver(server, because: .unwilling, to: { $0.filter { $0.uid == member.uid } })
         else { return }
-        output.events.append(.leaderUnwilling(server.creation.clusterName, to: member.id.node))
+        log(.leaderUnwilling(server.creation.clusterName, to: member.id.node))
     }
 }

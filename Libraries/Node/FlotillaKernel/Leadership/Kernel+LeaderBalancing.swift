@@ -11,7 +11,7 @@ extension Kernel {
     func choose(_ server: HostedServer, for term: Term) {
         guard server.core.role != .leader || term == server.core.term else { return }
         beginHealingState(of: server, in: term)
-        server.healingState?.choose()
+        server.fleet.healingState?.choose()
     }
 
     /// Starts rebalancing the cluster's leadership, if that is due, by asking the best-ranked voter whether it can
@@ -31,7 +31,8 @@ extension Kernel {
     private func balancing(
         of server: HostedServer, _ cluster: MemberReplacementPlanner.Cluster
     ) -> (to: Member, begins: Instant)? {
-        guard configuration.healsAutomatically, !server.isCatalogue, let begins = server.healingState?.balancingBegins
+        guard configuration.healsAutomatically, !server.isCatalogue,
+            let begins = server.fleet.healingState?.balancingBegins
         else {
             return nil
         }
@@ -43,8 +44,8 @@ extension Kernel {
     func handOverForBalance(_ server: HostedServer, to member: Member) {
         guard !server.hasOpenMove, let (successor, begins) = balancing(of: server, planned(server)),
             successor == member, begins <= now,
-            handOver(server, because: .balance, to: { $0.filter { $0.uid == member.uid } })
+            engine.handOver(server, because: .balance, to: { $0.filter { $0.uid == member.uid } })
         else { return }
-        output.events.append(.leaderBalanced(server.creation.clusterName, to: member.id.node))
+        log(.leaderBalanced(server.creation.clusterName, to: member.id.node))
     }
 }

@@ -15,13 +15,13 @@ struct AwaitedChange {
 /// Responds to the clients that wait until their membership changes are committed.
 extension Kernel {
     /// Responds to the membership change requests whose outcome is now known.
-    func answerChangeWaiters(of server: HostedServer) {
-        guard !server.changeWaiters.isEmpty else { return }
-        for (ticket, waiter) in server.changeWaiters.drain() {
+    package func answerChangeWaiters(of server: HostedServer) {
+        guard !server.fleet.changeWaiters.isEmpty else { return }
+        for (ticket, waiter) in server.fleet.changeWaiters.drain() {
             if let response = outcome(of: waiter, until: ticket.deadline, in: server) {
-                respond(response, to: ticket)
+                engine.respond(response, to: ticket)
             } else {
-                server.changeWaiters.add(ticket, for: waiter)
+                server.fleet.changeWaiters.add(ticket, for: waiter)
             }
         }
     }
@@ -74,21 +74,21 @@ extension Kernel {
 
     /// Records that a member's node has rejected the member, so that the requests that wait for the member can fail.
     func memberWasRefused(_ uid: ServerUID, of server: HostedServer, _ refusal: FlotillaError) {
-        guard server.changeWaiters.contains(where: { $0.change.member == uid }) else { return }
-        server.changeWaiters.update { if $0.change.member == uid { $0.refusal = refusal } }
-        markDirty(server)
+        guard server.fleet.changeWaiters.contains(where: { $0.change.member == uid }) else { return }
+        server.fleet.changeWaiters.update { if $0.change.member == uid { $0.refusal = refusal } }
+        engine.markDirty(server)
     }
 
     /// Fails the membership change requests whose deadline has passed, or whose member was rejected by its node.
     func checkChangeWaiters(of server: HostedServer) {
-        if server.changeWaiters.contains(where: { $0.refusal != nil }) { answerChangeWaiters(of: server) }
-        for (ticket, waiter) in server.changeWaiters.removeExpired(at: now) {
+        if server.fleet.changeWaiters.contains(where: { $0.refusal != nil }) { answerChangeWaiters(of: server) }
+        for (ticket, waiter) in server.fleet.changeWaiters.removeExpired(at: now) {
             let index = waiter.change.index
             let state =
                 index <= server.core.commitIndex
                 ? "is committed, and the member becomes a voter once it has caught up"
                 : "is in the log and was not committed in time"
-            respond(.error(FlotillaError(.outcomeUnknown, "the change at \(index) \(state)")), to: ticket)
+            engine.respond(.error(FlotillaError(.outcomeUnknown, "the change at \(index) \(state)")), to: ticket)
         }
     }
 }

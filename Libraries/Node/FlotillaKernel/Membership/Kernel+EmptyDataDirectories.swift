@@ -28,21 +28,20 @@ extension Kernel {
     func checkEmptyNodes() {
         noteEmptySuccessors()
         let found = findEmptyNodes()
-        for node in found where node.old.missedSince == nil { node.old.missedSince = now }
+        for node in found where node.old.fleet.missedSince == nil { node.old.fleet.missedSince = now }
         // Include empty nodes that are down at present, because an operator may have stopped them to mount the correct
         // data directory.
-        let missed = peers.filter { !$0.isUp && $0.missedSince != nil && $0.id?.isPlaceholder == false }
+        let missed = peers.filter { !$0.isUp && $0.fleet.missedSince != nil && $0.id?.isPlaceholder == false }
         let names = reportEmptyNodes(missed.filter(\.hasServers))
         // Restart the waiting time while several nodes are empty, because an operator mounts their data directories one
         // after the other.
-        if names.count > 1 { for peer in missed { peer.missedSince = now } }
+        if names.count > 1 { for peer in missed { peer.fleet.missedSince = now } }
         for node in found where isGone(node, amongEmpty: names) {
             if let row = node.old.id.flatMap({ roster[$0] }), let new = diskUp(of: row.name) { replace([row], by: new) }
         }
-        for peer in peers { peer.isToBeReached = false }
         // Rebuild a node only after this node has reached it at its advertised address. An incoming connection does not
         // prove that other members can connect to the node.
-        for node in found where isBeingRebuilt(node) { node.new.isToBeReached = !node.new.wasReached }
+        engine.verifyAddresses(of: found.filter(isBeingRebuilt).map(\.new))
     }
 
     private func isBeingRebuilt(_ node: EmptyNode) -> Bool { node.old.hasServers && mark(of: node.old.id) == .replaced }
@@ -69,12 +68,12 @@ extension Kernel {
         }
         // Include the reports of other nodes, which may be missing members of clusters that have no member on this
         // node.
-        let reported = Set(own + peers.filter(\.isUp).flatMap(\.emptyNodes)).sorted()
+        let reported = Set(own + peers.filter(\.isUp).flatMap(\.fleet.emptyNodes)).sorted()
         let all = own.isEmpty ? [] : reported
         if all != loggedEmptyNodes {
             loggedEmptyNodes = all
             let missing = missed.reduce(0) { $0 + $1.allSharedServers.count { !$0.isCatalogue } }
-            output.events.append(.nodesAreEmpty(all, members: missing, patience: configuration.rebuildAfter))
+            log(.nodesAreEmpty(all, members: missing, patience: configuration.rebuildAfter))
         }
         return reported
     }
@@ -82,7 +81,7 @@ extension Kernel {
     /// Sends `peer` the names of the nodes that this node considers empty. The list is truncated at
     /// `Limits.nodesPerPage`, which is harmless because no automatic rebuild happens with so many empty nodes.
     func sendEmptyNodes(to peer: Peer) {
-        send(.emptyNodes(Array(emptyNodes.prefix(Limits.nodesPerPage))), to: peer)
+        engine.send(.emptyNodes(Array(emptyNodes.prefix(Limits.nodesPerPage))), to: peer)
     }
 
     // MARK: Replacement
@@ -97,7 +96,7 @@ extension Kernel {
         // an empty directory for a while, and now has its original data directory again.
         let isUnused = node.old.id.flatMap { roster[$0] }.map { !$0.isUsed && $0.zone != nil } ?? false
         guard mark(of: node.old.id).mayHaveServers, isSuccessor(node.new) || isUnused,
-            let since = node.old.missedSince,
+            let since = node.old.fleet.missedSince,
             let timeout = configuration.rebuildAfter, now >= since + timeout
         else { return false }
         // If no cluster on this node had a member in the old data directory, leave the decision to the nodes whose
@@ -115,7 +114,7 @@ extension Kernel {
         server.members.allSatisfy { member in
             guard let peer = member.peer, peer !== node.old, member.isVoter, server.core.isUp(member.uid)
             else { return true }
-            return peer.emptyNodes.contains(node.new.name)
+            return peer.fleet.emptyNodes.contains(node.new.name)
         }
     }
 

@@ -50,21 +50,21 @@ extension Kernel {
         let timeout = min(Self.timeout, (ticket.deadline - now) / 3)
         let asked = WaitingChange(
             change: change, waits: waits, ticket: ticket, timeout: timeout, permittedBy: now + timeout)
-        let hasToQueue = waits && !server.waitingChanges.isEmpty
+        let hasToQueue = waits && !server.fleet.waitingChanges.isEmpty
         if let waiting = hasToQueue ? asked : makeIfPossible(asked, of: server) {
-            server.waitingChanges.append(waiting)
+            server.fleet.waitingChanges.append(waiting)
         }
-        trackTimeouts(of: server)
+        engine.trackTimeouts(of: server)
     }
 
     /// Makes the waiting membership changes that are now possible, and rejects the changes that have waited too long.
     func retryWaitingChanges(of server: HostedServer) {
-        let waiting = server.waitingChanges
-        server.waitingChanges = []
+        let waiting = server.fleet.waitingChanges
+        server.fleet.waitingChanges = []
         // Drop the change of a client that has disconnected, because the client may have requested a different change
         // since then.
-        for change in waiting where links[change.ticket.link] != nil {
-            if let change = makeIfPossible(change, of: server) { server.waitingChanges.append(change) }
+        for change in waiting where engine.links[change.ticket.link] != nil {
+            if let change = makeIfPossible(change, of: server) { server.fleet.waitingChanges.append(change) }
         }
     }
 
@@ -74,7 +74,7 @@ extension Kernel {
     private func makeIfPossible(_ asked: WaitingChange, of server: HostedServer) -> WaitingChange? {
         var asked = asked
         guard now < asked.ticket.deadline else {
-            respond(
+            engine.respond(
                 .error(FlotillaError(.timeout, "the members were not changed: the request timed out")),
                 to: asked.ticket)
             return nil
@@ -101,7 +101,7 @@ extension Kernel {
             }
             makeChange(asked.change, of: server, waits: asked.waits, asked.ticket)
         } else if probe.askedAt + asked.timeout <= now {
-            respond(.error(noMajority(of: server, without: voter, silent: silent)), to: asked.ticket)
+            engine.respond(.error(noMajority(of: server, without: voter, silent: silent)), to: asked.ticket)
         } else {
             return asked
         }
@@ -122,7 +122,7 @@ extension Kernel {
             }
             try checkMajority(of: server, without: voter)
         } catch {
-            respond(.error(error), to: asked.ticket)
+            engine.respond(.error(error), to: asked.ticket)
             return nil
         }
         guard let probe = appendProbe(to: server) else {
@@ -149,17 +149,17 @@ extension Kernel {
     ///
     /// - Parameter successor: A voter that must be among the voters that have stored the probe.
     private func canDoWithout(_ voter: Member, in server: HostedServer, with successor: ServerUID?) -> Bool {
-        guard let probe = server.replacementProbe, probe.term == server.core.term,
+        guard let probe = server.fleet.replacementProbe, probe.term == server.core.term,
             now < probe.askedAt + Self.timeout
         else {
-            server.replacementProbe = appendProbe(to: server)
+            server.fleet.replacementProbe = appendProbe(to: server)
             return false
         }
         let lacking = votersLacking(probe, of: server, besides: voter)
         guard isMinority(lacking, of: server, besides: voter), !lacking.contains(where: { $0.uid == successor }) else {
             return false
         }
-        server.replacementProbe = nil
+        server.fleet.replacementProbe = nil
         return true
     }
 
@@ -182,12 +182,7 @@ extension Kernel {
     ///
     /// - Returns: The entry, or `nil` if `server` is not a leader that can append entries.
     private func appendProbe(to server: HostedServer) -> ProbeEntry? {
-        guard case .success(let index) = server.core.propose(count: 1) else { return nil }
-        var body = ByteBuffer()
-        body.writeLittle(server.machineVersion.rawValue)
-        append(.noop, body: body, at: index, for: server)
-        markDirty(server)
-        return ProbeEntry(index: index, term: server.core.term, askedAt: now)
+        engine.proposeNoop(by: server).map { ProbeEntry(index: $0, term: server.core.term, askedAt: now) }
     }
 
     /// Returns the voters, other than `voter`, that are down or have not made the probe entry durable.

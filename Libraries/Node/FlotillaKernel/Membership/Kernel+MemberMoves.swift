@@ -66,7 +66,7 @@ extension Kernel {
         let new = Member(
             id: id, uid: .random(using: &random), nodeID: nodeID, address: address, role: old.roleOfSuccessor)
         let index = try change(.move(uid, to: new), by: leader)
-        leader.healingState?.beginCopy(to: new.uid, share: share, at: now)
+        leader.fleet.healingState?.beginCopy(to: new.uid, share: share, at: now)
         invite(new.uid, of: leader, on: peer)
         return (new.uid, index)
     }
@@ -96,7 +96,7 @@ extension Kernel {
             return
         } else if mayRemove(old, from: server, for: new.uid), (try? change(.remove(old.uid), by: server)) != nil {
             // Report the move only if the removal was accepted. Otherwise the move stays unfinished and is retried.
-            output.events.append(.memberMoved(old.id, to: new.id.node))
+            log(.memberMoved(old.id, to: new.id.node))
         }
     }
 
@@ -114,10 +114,10 @@ extension Kernel {
     ///
     /// - Returns: `false` if the transfer could not be started, so that the leader must remove itself.
     private func handOverForMove(_ server: HostedServer) -> Bool {
-        let able = (server.moveProgress?.successors ?? []).filter(server.core.isUp)
-        server.moveProgress?.successors = able
+        let able = (server.fleet.moveProgress?.successors ?? []).filter(server.core.isUp)
+        server.fleet.moveProgress?.successors = able
         for member in server.members where member.isVoter { askForProgress(of: member.uid, server) }
-        return able.isEmpty || handOver(server, because: .moving) { $0.filter { able.contains($0.uid) } }
+        return able.isEmpty || engine.handOver(server, because: .moving) { $0.filter { able.contains($0.uid) } }
     }
 
     /// Ends a move early by removing `member`, which is the move's old or new member. Does nothing until the cluster
@@ -130,16 +130,16 @@ extension Kernel {
         guard mayRemove(member, from: server), (try? change(.remove(member.uid), by: server)) != nil else {
             return false
         }
-        output.events.append(.moveEndedEarly(removed: member.id, reason: reason))
+        log(.moveEndedEarly(removed: member.id, reason: reason))
         return true
     }
 
     /// Returns whether the new member of a move has caught up and is still applying entries. Also requests a new
     /// progress report for the next call.
     private func isWorking(_ new: Member, of move: ClusterConfiguration.Move, in server: HostedServer) -> Bool {
-        let known = server.moveProgress.flatMap { $0.move == move && $0.term == server.core.term ? $0 : nil }
+        let known = server.fleet.moveProgress.flatMap { $0.move == move && $0.term == server.core.term ? $0 : nil }
         let progress = known ?? MoveProgress(move: move, term: server.core.term, target: server.core.lastIndex)
-        server.moveProgress = progress
+        server.fleet.moveProgress = progress
         guard new.uid != server.uid else { return !server.cannotServe && server.applied >= progress.target }
         askForProgress(of: new.uid, server)
         return progress.workedAt.map { now < $0 + Self.reportLifetime } ?? false
@@ -151,7 +151,7 @@ extension Kernel {
     func askForProgress(of member: ServerUID, _ server: HostedServer) {
         guard server.core.isUp(member), let peer = server.members.first(where: { $0.uid == member })?.peer
         else { return }
-        send(
+        engine.send(
             .progressQuery(ConsensusAddress(cluster: server.creation.clusterID, sender: server.uid, target: member)),
             to: peer)
     }
@@ -162,21 +162,21 @@ extension Kernel {
         let report = PeerMessage.ProgressReport(
             address: ConsensusAddress(cluster: address.cluster, sender: address.target, target: address.sender),
             applied: isApplying ? server.applied : nil, canLead: fitness(of: server).canLead)
-        send(.progressReport(report), to: peer)
+        engine.send(.progressReport(report), to: peer)
     }
 
     func receive(_ report: PeerMessage.ProgressReport, from peer: Peer) {
         guard let (server, member) = server(addressedBy: report.address, from: peer), server.core.role == .leader else {
             return
         }
-        if let progress = server.moveProgress, progress.move.new == member.uid {
-            server.moveProgress?.workedAt = report.applied ?? .zero >= progress.target ? now : nil
-            server.moveProgress?.applied = report.applied
+        if let progress = server.fleet.moveProgress, progress.move.new == member.uid {
+            server.fleet.moveProgress?.workedAt = report.applied ?? .zero >= progress.target ? now : nil
+            server.fleet.moveProgress?.applied = report.applied
         }
         let canLead = report.applied != nil && report.canLead
-        server.healingState?.note(member.uid, canLead: canLead, appliesEntries: report.applied != nil, at: now)
-        server.moveProgress?.successors?.remove(member.uid)
-        if canLead { server.moveProgress?.successors?.insert(member.uid) }
+        server.fleet.healingState?.note(member.uid, canLead: canLead, appliesEntries: report.applied != nil, at: now)
+        server.fleet.moveProgress?.successors?.remove(member.uid)
+        if canLead { server.fleet.moveProgress?.successors?.insert(member.uid) }
         guard canLead, server.core.membershipRefusal == nil,
             server.core.peerOverview.contains(where: { $0.uid == member.uid && $0.state == .pipeline })
         else { return }

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
@@ -47,20 +48,11 @@ extension Kernel {
             // For a shrink, consider the last two configurations, because the preceding change may have been
             // uncommitted and unknown to other members. An ordinary change is made only after the preceding change is
             // committed.
-            let count = skipsTerms(log.logTerms, at: item.index) ? 2 : 1
+            let count = log.logTerms.skipsTerms(at: item.index) ? 2 : 1
             let possible = log.configurations[max(0, place - count)..<place].map(\.configuration)
             found += leftBehind(by: item.configuration, possible, of: cluster).filter { !found.contains($0) }
         }
         return found
-    }
-
-    /// Returns whether the term increases at `index` by the large step that only a shrink causes. Shrinks by earlier
-    /// releases did not skip terms.
-    static func skipsTerms(_ terms: LogTerms, at index: LogIndex) -> Bool {
-        guard index > .zero, let term = terms.term(at: index), let before = terms.term(at: index.previous) else {
-            return false
-        }
-        return term.rawValue >= before.rawValue + RaftServer.termsSkipped
     }
 
     /// Restores each local member's list of the members that its shrink excluded, using the tombstones in the
@@ -68,8 +60,8 @@ extension Kernel {
     func recoverLeftBehind() {
         for (cluster, records) in deletions.leftBehind {
             guard let server = servers[cluster] else { continue }
-            server.leftBehind += records.filter {
-                $0.survivor == Tombstone.survivor(server.uid.low) && !server.leftBehind.contains($0)
+            server.fleet.leftBehind += records.filter {
+                $0.survivor == Tombstone.survivor(server.uid.low) && !server.fleet.leftBehind.contains($0)
             }
         }
     }
@@ -84,9 +76,9 @@ extension Kernel {
     /// Stores tombstones for the members that a pending shrink to `server` has excluded, and notifies the other nodes.
     /// Called when the shrink can no longer be undone.
     func shrinkIsFinal(of server: HostedServer) {
-        guard server.isShrinkPending else { return }
-        server.isShrinkPending = false
-        for record in server.leftBehind where servers[runningOrStopped: record.uid] == nil {
+        guard server.fleet.isShrinkPending else { return }
+        server.fleet.isShrinkPending = false
+        for record in server.fleet.leftBehind where servers[runningOrStopped: record.uid] == nil {
             // If this node already has a tombstone for the excluded member from an earlier shrink, replace that
             // tombstone. It names the earlier shrink's surviving member, which the excluded member may not recognize.
             if !replaceLeftBehind(by: record), !wasHosted(record.uid) { addTombstone(record) }
@@ -101,7 +93,7 @@ extension Kernel {
     private func replaceLeftBehind(by record: Tombstone) -> Bool {
         guard deletions.removeLeftBehind(toReplaceBy: record) else { return false }
         // Release the old tombstone first. Otherwise the write-ahead log would drop the new record.
-        output.settledDeletions.append(record.uid)
+        engine.settleDeletions(of: [record.uid])
         addTombstone(record)
         return true
     }
@@ -125,7 +117,7 @@ extension Kernel {
         let known = cluster.map { [$0: deletions.leftBehind[$0] ?? []] } ?? deletions.leftBehind
         var told = known.sorted { $0.key < $1.key }.flatMap(\.value).map(\.message)
         while !told.isEmpty {
-            send(.leftBehind(Array(told.prefix(Limits.clustersPerPage))), to: peer)
+            engine.send(.leftBehind(Array(told.prefix(Limits.clustersPerPage))), to: peer)
             told.removeFirst(min(Limits.clustersPerPage, told.count))
         }
     }
@@ -154,7 +146,7 @@ extension Kernel {
         // Also look for the surviving member in the committed configuration, because its removal may be uncommitted.
         // First rule out the members that a shrink to `server` has excluded: after a restart, `server` may not know yet
         // that this shrink is committed, so its committed configuration may still list them.
-        guard latest.count > 1, !server.leftBehind.contains(where: { Tombstone.survivor($0.uid.low) == survivor })
+        guard latest.count > 1, !server.fleet.leftBehind.contains(where: { Tombstone.survivor($0.uid.low) == survivor })
         else { return false }
         return (latest + server.core.committedConfiguration.members).contains {
             Tombstone.survivor($0.uid.low) == survivor
@@ -177,15 +169,15 @@ extension Kernel {
     private func quarantine(_ server: HostedServer, leftBehindBy node: NodeName) {
         let error = FlotillaError(
             .halted, "\(server.creation.id) was excluded when the member on \(node) recovered from quorum loss")
-        let isFlushing = logs.startFinalFlush(of: server, because: error)
+        let isFlushing = engine.startFinalFlush(of: server, because: error)
         remove(server, because: error)
         servers.insert(lost: LostServer(uid: server.uid, creation: server.creation, damage: nil))
         // Record the member as `lost` only after its final flush has succeeded, because recovery ignores the
         // write-ahead log entries of a `lost` member. If the node restarts before then, the member runs until it is
         // notified of its exclusion again.
-        if !isFlushing { output.records.append(.serverLost(server.uid)) }
-        output.events.append(.serverLeftBehind(server.creation.id, by: node))
-        logs.releaseLogFiles()
+        if !isFlushing { engine.write(.serverLost(server.uid)) }
+        log(.serverLeftBehind(server.creation.id, by: node))
+        engine.releaseLogFiles()
     }
 
     /// Forwards the news of a shrink to the other excluded members. The node that sent the news may be unable to reach
@@ -195,6 +187,34 @@ extension Kernel {
             addTombstone(Tombstone(leftBehind: entry.server, by: entry.survivor, of: entry.cluster))
         }
         for peer in peers where peer.isUp { sendLeftBehind(to: peer) }
+    }
+
+    /// Returns whether the remote member in `belief` belongs to a different history of the cluster than `server`, as a
+    /// result of independent shrinks. Such a member must be ignored, because `server` does not know the member and
+    /// would tell it that it was removed.
+    package func hasOtherHistory(_ belief: PeerMessage.Leaderships.Cluster, than server: HostedServer) -> Bool {
+        if belief.history != nil, History(of: server.core).isRival(belief) { return true }
+        // Do not ignore a remote member that was excluded by a shrink to `server`. The remote member must be told that
+        // it was removed, because nodes of the first release understand no other notice of a shrink.
+        guard !server.fleet.leftBehind.isEmpty, !server.fleet.leftBehind.contains(where: { $0.uid == belief.server })
+        else {
+            return false
+        }
+        // If the configuration has not changed since a shrink made `server` the only member, no member has been added
+        // or removed since the shrink. An unknown remote member must then belong to a diverged copy of the cluster.
+        let isStillAlone =
+            server.core.configuration.member(server.uid) != nil
+            && server.core.logTerms.skipsTerms(at: server.core.configurationIndex)
+        return isStillAlone || server.fleet.leftBehind.contains { $0.uid == belief.leader }
+    }
+
+    /// Ignores the members that a shrink has excluded, except for their vote requests, and tells them of the shrink.
+    package func admit(
+        _ message: ConsensusMessage, from sender: ServerUID, on peer: Peer, for server: HostedServer
+    ) -> Bool {
+        guard let record = server.fleet.leftBehind.last(where: { $0.uid == sender }) else { return true }
+        if !server.fleet.isShrinkPending { engine.send(.leftBehind([record.message]), to: peer) }
+        return if case .voteRequest = message { true } else { false }
     }
 }
 

@@ -91,7 +91,7 @@ extension Kernel {
         let member = Member(
             id: id, uid: known?.uid ?? .random(using: &random), nodeID: nodeID, address: address, role: first)
         let index = try change(.add(member), by: leader, amend: amend)
-        if known == nil { leader.healingState?.beginCopy(to: member.uid, share: share, at: now) }
+        if known == nil { leader.fleet.healingState?.beginCopy(to: member.uid, share: share, at: now) }
         // Send the start request now, so that it reaches the new member's node before the first entries do.
         if known == nil, let peer = peersByID[nodeID], peer.isUp { invite(member.uid, of: leader, on: peer) }
         return (member.uid, index)
@@ -155,7 +155,7 @@ extension Kernel {
         guard server.failure == nil, server.core.endIndex == nil, !server.core.isRemoved,
             server.core.configuration.voters.contains(where: { $0.uid != server.uid })
         else { return nil }
-        let leader = server.core.role == .leader ? nil : knownLeader(of: server)
+        let leader = server.core.role == .leader ? nil : engine.knownLeader(of: server)
         guard leader != nil || server.core.seesMajority else { return nil }
         let sign = leader.map { "follows the leader \($0)" } ?? "is connected to a majority"
         return FlotillaError(.refused, "nothing was done: \(server.creation.id) \(sign). To shrink anyway, add --force")
@@ -167,26 +167,20 @@ extension Kernel {
     /// - Returns: The log index of the new configuration.
     package func shrink(_ cluster: ClusterName) throws(FlotillaError) -> LogIndex {
         let server = try self.server(of: cluster)
-        if let failure = server.failure { throw halted(server, failure) }
-        if server.isFrozen { throw frozen(server) }
-        guard server.log.incoming == nil, !hasUncancellableJob(server) else {
+        if let failure = server.failure { throw engine.halted(server, failure) }
+        if server.isFrozen { throw engine.frozen(server) }
+        guard server.log.incoming == nil, !engine.hasUncancellableJob(server) else {
             throw FlotillaError(.busy, "\(server.creation.id) is installing a snapshot from another member")
         }
         let known = server.core.configuration.member(server.uid)
         let member = Member(
             id: server.creation.id, uid: server.uid, nodeID: identity.id, address: known?.address ?? identity.address)
         let before = server.core.possibleConfigurations
-        var actions = acquireScratch()
-        let result = server.core.shrink(to: member, now: now, actions: &actions)
-        perform(&actions, for: server)
-        refreshMembers(of: server)
-        updateRemovalStatus(of: server)
-        markDirty(server)
-        switch result {
+        switch engine.shrink(server, to: member) {
         case .success(let index):
             let others = Self.leftBehind(by: server.core.configuration, before, of: server.creation.clusterID)
-            server.leftBehind += others.filter { !server.leftBehind.contains($0) }
-            server.isShrinkPending = !server.leftBehind.isEmpty
+            server.fleet.leftBehind += others.filter { !server.fleet.leftBehind.contains($0) }
+            server.fleet.isShrinkPending = !server.fleet.leftBehind.isEmpty
             return index
         case .failure(let refusal): throw error(for: refusal, by: server)
         }
@@ -226,17 +220,18 @@ extension Kernel {
                 }
             let changed = MemberChanged(
                 member: member, index: index, term: server.core.term, leader: server.creation.id)
-            guard waits else { return respond(.memberChanged(changed), to: ticket) }
+            guard waits else { return engine.respond(.memberChanged(changed), to: ticket) }
             let isForVote = if case .add(_, .voter) = change { true } else { false }
             let awaited = AwaitedChange(change: changed, isForVote: isForVote, isNew: before.member(member) == nil)
-            wait(ticket, for: awaited, in: &server.changeWaiters)
+            engine.wait(ticket, for: awaited, in: &server.fleet.changeWaiters)
         } catch {
             guard error.code == .unknownMember || error.code == .alreadyMember else {
-                return respond(.error(error), to: ticket)
+                return engine.respond(.error(error), to: ticket)
             }
             // Confirm leadership before returning `unknownMember` or `alreadyMember`, because a newer leader may have
             // changed the membership. Clients treat these errors as success, and may then delete the member.
-            respondOnceConfirmed(server, to: ticket.link, correlation: ticket.correlation, needsMachine: false) { _ in
+            engine.respondOnceConfirmed(server, to: ticket.link, correlation: ticket.correlation, needsMachine: false) {
+                _ in
                 .error(error)
             }
         }
@@ -248,15 +243,11 @@ extension Kernel {
     func change(
         _ change: MembershipChange?, by server: HostedServer, amend: (inout ClusterConfiguration) -> Void = { _ in }
     ) throws(FlotillaError) -> LogIndex {
-        var actions = acquireScratch()
-        let result = server.core.changeMembership(change, now: now, actions: &actions, amend: amend)
-        perform(&actions, for: server)
-        markDirty(server)
-        switch result {
+        switch engine.changeMembership(change, by: server, amend: amend) {
         case .success(let index):
             // Forget which rejections were logged, so that a node that rejects its member is logged again after the
             // change.
-            server.loggedRefusals.removeAll()
+            server.fleet.loggedRefusals.removeAll()
             return index
         case .failure(let refusal): throw error(for: refusal, by: server)
         }
@@ -265,12 +256,12 @@ extension Kernel {
     private func error(for refusal: MembershipRefusal, by server: HostedServer) -> FlotillaError {
         let name = server.creation.clusterName
         switch refusal {
-        case .notLeader: return notLeader(server)
+        case .notLeader: return engine.notLeader(server)
         case .notPermitted:
             return FlotillaError(
                 .clusterChangeNotPermitted,
                 "the members of \(name) can't be changed yet: \(reasonToWait(of: server)); try again")
-        case .ending: return beingDeleted(server)
+        case .ending: return engine.beingDeleted(server)
         case .alreadyMember: return FlotillaError(.alreadyMember, "\(name) has this member already")
         case .notMember: return FlotillaError(.unknownMember, "\(name) has no such member")
         case .lastVoter: return FlotillaError(.invalidArgument, "\(name) would be left without a voter")
@@ -291,7 +282,7 @@ extension Kernel {
     /// Asks `peer` to start the member `uid`, which is missing on that node. The peer decides whether it may start the
     /// member.
     func invite(_ uid: ServerUID, of server: HostedServer, on peer: Peer) {
-        guard !server.unusable.lost.contains(uid), let request = invitation(for: uid, by: server),
+        guard !server.fleet.unusable.lost.contains(uid), let request = invitation(for: uid, by: server),
             !isBeingReplaced(uid, in: server)
         else { return }
         // Do not recreate a member that has acknowledged entries. The member may have lost those entries, and must not
@@ -302,16 +293,16 @@ extension Kernel {
                 of: server, on: peer, reason: "the member was stopped or deleted, or its data is unreadable or lost")
             // Send an arbitrary message to the member. If the node has deleted the member, its response reports the
             // deletion, and the leader then replaces the member.
-            return send(.readRound(ReadRound(term: server.core.term, round: 0)), from: server, to: uid)
+            return engine.send(.readRound(ReadRound(term: server.core.term, round: 0)), from: server, to: uid)
         }
-        send(.startServer(request), to: peer)
+        engine.send(.startServer(request), to: peer)
     }
 
     /// Logs why `peer` rejects its member of the cluster. A repeated reason is logged only once, because the peer is
     /// asked every second.
     func logRefusal(of server: HostedServer, on peer: Peer, reason: String) {
-        guard server.loggedRefusals.updateValue(reason, forKey: peer.name) != reason else { return }
-        output.events.append(.memberRefused(server.creation.clusterName, peer.name, reason: reason))
+        guard server.fleet.loggedRefusals.updateValue(reason, forKey: peer.name) != reason else { return }
+        log(.memberRefused(server.creation.clusterName, peer.name, reason: reason))
     }
 
     /// Returns whether the member `uid` replaces another member on the same node in a change that is not committed yet.
@@ -335,8 +326,8 @@ extension Kernel {
         var joining = PeerMessage.StartServer.Joining(member: member, term: isLeader ? server.core.term : .zero)
         joining.history = History(of: server.core).id
         if !member.isVoter {
-            joining.size = size(of: server)
-            let share = server.healingState?.share(of: uid) ?? .reserve
+            joining.size = engine.size(of: server)
+            let share = server.fleet.healingState?.share(of: uid) ?? .reserve
             (joining.mayUseReserve, joining.isOptional) = (share == .reserve, share == .optional)
         }
         return startRequest(for: server.creation, joining: joining)

@@ -22,8 +22,8 @@ extension Kernel {
 
     /// Asks a peer that has come up whether it uses any of this node's cluster names for a different cluster.
     func findNamesakesIfDue(on peer: Peer) {
-        guard peer.isUp, let time = peer.nameSurveyAt, time <= now else { return }
-        peer.nameSurveyAt = nil
+        guard peer.isUp, let time = peer.fleet.nameSurveyAt, time <= now else { return }
+        peer.fleet.nameSurveyAt = nil
         let names = hostedServers.filter { !$0.core.isRemoved && !$0.isHidden }.map(\.creation.clusterName)
         ask(peer, aboutNamesakesOf: names)
     }
@@ -31,17 +31,17 @@ extension Kernel {
     /// Records that `peer` may host a different cluster named `name`, so that the next call to `checkNamesakes` asks
     /// the peer.
     func suspectNamesake(of name: ClusterName, on peer: Peer) {
-        if peer.isUp, peer.namesakes[name] == nil {
-            peer.namesakes[name] = Namesake()
+        if peer.isUp, peer.fleet.namesakes[name] == nil {
+            peer.fleet.namesakes[name] = Namesake()
         }
     }
 
     /// Asks the peers again about the known and suspected duplicate names, because a duplicate cluster may have been
     /// deleted. Called once per second. On average, each peer is asked about at most one page of names per second.
     func checkNamesakes() {
-        for peer in peers where peer.isUp && !peer.namesakes.isEmpty && peer.nextNamesakeCheck <= now {
-            peer.nextNamesakeCheck = now + .seconds(peer.namesakes.count / Limits.clustersPerPage)
-            ask(peer, aboutNamesakesOf: peer.namesakes.keys.sorted())
+        for peer in peers where peer.isUp && !peer.fleet.namesakes.isEmpty && peer.fleet.nextNamesakeCheck <= now {
+            peer.fleet.nextNamesakeCheck = now + .seconds(peer.fleet.namesakes.count / Limits.clustersPerPage)
+            ask(peer, aboutNamesakesOf: peer.fleet.namesakes.keys.sorted())
         }
     }
 
@@ -49,7 +49,7 @@ extension Kernel {
         var items: [NameInquiry.Item] = []
         for name in names {
             guard let server = ownHolder(of: name) else {
-                peer.namesakes[name] = nil
+                peer.fleet.namesakes[name] = nil
                 continue
             }
             let question = PeerMessage.NameQuestion(name: name, cluster: server.creation.clusterID)
@@ -69,27 +69,30 @@ extension Kernel {
     func noteNamesake(_ holder: ServerSummary?, of name: ClusterName, on peer: Peer) {
         guard let holder, holder.state != .lost, peer.isUp, let own = servers[runningOrStopped: name],
             own.creation.clusterID != holder.cluster
-        else { return peer.namesakes[name] = nil }
+        else { return peer.fleet.namesakes[name] = nil }
         guard holder.isAlive, own.isEstablished, own.core.committedEnd == nil else {
-            return peer.namesakes[name] = Namesake()
+            return peer.fleet.namesakes[name] = Namesake()
         }
-        var namesake = peer.namesakes[name].flatMap { $0.holder?.cluster == holder.cluster ? $0 : nil } ?? Namesake()
+        var namesake =
+            peer.fleet.namesakes[name].flatMap { $0.holder?.cluster == holder.cluster ? $0 : nil } ?? Namesake()
         (namesake.holder, namesake.since) = (holder, namesake.since ?? now)
         if !namesake.isConfirmed, let since = namesake.since, since + Self.confirmationTime <= now {
             namesake.isConfirmed = true
-            output.events.append(
+            log(
                 .duplicateName(
                     own.creation.id, own.creation.clusterID, other: holder.id, holder.cluster,
                     areSingle: own.core.configuration.members.count == 1 && holder.configuration.members.count == 1))
         }
-        peer.namesakes[name] = namesake
+        peer.fleet.namesakes[name] = namesake
     }
 
     /// Removes the deleted clusters from the records of duplicate names.
     func forgetNamesakes(ofDeleted clusters: [ClusterID]) {
-        for peer in peers where !peer.namesakes.isEmpty {
+        for peer in peers where !peer.fleet.namesakes.isEmpty {
             let deleted = Set(clusters)
-            peer.namesakes = peer.namesakes.filter { $0.value.holder.map { !deleted.contains($0.cluster) } ?? true }
+            peer.fleet.namesakes = peer.fleet.namesakes.filter {
+                $0.value.holder.map { !deleted.contains($0.cluster) } ?? true
+            }
         }
     }
 
@@ -97,8 +100,8 @@ extension Kernel {
     /// repetitions.
     func namesakes(of server: HostedServer) -> [Located.Namesake] {
         var found: [Located.Namesake] = []
-        for peer in peers where !peer.namesakes.isEmpty && found.count < Limits.members {
-            guard let namesake = peer.namesakes[server.creation.clusterName], namesake.isConfirmed,
+        for peer in peers where !peer.fleet.namesakes.isEmpty && found.count < Limits.members {
+            guard let namesake = peer.fleet.namesakes[server.creation.clusterName], namesake.isConfirmed,
                 let holder = namesake.holder, holder.cluster != server.creation.clusterID,
                 !found.contains(where: { $0.cluster == holder.cluster })
             else { continue }
@@ -112,7 +115,7 @@ extension Kernel {
     /// The number of this node's cluster names that a different cluster also uses. A name is not counted if all
     /// clusters with the name have a single member, because each node may have its own private store.
     var duplicateNames: Int {
-        Set(peers.flatMap(\.namesakes.keys)).compactMap(ownHolder).count { server in
+        Set(peers.flatMap(\.fleet.namesakes.keys)).compactMap(ownHolder).count { server in
             let others = namesakes(of: server)
             return !others.isEmpty && (server.core.configuration.members.count > 1 || !others.allSatisfy(\.isSingle))
         }

@@ -29,8 +29,8 @@ struct GateAttempt {
 
     /// The member's name check, or `nil` if the member no longer waits for the result of this attempt.
     var check: NameCheck? {
-        !server.isObsolete && server.nameCheck?.attempt == number && server.core.lastIndex == .zero
-            ? server.nameCheck : nil
+        !server.isObsolete && server.fleet.nameCheck?.attempt == number && server.core.lastIndex == .zero
+            ? server.fleet.nameCheck : nil
     }
 }
 
@@ -50,30 +50,30 @@ extension Kernel {
 
     /// Lets a member that has won its pre-vote request votes, or first starts the check that its cluster's name is
     /// unique. The check is disabled permanently once the member has log entries and its node has finished starting.
-    func checkGate(of server: HostedServer) {
+    package func checkGate(of server: HostedServer) {
         guard !isStarting, !isForgotten else { return }
         guard server.core.lastIndex == .zero else {
-            passGate(server, electorate: nil)
-            (server.core.isGated, server.nameCheck) = (false, nil)
+            engine.removeGate(of: server)
+            server.fleet.nameCheck = nil
             return
         }
         guard server.core.isAtGate else { return }
         guard !server.isCatalogue else {
             // A new catalogue is seeded with the cluster names that the census collected. Only the node that
             // coordinates the census has that list, so only its member may become the catalogue's first leader.
-            if census?.ballot.catalogue == server.clusterID { passGate(server, electorate: nil) }
+            if census?.ballot.catalogue == server.clusterID { engine.passGate(server, electorate: nil) }
             return
         }
-        let check = server.nameCheck ?? NameCheck()
+        let check = server.fleet.nameCheck ?? NameCheck()
         if check.mode == .private {
             for peer in peers { suspectNamesake(of: server.creation.clusterName, on: peer) }
-            return passGate(server, electorate: nil)
+            return engine.passGate(server, electorate: nil)
         }
         guard durableStarts[server.uid] == nil, check.attempt == nil, check.nextAttempt.map({ $0 <= now }) ?? true
         else { return }
         let attempt = inquiries.nextNumber()
-        server.nameCheck = check
-        server.nameCheck?.attempt = attempt
+        server.fleet.nameCheck = check
+        server.fleet.nameCheck?.attempt = attempt
         askAllNodes(
             PeerMessage.NameQuestion(
                 name: server.creation.clusterName, cluster: server.creation.clusterID, isElecting: true),
@@ -84,9 +84,9 @@ extension Kernel {
     /// has log entries.
     func setStartMode(_ mode: ClientRequest.StartCluster.Mode, of server: HostedServer) {
         guard server.core.lastIndex == .zero else { return }
-        server.nameCheck = server.nameCheck ?? NameCheck()
-        server.nameCheck?.mode = mode
-        markDirty(server)
+        server.fleet.nameCheck = server.fleet.nameCheck ?? NameCheck()
+        server.fleet.nameCheck?.mode = mode
+        engine.markDirty(server)
     }
 
     /// Continues a name check after every node has responded or timed out. `rivals` are the members of other clusters
@@ -123,21 +123,21 @@ extension Kernel {
                 attempt, obstacle: check.mode == .chosen ? FlotillaError(.clusterNotFormed, doubt(about: name)) : nil)
         }
         guard registered == [server.clusterID] else { return end(attempt, obstacle: nameIsRegistered(name)) }
-        server.registeredEpoch = registrar.epoch
+        server.fleet.registeredEpoch = registrar.epoch
         end(attempt, obstacle: nil)
     }
 
     private func end(_ attempt: GateAttempt, obstacle: FlotillaError?) {
         guard let check = attempt.check else { return }
         let server = attempt.server
-        server.nameCheck?.attempt = nil
-        server.nameCheck?.obstacle = obstacle
-        guard let obstacle else { return passGate(server, electorate: attempt.electorate) }
-        server.nameCheck?.nextAttempt = now + Self.pause
+        server.fleet.nameCheck?.attempt = nil
+        server.fleet.nameCheck?.obstacle = obstacle
+        guard let obstacle else { return engine.passGate(server, electorate: attempt.electorate) }
+        server.fleet.nameCheck?.nextAttempt = now + Self.pause
         // Log why the election is blocked, but only when the reason changes. Skip the log message if this node is
         // handling a start request for the cluster, because the client receives the reason in the error response.
         if obstacle != check.obstacle, starts[server.creation.clusterID] == nil {
-            output.events.append(.firstElectionWaits(server.creation.id, reason: obstacle.message))
+            log(.firstElectionWaits(server.creation.id, reason: obstacle.message))
         }
     }
 
@@ -153,14 +153,6 @@ extension Kernel {
         return rival.term > .zero && (server.core.term == .zero || rival.cluster < server.creation.clusterID)
     }
 
-    private func passGate(_ server: HostedServer, electorate: [ServerUID]?) {
-        guard server.core.isAtGate else { return }
-        var actions = acquireScratch()
-        server.core.passGate(electorate: electorate, now: now, actions: &actions)
-        perform(&actions, for: server)
-        markDirty(server)
-    }
-
     /// Breaks the tie when two clusters start concurrently with the same name. Called when a member of the other
     /// cluster has won its pre-vote and asks this node about the name.
     ///
@@ -170,7 +162,7 @@ extension Kernel {
     func giveWay(to question: PeerMessage.NameQuestion, from peer: Peer) {
         guard let rival = question.cluster, let server = servers[question.name],
             rival < server.creation.clusterID, !server.isEstablished, server.core.term == .zero,
-            server.nameCheck?.mode != .private
+            server.fleet.nameCheck?.mode != .private
         else { return }
         giveUp(
             server,

@@ -26,7 +26,7 @@ extension Kernel {
             let (number, questions) = (inquiries.nextNumber(), page.map(\.question))
             inquiries.open[number] = NameInquiry(
                 items: page, awaited: nodes, deadline: now + configuration.suspicionCeiling)
-            for peer in nodes { send(.whoHas(questions), correlation: number, to: peer) }
+            for peer in nodes { engine.send(.whoHas(questions), correlation: number, to: peer) }
             if includingSelf { mergeHolders(holders(for: questions), into: number) }
             finishInquiryIfAnswered(number)
         }
@@ -96,7 +96,7 @@ extension Kernel {
     func answer(_ questions: [PeerMessage.NameQuestion], correlation: UInt64, from peer: Peer, on link: Link) {
         for question in questions where question.isElecting { giveWay(to: question, from: peer) }
         let holders = holders(for: questions)
-        write(.nameHolders(holders), correlation: correlation, to: link)
+        engine.write(.nameHolders(holders), correlation: correlation, to: link)
         let claimed = Set(questions.filter { $0.cluster != nil }.map(\.name))
         for holder in holders where claimed.contains(holder.name) { suspectNamesake(of: holder.name, on: peer) }
     }
@@ -110,7 +110,7 @@ extension Kernel {
             return respond(ClusterSearch(holder: own), for: name, to: ticket)
         }
         guard inquiries.searches < NameInquiries.searchesMax else {
-            return respond(.error(FlotillaError(.busy, "too many searches wait for other nodes")), to: ticket)
+            return engine.respond(.error(FlotillaError(.busy, "too many searches wait for other nodes")), to: ticket)
         }
         inquiries.searches += 1
         askAllNodes(PeerMessage.NameQuestion(name: name), for: .search(size: size, ticket))
@@ -163,13 +163,13 @@ extension Kernel {
         search.hadEarlierTree = treeNames.value.wasUsed(name, besides: found.holder?.cluster)
         search.isFromBlankNode = isBlank
         search.fleets = rosterBook.summary.fleets
-        respond(.fleet(.search(search)), to: ticket)
+        engine.respond(.fleet(.search(search)), to: ticket)
     }
 
     /// Formats a list of unreachable nodes for an error message.
     func list(_ silent: [Roster.Node]) -> String {
         silent.map {
-            "\($0.name) (\(isUp($0.name) && !deadNodeDetector.isUp($0.id) ? "its earlier disk" : "\($0.address)"))"
+            "\($0.name) (\(engine.isUp($0.name) && !deadNodeDetector.isUp($0.id) ? "its earlier disk" : "\($0.address)"))"
         }
         .sorted().joined(separator: ", ")
     }

@@ -35,7 +35,7 @@ extension Kernel {
 
     /// Returns the staged members that are about to take `name`.
     func stagedHolders(of name: ClusterName) -> [HostedServer] {
-        restoredServers.filter { $0.staging?.visibility == .holdingName && $0.creation.clusterName == name }
+        restoredServers.filter { $0.fleet.staging?.holdsName == true && $0.creation.clusterName == name }
     }
 
     private func summaries(of names: some Sequence<ClusterName>) -> [ServerSummary] {
@@ -67,7 +67,7 @@ extension Kernel {
         summary.isEstablished = server.isEstablished && !server.isHidden
         summary.version = server.machineVersion
         summary.term = server.core.term
-        summary.leader = server.isStopped ? nil : knownLeader(of: server)
+        summary.leader = server.isStopped ? nil : engine.knownLeader(of: server)
         (summary.lastIndex, summary.lastTerm) = (server.core.lastIndex, server.core.lastTerm)
         summary.applied = server.applied
         summary.isRestored = server.isRestored

@@ -15,11 +15,11 @@ extension Kernel {
         let used = UsedTreeNames(server.creation.clusterName, usedBy: server.clusterID)
         guard treeNames.update({ $0.merge(used) }) else { return }
         saveTreeNames()
-        for peer in peers { send(.treeNames(used), to: peer) }
+        for peer in peers { engine.send(.treeNames(used), to: peer) }
     }
 
     func sendTreeNames(to peer: Peer) {
-        if !treeNames.value.isEmpty { send(.treeNames(treeNames.value), to: peer) }
+        if !treeNames.value.isEmpty { engine.send(.treeNames(treeNames.value), to: peer) }
     }
 
     func receive(_ names: UsedTreeNames) {
@@ -27,10 +27,12 @@ extension Kernel {
     }
 
     func saveTreeNames() {
-        if let names = treeNames.beginSave() { start(.noteTreeNames(names), of: .none, .treeNames) }
+        if let names = treeNames.beginSave() {
+            engine.startJob(.noteTreeNames(names)) { [unowned self] in treeNamesSaved($0) }
+        }
     }
 
     func treeNamesSaved(_ result: Result<StorageOutcome.Value, StorageError>) {
-        do { if try treeNames.saveEnded(result) { saveTreeNames() } } catch { endNode(because: error) }
+        do { if try treeNames.saveEnded(result) { saveTreeNames() } } catch { engine.endNode(because: error) }
     }
 }

@@ -15,21 +15,21 @@ extension Kernel {
     ///
     /// - Parameter store: A cluster whose member on this node must be healthy, even if that cluster has no leader.
     func awaitReadiness(with store: ClusterName?, _ ticket: RequestTicket) {
-        wait(ticket, for: store, in: &readinessWaiters)
+        engine.wait(ticket, for: store, in: &readinessWaiters)
         checkReadiness()
     }
 
     func checkReadiness() {
         guard !readinessWaiters.isEmpty else { return }
-        let waiters = readinessWaiters.drain().filter { links[$0.ticket.link] != nil }.map {
+        let waiters = readinessWaiters.drain().filter { engine.links[$0.ticket.link] != nil }.map {
             ($0, obstacle(toStore: $0.awaited))
         }
         if !isReady, waiters.contains(where: { $0.1 == nil }) { examineReadiness() }
         for ((ticket, store), own) in waiters {
             switch own ?? readiness.obstacle {
-            case nil: respond(.done, to: ticket)
+            case nil: engine.respond(.done, to: ticket)
             case let reason? where ticket.deadline <= now:
-                respond(.error(FlotillaError(.notUpToDate, reason)), to: ticket)
+                engine.respond(.error(FlotillaError(.notUpToDate, reason)), to: ticket)
             default: readinessWaiters.add(ticket, for: store)
             }
         }
@@ -68,14 +68,16 @@ extension Kernel {
             guard let uid = duty.member else { return "\(duty.cluster) has yet to add a member on this node" }
             guard let server = servers[runningOrStopped: uid] else { return "its member of \(duty.cluster) is missing" }
             // One cluster's endless call must not keep the node from serving the other clusters.
-            return server.core.isRemoved || isBlockedByJob(server) ? nil : trouble(of: server)
+            return server.core.isRemoved || engine.isBlockedByJob(server) ? nil : trouble(of: server)
         }
         readiness.conclude(troubles)
-        if isReady { output.events.append(.ready) }
+        if isReady { log(.ready) }
     }
 
     private var obstacleOfNode: String? {
-        if peers.contains(where: { !$0.wasTried && needsDial($0) }) { return "it is still connecting to other nodes" }
+        if peers.contains(where: { !$0.wasTried && engine.needsDial($0) }) {
+            return "it is still connecting to other nodes"
+        }
         // An unfounded fleet has no candidates, so check separately whether the fleet has members in another data
         // directory with this node's name.
         let isAfterOtherDisk =
@@ -98,8 +100,8 @@ extension Kernel {
             !wasMet(name)
                 || roster.currentDisk(of: name).map { $0.mark.mayHaveServers && !deaths.isDead($0.id) } == true
         }
-        let silent = expected.filter { !isUp($0) }.sorted().map(\.description)
-        guard counters.serversRecovered == 0, 2 * silent.count > expected.count else { return nil }
+        let silent = expected.filter { !engine.isUp($0) }.sorted().map(\.description)
+        guard engine.counters.serversRecovered == 0, 2 * silent.count > expected.count else { return nil }
         return "it has started without members, and these peers have not said whether they miss any: "
             + silent.joined(separator: ", ")
     }
@@ -112,11 +114,10 @@ extension Kernel {
             id: server.creation.id, uid: uid, appliesEntries: !server.isStopped && !server.cannotServe,
             hasItsRole: members.member(uid).map { !$0.isPromotable || awaitsOther } ?? false)
         if member.appliesEntries, server.core.leader != nil, readiness.beginRead(on: uid) {
-            var ticket = WaitingReads.Ticket(
-                link: .none, body: ByteBuffer(), deadline: now + configuration.readPatience)
-            // `unowned` is safe because only this kernel calls the closure.
-            ticket.look = { [unowned self] in readiness.endRead(on: uid, succeeded: (try? $0.get()) != nil) }
-            serve(ticket, .consistent, 0, by: server)
+            // `unowned` is safe because only this kernel's engine calls the closure.
+            engine.lookConsistently(at: server) { [unowned self] in
+                readiness.endRead(on: uid, succeeded: (try? $0.get()) != nil)
+            }
         }
         return readiness.trouble(of: member)
     }
@@ -131,9 +132,9 @@ extension Kernel {
         updatePlanner()
         let duties = servers.compactMap { server -> Duty? in
             guard !server.isStopped, !server.core.isRemoved, server.failure == nil, server.core.endIndex == nil,
-                server.core.lastIndex > .zero, server.core.hasBeenMember, server.staging == nil,
+                server.core.lastIndex > .zero, server.core.hasBeenMember, server.fleet.staging == nil,
                 !server.isCatalogue || server === catalogueServer,
-                knownLeader(of: server) != nil || server.core.seesMajority
+                engine.knownLeader(of: server) != nil || server.core.seesMajority
             else { return nil }
             let member = server.core.configuration.members.first { $0.id.node == name }
             guard member != nil || mayGrow(server, onto: node) else { return nil }

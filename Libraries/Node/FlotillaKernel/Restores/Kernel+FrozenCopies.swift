@@ -8,32 +8,22 @@ import FlotillaWire
 extension Kernel {
     /// Lets clients find a copy, as soon as it has applied its whole log.
     func freeze(_ server: HostedServer) {
-        guard server.applied == server.core.lastIndex || server.failure != nil, let staging = server.staging,
+        guard server.applied == server.core.lastIndex || server.failure != nil, let staging = server.fleet.staging,
             var decision = staging.attempt?.decision
         else { return }
         // The record of the old cluster's deletion may be gone by the next start.
         decision.replaced = nil
         saveDecision(decision, of: server.uid)
-        servers.reveal(server, as: .frozen)
-        sweep.markActive(server.slot)
-        respond(.done, to: staging.waiters.drain())
+        staging.holdsName = false
+        engine.expose(server, as: .frozen)
+        engine.resumeVisits(to: server)
+        engine.respond(.done, to: staging.waiters.drain())
     }
 
     func unfreeze(_ server: HostedServer, _ ticket: RequestTicket) {
-        guard let staging = server.staging else { return respond(.done, to: ticket) }
-        guard !server.isHidden else { return respond(.error(notStaged(server)), to: ticket) }
-        wait(ticket, for: (), in: &staging.waiters)
+        guard let staging = server.fleet.staging else { return engine.respond(.done, to: ticket) }
+        guard !server.isHidden else { return engine.respond(.error(notStaged(server)), to: ticket) }
+        engine.wait(ticket, for: (), in: &staging.waiters)
         if server.isFrozen { activate(server) }
-    }
-
-    /// Returns the error for a request that would change a frozen copy.
-    func frozen(_ server: HostedServer) -> FlotillaError {
-        let name = server.creation.clusterName
-        return FlotillaError(
-            .refused,
-            """
-            \(name) is a frozen copy, which only answers queries. To let it take commands, fire timers and call \
-            handlers, run \(command: "flotilla cluster unfreeze \(name)")
-            """)
     }
 }

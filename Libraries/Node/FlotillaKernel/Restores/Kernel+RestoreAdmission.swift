@@ -9,7 +9,7 @@ extension Kernel {
     var provisionalBytes: Int {
         let limited = stagedServers.filter(\.sparesReserve)
         return limited.isEmpty
-            ? 0 : limited.reduce(capacity.restores?.claimedBytes ?? 0) { $0 + capacity.states[$1.slot] }
+            ? 0 : limited.reduce(engine.restoringBytes) { $0 + engine.countedBytes(of: $1) }
     }
 
     /// Admits the next `bytes` of a restore, or deletes the member and throws.
@@ -20,24 +20,13 @@ extension Kernel {
             abandonRestore(of: server, because: error)
             throw error
         }
-        server.staging?.receivedBytes += bytes
-    }
-
-    /// Returns the claim that limits the memory of a state machine while it is restored from a snapshot.
-    func claim(for file: SnapshotFile, of server: HostedServer) -> RestoreBudget.Claim? {
-        guard !server.isCatalogue, let budget = capacity.restores else { return nil }
-        guard server.sparesReserve else { return RestoreBudget.Claim(for: Int(clamping: file.bytes), in: budget) }
-        updateOwnCapacity()
-        let check = Eligibility(for: .addition, share: .restore)
-        let available = capacity.estimator.free.memory.map { check.availableBytes(in: $0, for: .max) } ?? 0
-        let spare = budget.spareBytes(afterAdding: available - capacity.reservations.outstanding.memoryBytes)
-        return RestoreBudget.Claim(for: Int(clamping: file.bytes), in: budget, spareBytes: spare)
+        server.fleet.staging?.receivedBytes += bytes
     }
 
     /// Deletes a member whose restored state has exceeded its limit, and tells the client how much memory is missing.
     ///
     /// - Returns: `false` if the member is not part of a restore with a limit.
-    func endRestore(of server: HostedServer, needing bytes: Int) -> Bool {
+    package func endRestore(of server: HostedServer, needing bytes: Int) -> Bool {
         guard server.sparesReserve else { return false }
         let error =
             refusal(ofRestore: server, growingBy: MemberSize(memoryBytes: bytes, diskBytes: 0))
@@ -47,10 +36,19 @@ extension Kernel {
     }
 
     private func refusal(ofRestore server: HostedServer, growingBy more: MemberSize) -> FlotillaError? {
-        guard let staging = server.staging, server.sparesReserve else { return nil }
-        let present = MemberSize(memoryBytes: stateBytes(of: server), diskBytes: staging.receivedBytes)
+        guard let staging = server.fleet.staging, server.sparesReserve else { return nil }
+        let present = MemberSize(memoryBytes: engine.stateBytes(of: server), diskBytes: staging.receivedBytes)
         let check = Eligibility(for: .addition, size: present + more, counted: present, share: .restore)
         updateOwnCapacity()
         return check.shortfall(on: facts(about: identity.id, named: identity.name))?.error(on: identity.name)
+    }
+
+    /// Limits a staged member to the memory that is free without the node's reserve.
+    package func memoryForSnapshot(of server: HostedServer) -> Int? {
+        guard server.sparesReserve else { return nil }
+        updateOwnCapacity()
+        let check = Eligibility(for: .addition, share: .restore)
+        let available = engine.freeCapacity.memory.map { check.availableBytes(in: $0, for: .max) } ?? 0
+        return available - reservations.outstanding.memoryBytes
     }
 }

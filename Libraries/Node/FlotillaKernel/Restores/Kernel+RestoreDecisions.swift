@@ -23,15 +23,15 @@ extension Kernel {
 
     func decide(_ decision: RestoreDecision, for server: HostedServer, _ ticket: RequestTicket) {
         // A client repeats its request if the response is lost.
-        guard let staging = server.staging, !server.isFrozen else {
-            return respond(server.isRestored ? .done : .error(notStaged(server)), to: ticket)
+        guard let staging = server.fleet.staging, !server.isFrozen else {
+            return engine.respond(server.isRestored ? .done : .error(notStaged(server)), to: ticket)
         }
         if staging.attempt?.decision != decision {
-            do { try check(decision, for: server, ticket) } catch { return respond(.error(error), to: ticket) }
+            do { try check(decision, for: server, ticket) } catch { return engine.respond(.error(error), to: ticket) }
             staging.attempt = RestoreAttempt(decision, number: random.next(), isRecovered: false, at: now)
         }
         staging.noteRequest(on: ticket.link, at: now)
-        wait(ticket, for: (), in: &staging.waiters)
+        engine.wait(ticket, for: (), in: &staging.waiters)
         hasOpenRestores = true
     }
 
@@ -66,12 +66,12 @@ extension Kernel {
         let staged = stagedServers
         hasOpenRestores = !staged.isEmpty
         for server in staged where !server.isObsolete {
-            guard let staging = server.staging else { continue }
+            guard let staging = server.fleet.staging else { continue }
             let timeout = FlotillaError(.timeout, "\(server.creation.id) \(stateOfRestore(server))")
-            respond(.error(timeout), to: staging.waiters.removeExpired(at: now))
-            if !server.isWaitingForRestore, staging.visibility == .activated {
+            engine.respond(.error(timeout), to: staging.waiters.removeExpired(at: now))
+            if !server.isWaitingForRestore, server.exposure == .activated {
                 finishRestoreIfLeader(server)
-            } else if !server.isWaitingForRestore || staging.isAbandoned(at: now, isOpen: { links[$0] != nil }) {
+            } else if !server.isWaitingForRestore || staging.isAbandoned(at: now, isOpen: { engine.links[$0] != nil }) {
                 abandonRestore(of: server, because: FlotillaError(.unknownServer, "its client has gone"))
             } else {
                 takeStep(of: server, staging)
@@ -82,7 +82,7 @@ extension Kernel {
     private func takeStep(of server: HostedServer, _ staging: Staging) {
         // After a restart, a member does not know that its last entries are committed.
         if server.core.commitIndex < server.core.lastIndex {
-            do { try commitRestored(ByteBuffer(), count: 0, term: .zero, to: server) } catch {
+            do { try engine.commitRestored(ByteBuffer(), count: 0, term: .zero, to: server) } catch {
                 return abandonRestore(of: server, because: error)
             }
         }
@@ -95,7 +95,7 @@ extension Kernel {
             if attempt.needsSaving { saveDecision(attempt.decision, of: server.uid) }
         }
         if staging.attempt?.step == .savedDecision, !attempt.needsSaving || restoreDecisions.isDurable {
-            staging.visibility = .holdingName
+            staging.holdsName = true
             let claims = attempt.decision.replaced != nil && founding.usesCatalogue
             staging.attempt?.step = claims ? .catalogue : .otherNodes
             if claims {
@@ -112,8 +112,10 @@ extension Kernel {
 
     /// Continues after the catalogue has responded, or has failed to. A restore does not depend on the catalogue.
     func continueRestore(of server: HostedServer, registered: [ClusterID]) {
-        guard !server.isObsolete, let attempt = server.staging?.attempt, attempt.step == .catalogue else { return }
-        server.staging?.attempt?.step = .otherNodes
+        guard !server.isObsolete, let attempt = server.fleet.staging?.attempt, attempt.step == .catalogue else {
+            return
+        }
+        server.fleet.staging?.attempt?.step = .otherNodes
         // Any further entry remains from an earlier restore whose node has failed.
         for cluster in registered where cluster != server.clusterID && cluster != attempt.decision.replaced?.cluster {
             registrar.add(.init(change: .release(cluster)))
@@ -123,7 +125,7 @@ extension Kernel {
     /// Continues after all nodes have reported their members with the name. Members in the `lost` state are no conflict,
     /// because they are a typical reason for the restore.
     func continueRestore(of server: HostedServer, _ number: UInt64, holders: [ServerSummary], silent: [Roster.Node]) {
-        guard !server.isObsolete, let staging = server.staging, staging.visibility == .holdingName,
+        guard !server.isObsolete, let staging = server.fleet.staging, staging.holdsName,
             let attempt = staging.attempt, attempt.number == number
         else { return }
         staging.attempt?.endInquiry(at: now)
@@ -140,7 +142,7 @@ extension Kernel {
                 guard rivals.isEmpty || !isWanted else { return }
                 let message = HealingMessage.replaceCluster(
                     old.cluster, old.term, isWanted: isWanted, attempt: attempt.number)
-                for node in [identity.id] + nodesUp { send(message, to: node) }
+                for node in [identity.id] + engine.nodesUp { send(message, to: node) }
                 return
             }
             staging.attempt?.noteDeletion(at: now)
@@ -150,7 +152,7 @@ extension Kernel {
         else { return }
         if attempt.decision.members == nil {
             staging.attempt = nil
-            respond(.done, to: staging.waiters.drain())
+            engine.respond(.done, to: staging.waiters.drain())
         } else if attempt.decision.isFrozen {
             freeze(server)
         } else {
@@ -160,7 +162,7 @@ extension Kernel {
 
     /// Appends the configuration that makes a staged member or a frozen copy a voter.
     func activate(_ server: HostedServer) {
-        guard let staging = server.staging, var members = staging.attempt?.decision.members else { return }
+        guard let staging = server.fleet.staging, var members = staging.attempt?.decision.members else { return }
         let (index, term) = (server.core.lastIndex.next, server.core.lastTerm)
         for place in members.members.indices where members.members[place].isPromotable {
             members.members[place].role = .promotable(target: index)
@@ -168,19 +170,20 @@ extension Kernel {
         var (body, entry) = (ByteBuffer(), ByteBuffer())
         members.encodeWhole(into: &body)
         entry.writeEntry(.configuration, body, at: index, term, time: server.logClock.time)
-        do { try commitRestored(entry, count: 1, term: term, to: server) } catch {
+        do { try engine.commitRestored(entry, count: 1, term: term, to: server) } catch {
             return abandonRestore(of: server, because: error)
         }
-        servers.reveal(server, as: .activated)
+        staging.holdsName = false
+        engine.expose(server, as: .activated)
         hasOpenRestores = true
-        step(server, .triggerElection)
+        engine.step(server, .triggerElection)
     }
 
     private func finishRestoreIfLeader(_ server: HostedServer) {
         guard server.core.role == .leader, server.core.durableIndex >= server.core.configurationIndex else { return }
-        respond(.done, to: server.staging?.waiters.drain() ?? [])
+        engine.respond(.done, to: server.fleet.staging?.waiters.drain() ?? [])
         forgetStaging(of: server)
-        sweep.markActive(server.slot)
+        engine.resumeVisits(to: server)
         for member in server.members {
             if let peer = member.peer, peer.isUp { invite(member.uid, of: server, on: peer) }
         }
@@ -188,16 +191,16 @@ extension Kernel {
 
     /// Deletes a staged member, whose data is still in the backup.
     func abandonRestore(of server: HostedServer, because error: FlotillaError) {
-        answerUploader(of: server, .error(error))
-        respond(.error(error), to: server.staging?.waiters.drain() ?? [])
-        output.events.append(.restoreAbandoned(server.creation.id, reason: error.message))
+        engine.answerUploader(of: server, .error(error))
+        engine.respond(.error(error), to: server.fleet.staging?.waiters.drain() ?? [])
+        log(.restoreAbandoned(server.creation.id, reason: error.message))
         delete(server)
     }
 
     /// Describes what a staged member or a frozen copy waits for, in words that follow the member's name.
     func stateOfRestore(_ server: HostedServer) -> String {
         if server.isFrozen { return "is a frozen copy, which only answers queries" }
-        guard let attempt = server.staging?.attempt else { return "is being uploaded by a restore" }
+        guard let attempt = server.fleet.staging?.attempt else { return "is being uploaded by a restore" }
         guard attempt.step == .otherNodes, server.isHidden else { return "is restored, and waits for its disk" }
         guard let old = attempt.decision.replaced else { return "is restored, and waits until its name is free" }
         return attempt.deletedAt == nil
@@ -223,19 +226,20 @@ extension Kernel {
 
     func clusterWasKept(by attempt: UInt64) {
         for server in stagedServers where server.isHidden {
-            guard let staging = server.staging, staging.attempt?.number == attempt, staging.attempt?.deletedAt == nil
+            guard let staging = server.fleet.staging, staging.attempt?.number == attempt,
+                staging.attempt?.deletedAt == nil
             else { continue }
-            (staging.attempt, staging.visibility) = (nil, .hidden)
+            (staging.attempt, staging.holdsName) = (nil, false)
             saveDecision(nil, of: server.uid)
             let reason =
                 "\(server.creation.clusterName) was not deleted, because its leader has changed or did not respond"
-            respond(.error(FlotillaError(.noLeader, reason)), to: staging.waiters.drain())
+            engine.respond(.error(FlotillaError(.noLeader, reason)), to: staging.waiters.drain())
         }
     }
 
     /// Returns whether a staged member waits for the deletion of `cluster`.
     func isBeingReplaced(_ cluster: ClusterID) -> Bool {
-        restoredServers.contains { $0.staging?.attempt?.decision.replaced?.cluster == cluster }
+        restoredServers.contains { $0.fleet.staging?.attempt?.decision.replaced?.cluster == cluster }
     }
 
     // MARK: Restarts
@@ -248,20 +252,21 @@ extension Kernel {
         let staging = Staging(mayUseReserve: false, at: now)
         guard let decision = restoreDecisions.value[creation.uid] else { return staging }
         staging.attempt = RestoreAttempt(decision, number: random.next(), isRecovered: true, at: now)
-        staging.visibility = .holdingName
+        staging.holdsName = true
         return staging
     }
 
     /// Drops the recovered decisions of members that are active or deleted.
     func dropFinishedDecisions() {
-        for uid in restoreDecisions.value.keys.sorted() where servers[uid]?.staging == nil {
+        for uid in restoreDecisions.value.keys.sorted() where servers[uid]?.fleet.staging == nil {
             saveDecision(nil, of: uid)
         }
     }
 
     func forgetStaging(of server: HostedServer) {
-        guard server.staging != nil else { return }
-        server.staging = nil
+        guard server.fleet.staging != nil else { return }
+        server.fleet.staging = nil
+        engine.expose(server, as: .ordinary)
         restoredServers.removeAll { $0 === server }
         saveDecision(nil, of: server.uid)
     }
@@ -272,10 +277,12 @@ extension Kernel {
     }
 
     func saveDecisions() {
-        if let decisions = restoreDecisions.beginSave() { start(.noteRestores(decisions), of: .none, .restores) }
+        if let decisions = restoreDecisions.beginSave() {
+            engine.startJob(.noteRestores(decisions)) { [unowned self] in decisionsSaved($0) }
+        }
     }
 
     func decisionsSaved(_ result: Result<StorageOutcome.Value, StorageError>) {
-        do { if try restoreDecisions.saveEnded(result) { saveDecisions() } } catch { endNode(because: error) }
+        do { if try restoreDecisions.saveEnded(result) { saveDecisions() } } catch { engine.endNode(because: error) }
     }
 }

@@ -24,12 +24,12 @@ extension Kernel {
                     .refused, "node \(identity.name) already has \(Limits.restoresPerNode) restores and frozen copies")
             }
             let server = try createServer(start, staging: Staging(mayUseReserve: request.mayUseReserve, at: now))
-            guard let staging = server.staging else { throw notStaged(server) }
+            guard let staging = server.fleet.staging else { throw notStaged(server) }
             staging.noteRequest(on: ticket.link, at: now)
-            guard durableStarts[server.uid] != nil else { return respond(.done, to: ticket) }
+            guard durableStarts[server.uid] != nil else { return engine.respond(.done, to: ticket) }
             durableStarts[server.uid]?.append(ticket)
         } catch {
-            respond(.error(error), to: ticket)
+            engine.respond(.error(error), to: ticket)
         }
     }
 
@@ -39,8 +39,9 @@ extension Kernel {
 
     /// Returns the reason why a member takes no more data, or `nil` if it does.
     func refusalOfUpload(to server: HostedServer, _ ticket: RequestTicket) -> FlotillaError? {
-        if let failure = server.failure { return halted(server, failure) }
-        guard let staging = server.staging, server.isHidden, staging.attempt == nil, durableStarts[server.uid] == nil
+        if let failure = server.failure { return engine.halted(server, failure) }
+        guard let staging = server.fleet.staging, server.isHidden, staging.attempt == nil,
+            durableStarts[server.uid] == nil
         else { return notStaged(server) }
         staging.noteRequest(on: ticket.link, at: now)
         return nil
@@ -54,43 +55,36 @@ extension Kernel {
         _ content: SnapshotPart.Content, at position: SnapshotPosition, of name: SnapshotName, for server: HostedServer,
         _ ticket: RequestTicket
     ) {
-        if let refusal = refusalOfUpload(to: server, ticket) { return respond(.error(refusal), to: ticket) }
+        if let refusal = refusalOfUpload(to: server, ticket) { return engine.respond(.error(refusal), to: ticket) }
         if server.core.commitIndex >= name.index {
             // The member has already committed the snapshot's index. Report success if the client is resending the last
             // chunk after a lost response, but reject a delayed chunk of a different snapshot.
             guard server.core.logTerms.term(at: name.index) == name.term else {
                 let reason = "\(server.creation.id) has been restored from another snapshot than \(name)"
-                return respond(.error(FlotillaError(.invalidArgument, reason)), to: ticket)
+                return engine.respond(.error(FlotillaError(.invalidArgument, reason)), to: ticket)
             }
-            return respond(.archive(.restored(next: nil)), to: ticket)
+            return engine.respond(.archive(.restored(next: nil)), to: ticket)
         }
         guard !server.restore.isRunning, server.restore.unreadFile == nil, !server.log.work.isInstalling
         else {
-            return respond(
+            return engine.respond(
                 .error(FlotillaError(.busy, "the state machine is being restored from the snapshot")), to: ticket)
         }
         guard name.index.rawValue < Self.highest, server.core.isCredible(name.term) else {
-            return respond(
+            return engine.respond(
                 .error(FlotillaError(.invalidArgument, "snapshot index or term out of range: \(name)")), to: ticket)
         }
-        if server.log.incoming?.name != name {
-            // Start the transfer as if a leader in the snapshot's term had offered the snapshot, because that term must
-            // be durable before the snapshot is installed.
-            step(
-                server,
-                .message(
-                    .installSnapshot(InstallSnapshot(term: name.term, index: name.index, indexTerm: name.term)),
-                    from: restoreSource))
-        }
+        if server.log.incoming?.name != name { engine.offerRestoredSnapshot(name, to: server) }
         guard let incoming = server.log.incoming, incoming.name == name else {
-            return respond(
+            return engine.respond(
                 .error(FlotillaError(.busy, "the node has reached its limit of incoming snapshots")), to: ticket)
         }
         guard let awaited = incoming.awaitedChunk else {
-            return respond(.error(FlotillaError(.busy, "the previous snapshot chunk is not written yet")), to: ticket)
+            return engine.respond(
+                .error(FlotillaError(.busy, "the previous snapshot chunk is not written yet")), to: ticket)
         }
         guard awaited == position else {
-            return respond(.archive(.restored(next: awaited)), to: ticket)
+            return engine.respond(.archive(.restored(next: awaited)), to: ticket)
         }
         do throws(FlotillaError) {
             switch (content, position) {
@@ -101,30 +95,22 @@ extension Kernel {
             case (.file(let bytes, _), _), (.entries(let bytes, _), _):
                 try admitRestored(bytes.readableBytes, for: server)
             }
-        } catch { return respond(.error(error), to: ticket) }
-        server.uploader = ticket
-        logs.writeChunk(content, for: server)
-    }
-
-    /// Responds to the client that is uploading a snapshot to `server`, if the client is still waiting for the response
-    /// to its latest chunk.
-    func answerUploader(of server: HostedServer, _ response: ClientResponse) {
-        if let ticket = server.uploader.take() { respond(response, to: ticket) }
+        } catch { return engine.respond(.error(error), to: ticket) }
+        engine.writeRestoredChunk(content, for: server, ticket)
     }
 
     // MARK: Entries
 
     /// Appends log entries from a backup to a member that is being restored, and responds when the entries are applied.
     func appendRestoredEntries(_ entries: ByteBuffer, for server: HostedServer, _ ticket: RequestTicket) {
-        if let refusal = refusalOfUpload(to: server, ticket) { return respond(.error(refusal), to: ticket) }
+        if let refusal = refusalOfUpload(to: server, ticket) { return engine.respond(.error(refusal), to: ticket) }
         // Reject entries while a snapshot is being received. The snapshot would replace them.
         guard server.log.incoming == nil, !server.log.work.isInstalling else {
-            return respond(.error(FlotillaError(.busy, "\(server.creation.id) is receiving a snapshot")), to: ticket)
+            return engine.respond(
+                .error(FlotillaError(.busy, "\(server.creation.id) is receiving a snapshot")), to: ticket)
         }
-        if !entryMemory.fits(entries.readableBytes) || walStatus.limitReached
-            || walStatus.diskFull
-        {
-            return respond(
+        if !engine.hasCapacity(forEntries: entries.readableBytes) {
+            return engine.respond(
                 .error(
                     FlotillaError(
                         .busy,
@@ -135,15 +121,15 @@ extension Kernel {
         do throws(FlotillaError) {
             try admitRestored(entries.readableBytes, for: server)
             let last = try append(entries, to: server)
-            awaitApplied(AppliedEntry(index: last, term: .zero), by: server, ticket)
+            engine.awaitApplied(AppliedEntry(index: last, term: .zero), by: server, ticket)
         } catch {
-            respond(.error(error), to: ticket)
+            engine.respond(.error(error), to: ticket)
         }
     }
 
     /// Checks a client's entries, and appends them.
     private func append(_ entries: ByteBuffer, to server: HostedServer) throws(FlotillaError) -> LogIndex {
-        seal(server)
+        engine.seal(server)
         let (count, term, longest) = Self.measure(entries)
         let last = server.core.lastIndex
         guard longest <= configuration.commandBytes else {
@@ -156,21 +142,8 @@ extension Kernel {
         else {
             throw FlotillaError(.invalidArgument, "the request has no valid entries to follow entry \(last)")
         }
-        try commitRestored(entries, count: count, term: term, to: server)
+        try engine.commitRestored(entries, count: count, term: term, to: server)
         return last + count
-    }
-
-    /// Appends entries as if a leader had sent them, and commits the member's whole log.
-    func commitRestored(_ entries: ByteBuffer, count: Int, term: Term, to server: HostedServer) throws(FlotillaError) {
-        let last = server.core.lastIndex
-        let append = AppendEntries(
-            term: max(term, server.core.term), previousIndex: last, previousTerm: server.core.lastTerm,
-            commitIndex: last + count, count: count)
-        do {
-            try receive(append, entries, from: restoreSource, for: server)
-        } catch {
-            throw FlotillaError(.invalidArgument, "the entries after \(last) were rejected: \(error)")
-        }
     }
 
     /// The upper bound on the indexes in a restored log. Higher indexes are reserved for the entries that the cluster

@@ -5,24 +5,14 @@ import FlotillaWire
 ///
 /// The member is its cluster's only member and a non-voter, so it never becomes leader, and has no timers or effects.
 final class Staging {
-    enum Visibility {
-        /// Only the uploading client knows the member.
-        case hidden
-        /// No other cluster can be created with the member's name.
-        case holdingName
-        /// Clients find the member by its name, and can query it.
-        case frozen
-        /// Clients find the member by its name, and it is about to become leader.
-        case activated
-    }
-
     /// How long the member outlives the connection of its client, which may reconnect.
     private static let reconnectTime = Duration.seconds(10)
     /// How long the member waits for the next request on an open connection, because the client's host may have failed.
     private static let idleTime = Duration.seconds(600)
 
     let mayUseReserve: Bool
-    var visibility = Visibility.hidden
+    /// Whether the member is still hidden, but no other cluster can be created with its name.
+    var holdsName = false
     var receivedBytes = 0
     /// The decision that the node is carrying out.
     var attempt: RestoreAttempt?
@@ -96,12 +86,8 @@ struct RestoreAttempt {
 }
 
 extension HostedServer {
-    /// Whether the member is staged, so that it cannot be found by its name.
-    package var isHidden: Bool { staging?.visibility == .hidden || staging?.visibility == .holdingName }
-    var isFrozen: Bool { staging?.visibility == .frozen }
-
     /// Whether the member is being uploaded, and must be deleted instead of using the node's reserve.
-    var sparesReserve: Bool { staging.map { !$0.mayUseReserve && $0.attempt == nil } ?? false }
+    var sparesReserve: Bool { fleet.staging.map { !$0.mayUseReserve && $0.attempt == nil } ?? false }
 
     /// Whether the member is its cluster's only member and a non-voter, which is true only during a restore.
     var isWaitingForRestore: Bool {

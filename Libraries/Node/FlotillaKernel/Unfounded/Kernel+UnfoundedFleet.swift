@@ -33,8 +33,8 @@ extension Kernel {
     /// new clusters.
     func awaitFirstCensus(_ server: HostedServer) -> String? {
         guard ownRow.facts.promised > .zero, obstacleToCensus == nil else { return nil }
-        let deadline = server.nameCheck?.censusDeadline ?? now + catalogueTimeout * 2
-        server.nameCheck?.censusDeadline = deadline
+        let deadline = server.fleet.nameCheck?.censusDeadline ?? now + catalogueTimeout * 2
+        server.fleet.nameCheck?.censusDeadline = deadline
         return now < deadline ? "the fleet is creating its catalogue of names; try again" : nil
     }
 
@@ -43,7 +43,7 @@ extension Kernel {
     func guessPeer(named name: NodeName) throws(FlotillaError) -> Peer? {
         let known = peers.filter { $0.name == name && $0.id != nil && ($0.isUp || mark(of: $0.id) != .replaced) }
         guard known.count > 1 else { return known.first }
-        if let peer = lastHeard(of: known) { return peer }
+        if let peer = engine.lastHeard(of: known) { return peer }
         // Fail instead of guessing. Any of these peers may no longer exist, and a member that is placed there would
         // never start.
         throw FlotillaError(

@@ -29,7 +29,8 @@ extension Checker {
         firstElections.note(event, on: host, at: world.scheduler.now)
         switch event {
         case .nodeMarked(_, let node, .forgotten) where world.computers[host].hosts(node): borders.noteForgotten(host)
-        case .serverDamaged(let id, _): if let server = uid(of: id, on: host) { damagedServers.add(server, on: host) }
+        case .engine(.serverDamaged(let id, _)):
+            if let server = uid(of: id, on: host) { damagedServers.add(server, on: host) }
         default: break
         }
     }

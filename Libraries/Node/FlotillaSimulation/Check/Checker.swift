@@ -76,10 +76,11 @@ package final class Checker {
             seen[host, default: [:]][server.uid] = now
         }
         checkNode(kernel, on: host)
-        if case let actual = kernel.recountedBytesInMemory, actual != kernel.bytesInMemory {
-            world.fail(.invariant, "n\(host + 1) counts \(kernel.bytesInMemory) bytes in memory, but has \(actual)")
+        if case let actual = kernel.engine.recountedBytesInMemory, actual != kernel.engine.bytesInMemory {
+            world.fail(
+                .invariant, "n\(host + 1) counts \(kernel.engine.bytesInMemory) bytes in memory, but has \(actual)")
         }
-        if kernel.goesOnWithHungDisk {
+        if kernel.engine.goesOnWithHungDisk {
             world.fail(.kernel, "n\(host + 1) goes on though its disk does nothing any more")
         }
     }

@@ -38,9 +38,9 @@ struct FirstElections {
     /// Records that a node has started a member, or has seen a peer go up or down.
     mutating func note(_ event: KernelEvent, on host: Int, at time: UInt64) {
         switch event {
-        case .peerUp(let name, _): upSince[host, default: [:]][name] = time
-        case .peerDown(let name, _): upSince[host]?[name] = nil
-        case .serverStarted(let server, let cluster):
+        case .engine(.peerUp(let name, _)): upSince[host, default: [:]][name] = time
+        case .engine(.peerDown(let name, _)): upSince[host]?[name] = nil
+        case .engine(.serverStarted(let server, let cluster)):
             holders[server.name]?.removeAll { $0.host == host && $0.cluster == cluster }
             holders[server.name, default: []].append(Holder(host: host, cluster: cluster, since: time))
         default: break
@@ -85,7 +85,7 @@ extension Kernel {
     /// has been removed, or has committed its cluster's deletion does not count.
     fileprivate func holdsName(for cluster: ClusterID) -> Bool {
         guard let server = hostedServers.first(where: { $0.creation.clusterID == cluster }) else {
-            return hasAnything(of: cluster)
+            return engine.hasAnything(of: cluster)
         }
         return !server.core.isRemoved && server.core.committedEnd == nil && !server.isHidden
     }

@@ -27,7 +27,7 @@ struct HealingRules {
         guard kernel.roster.fleets.count <= 1 else {
             throw Violation(.separateFleets, "\(kernel.name) belongs to two fleets that nobody has joined")
         }
-        let up = kernel.nodesUp.compactMap { kernel.roster[$0]?.name }
+        let up = kernel.engine.nodesUp.compactMap { kernel.roster[$0]?.name }
         guard Set(up).count == up.count else { throw Violation(.oneDisk, "\(kernel.name) is connected with \(up)") }
     }
 

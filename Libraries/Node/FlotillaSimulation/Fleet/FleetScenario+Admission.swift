@@ -10,7 +10,8 @@ extension FleetScenario {
     /// throughout, and a restore that does not fit must leave nothing behind.
     func tryRestore() {
         let hosts = truth.running.filter { host in
-            world.computers[host].memoryBytes != nil && world.computers[host].serving?.kernel?.capacityShortage == nil
+            world.computers[host].memoryBytes != nil
+                && world.computers[host].serving?.kernel?.engine.capacityShortage == nil
         }
         guard let host = pick(hosts), let cluster = pick(clusters.filter { truth.stateBytes[$0, default: 0] > 0 }),
             var copy = snapshot(of: cluster)
@@ -35,12 +36,12 @@ extension FleetScenario {
         let response = world.answer(to: .archive(part), of: host, by: client)
         world.wait(FleetTruth.second / 4)
         guard let kernel = computer.serving?.kernel else { return }
-        if let shortage = kernel.capacityShortage {
+        if let shortage = kernel.engine.capacityShortage {
             return world.fail(.sparedClusters, "after a restore on \(computer.name): \(shortage)")
         }
         if case .error(let error)? = response, error.code == .noRoom {
             world.report.count("restores that do not fit")
-            if kernel.hasAnything(of: request.cluster) {
+            if kernel.engine.hasAnything(of: request.cluster) {
                 world.fail(.sparedClusters, "\(member.id) is left after: \(error)")
             }
         } else {

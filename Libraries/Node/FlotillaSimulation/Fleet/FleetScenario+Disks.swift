@@ -66,7 +66,7 @@ extension FleetScenario {
         _ = world.advance(for: World.healLimit) {
             guard let disk = world.computers[host].serving?.nodeID else { return false }
             witness = truth.running.first {
-                world.computers[$0].serving?.kernel.map { $0.isFounded && $0.nodesUp.contains(disk) } == true
+                world.computers[$0].serving?.kernel.map { $0.isFounded && $0.engine.nodesUp.contains(disk) } == true
             }
             return witness != nil
         }

@@ -101,8 +101,8 @@ final class FleetTruth {
         let written = usedBytes(on: computer.number) { $0.liveBytes > 0 }
         if written > size { world.fail(.bound, "the members on \(computer.name) exceed its disk") }
         guard let kernel = computer.process?.kernel else { return }
-        let free = isFull ? min(size - written, kernel.diskReserve / 4 * 3) : size - written
-        kernel.measured(SystemReading(disk: (size, free)))
+        let free = isFull ? min(size - written, kernel.engine.diskReserve / 4 * 3) : size - written
+        kernel.engine.measured(SystemReading(disk: (size, free)))
     }
 
     /// Returns whether the members on a host fit into its memory, but a second copy of the largest state does not. An

@@ -94,7 +94,7 @@ package final class Computer {
     var diskReading: SystemReading? { measuredDiskBytes.map { SystemReading(disk: ($0, max(0, $0 - disk.usedBytes))) } }
 
     /// Passes `diskReading` to the running node, as the real runtime does periodically.
-    func reportDisk() { if let diskReading { serving?.act { $0.measured(diskReading) } } }
+    func reportDisk() { if let diskReading { serving?.act { $0.engine.measured(diskReading) } } }
 
     // MARK: Starting and stopping
 

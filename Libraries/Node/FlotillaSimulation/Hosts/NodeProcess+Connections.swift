@@ -12,12 +12,12 @@ extension NodeProcess {
         computer.whenAwake(self) { [self] in
             guard isServing, let kernel else { return }
             tellTime()
-            join(end, to: kernel.accepted(as: speaker))
+            join(end, to: kernel.engine.accepted(as: speaker))
         }
         return self
     }
 
-    func connect(_ dial: Kernel.Dial) {
+    func connect(_ dial: Engine.Dial) {
         guard let target = world.computers.first(where: { $0.address == dial.address }) else {
             return scheduler.after(SimulatedNetwork.timeout) { [self] in
                 computer.whenAwake(self) { self.dialled(dial, nil) }
@@ -30,13 +30,13 @@ extension NodeProcess {
         }
     }
 
-    private func dialled(_ dial: Kernel.Dial, _ end: ConnectionEnd?) {
+    private func dialled(_ dial: Engine.Dial, _ end: ConnectionEnd?) {
         guard isServing, let kernel else { return }
         tellTime()
         if let end {
-            join(end, to: kernel.connected(dial, as: speaker(of: end)))
+            join(end, to: kernel.engine.connected(dial, as: speaker(of: end)))
         } else {
-            kernel.connectFailed(dial)
+            kernel.engine.connectFailed(dial)
         }
         touched()
     }
@@ -67,7 +67,7 @@ extension NodeProcess {
             world.checker.arrives(buffer, on: computer.number)
         }
         do {
-            try kernel.receive(&buffer, on: link.id)
+            try kernel.engine.receive(&buffer, on: link.id)
             if buffer.readableBytes > 0 { unfinished[key] = buffer }
         } catch {
             refuse(error, on: end, link)
@@ -83,14 +83,14 @@ extension NodeProcess {
         }
         world.network.close(end)
         forget(end)
-        kernel?.closed(link.id, reason: error.description)
+        kernel?.engine.closed(link.id, reason: error.description)
     }
 
     package func socketDrained(_ end: ConnectionEnd) {
         computer.whenAwake(self) { [self] in
             guard isServing, let link = links[end.key] else { return }
             tellTime()
-            kernel?.socketHolds(world.network.backlog(of: end), of: link)
+            kernel?.engine.socketHolds(world.network.backlog(of: end), of: link)
             touched()
         }
     }
@@ -103,7 +103,7 @@ extension NodeProcess {
             forget(end)
             guard isServing, let kernel else { return }
             tellTime()
-            kernel.closed(link.id, reason: reason)
+            kernel.engine.closed(link.id, reason: reason)
             touched()
         }
     }
@@ -119,7 +119,7 @@ extension NodeProcess {
         var bytes = ByteBuffer()
         link.drain { if bytes.readableBytes == 0 { bytes = $0 } else { bytes.writeImmutableBuffer($0) } }
         world.network.send(bytes, from: end)
-        kernel?.socketHolds(world.network.backlog(of: end), of: link)
+        kernel?.engine.socketHolds(world.network.backlog(of: end), of: link)
         if link.closesAfterFlush {
             world.network.close(end)
             forget(end)
@@ -129,7 +129,7 @@ extension NodeProcess {
                 computer.whenAwake(self) { [self] in
                     guard isServing, let kernel else { return }
                     tellTime()
-                    kernel.closed(id, reason: "closed")
+                    kernel.engine.closed(id, reason: "closed")
                     touched()
                 }
             }

@@ -93,7 +93,7 @@ extension NodeProcess {
                 computer.whenAwake(self) { [self] in
                     guard isServing, let kernel else { return }
                     tellTime()
-                    kernel.jobEnded(outcome)
+                    kernel.engine.jobEnded(outcome)
                     touched()
                 }
             }

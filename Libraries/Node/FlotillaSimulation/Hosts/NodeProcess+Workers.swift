@@ -22,7 +22,7 @@ extension NodeProcess {
             }
             later(delays[1]) { [self] kernel in
                 tellTime()
-                kernel.machineJobEnded(job)
+                kernel.engine.machineJobEnded(job)
                 touched()
             }
         }
@@ -38,7 +38,7 @@ extension NodeProcess {
                 return world.report.count("jobs of worker threads that never end")
             }
             job.run { 0 }
-            kernel.machineJobEnded(job)
+            kernel.engine.machineJobEnded(job)
         }
     }
 

@@ -140,21 +140,22 @@ package final class NodeProcess: Party, @unchecked Sendable {
             }, recovered: recovered,
             seed: computer.random.bits(), now: localTime, wallClock: computer.clock.wall(at: scheduler.now))
         world.checker.healing.oracle?.truth.measureDisk(of: computer)
-        if let reading = computer.diskReading { kernel?.measured(reading) }
-        kernel?.setAccess(world.accessRules)
+        if let reading = computer.diskReading { kernel?.engine.measured(reading) }
+        kernel?.engine.setAccess(world.accessRules)
         if world.plan.options.isForLoad {
-            kernel?.stopwatch = { [ledger = world.ledger, number = computer.number] in ledger.worked[number] ?? 0 }
+            kernel?.engine.stopwatch = { [ledger = world.ledger, number = computer.number] in ledger.worked[number] ?? 0
+            }
         } else if directory.start.number.isMultiple(of: 3) {
             // On every third start, use a stopwatch that makes state machines appear slow. Event-loop turns then end in
             // the middle of a batch of entries, and members exhaust their time budgets.
             var nanoseconds: UInt64 = 0
-            kernel?.stopwatch = {
+            kernel?.engine.stopwatch = {
                 nanoseconds += nanoseconds.isMultiple(of: 40_000_000) ? 2_400_000 : 400_000
                 return nanoseconds
             }
         }
         // The oldest code represents an earlier release, which does not report an ID for its executable.
-        if code != .oldest { kernel?.programIsKnown(UInt64(highestVersion.rawValue) + 1) }
+        if code != .oldest { kernel?.engine.programIsKnown(UInt64(highestVersion.rawValue) + 1) }
         world.trace.add(
             scheduler.now, .processReady, UInt64(computer.number), directory.incarnation.rawValue,
             UInt64(recovered.servers.count))
@@ -179,7 +180,7 @@ package final class NodeProcess: Party, @unchecked Sendable {
     /// The current time according to the host's monotonic clock.
     var localTime: Instant { computer.clock.monotonic(at: scheduler.now) }
 
-    func tellTime() { kernel?.setTime(localTime, wallClock: computer.clock.wall(at: scheduler.now)) }
+    func tellTime() { kernel?.engine.setTime(localTime, wallClock: computer.clock.wall(at: scheduler.now)) }
 
     // MARK: Stopping
 
@@ -209,10 +210,10 @@ package final class NodeProcess: Party, @unchecked Sendable {
         phase = .stopping
         tellTime()
         kernel.stop()
-        kernel.refuseReads()
+        kernel.engine.refuseReads()
         _ = kernel.endTurn()
         world.checker.look(at: kernel, on: computer.number)
-        kernel.sayGoodbye()
+        kernel.engine.sayGoodbye()
         carryOut()
         world.checker.look(at: kernel, on: computer.number)
         // Stop the write-ahead log only after the records that are still in flight have reached it.
@@ -269,7 +270,8 @@ package final class NodeProcess: Party, @unchecked Sendable {
 
     private func carryOut() {
         guard let kernel else { return }
-        let output = kernel.drainOutput()
+        let events = kernel.drainEvents()
+        let output = kernel.engine.drainOutput()
         for record in output.records { world.trace.mix(record) }
         for job in output.jobs { world.trace.mix(job) }
         if !output.settledDeletions.isEmpty { log?.forgetDeletions(output.settledDeletions) }
@@ -280,12 +282,12 @@ package final class NodeProcess: Party, @unchecked Sendable {
         for job in output.machineJobs { start(job) }
         if let failure = output.failure { diskFailed(failure) }
         if !output.calls.isEmpty { world.wanted(output.calls, of: self) }
-        for event in output.events { world.heard(event, from: computer.number) }
+        for event in events { world.heard(event, from: computer.number) }
     }
 
     private func setAlarm() {
         guard let kernel else { return }
-        let deadline = kernel.deadline
+        let deadline = kernel.engine.deadline
         if let alarmAt, alarmAt <= deadline { return }
         planAlarm(deadline)
     }

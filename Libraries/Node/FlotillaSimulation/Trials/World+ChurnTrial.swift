@@ -103,7 +103,7 @@ extension World {
     }
 
     private func checkMemory(on host: Int) {
-        let bytes = computers[host].serving?.kernel?.bytesInMemory ?? 0
+        let bytes = computers[host].serving?.kernel?.engine.bytesInMemory ?? 0
         // Allow a small excess over the limit, because a follower accepts each append message as a whole.
         guard bytes > plan.options.memoryTableBytes + 2 * plan.options.appendBytes + TrialClient.longBytes * 2 else {
             return

@@ -120,7 +120,7 @@ extension World {
     private func endIsForgotten(_ cluster: ClusterID, _ random: inout Randomness) -> Bool {
         let kernels = computers.compactMap(\.serving?.kernel)
         let up = Set(computers.filter { $0.serving != nil }.map(\.lastNodeID))
-        guard kernels.allSatisfy({ up.isSuperset(of: $0.knownNodes) }) else { return true }
+        guard kernels.allSatisfy({ up.isSuperset(of: $0.engine.knownNodes) }) else { return true }
         for _ in 0..<5 {
             letWeeksPass(&random)
             wait(2_500_000_000)

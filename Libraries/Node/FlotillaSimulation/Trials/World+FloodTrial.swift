@@ -27,7 +27,7 @@ extension World {
             greedy.value(ofKey: 0, in: busy.uid, on: home, random.pick([.local, .consistent]))
         }
         var quiet = QuietWriter(leaders[0], on: home, trialClient, limit: 50_000_000, rule: .sharedLoop)
-        var held: Int { computers[home].serving?.kernel?.bytesForAnswers ?? 0 }
+        var held: Int { computers[home].serving?.kernel?.engine.bytesForAnswers ?? 0 }
         let isAnswered = advance(for: Self.healLimit, every: 1_000_000) { [self] in
             quiet.check(in: self)
             if held > 3 << 20 { fail(.bound, "n\(home + 1) holds \(held) bytes for two clients") }

@@ -82,7 +82,7 @@ extension World {
 
     /// Whether any of `others` is connected with `host`.
     func isConnected(_ host: Int, with others: [Int]) -> Bool {
-        others.contains { computers[$0].serving?.kernel?.isConnected(to: computers[host].name) ?? false }
+        others.contains { computers[$0].serving?.kernel?.engine.isConnected(to: computers[host].name) ?? false }
     }
 
     /// Kills a node, waits for the messages that it has sent to arrive, and restarts it on an empty disk.

@@ -14,7 +14,7 @@ extension World {
 
     private func rebuild(_ host: Int, at node: Int, _ client: TrialClient) -> Bool {
         let isDone = advance(for: Self.healLimit, every: 200_000_000) {
-            let isMet = computers[node].serving?.kernel?.nodesUp.contains(computers[host].lastNodeID) == true
+            let isMet = computers[node].serving?.kernel?.engine.nodesUp.contains(computers[host].lastNodeID) == true
             return isMet && answer(to: .rebuildNode(computers[host].name), of: node, by: client) == .done
         }
         return reached("rebuild n\(host + 1)", isDone)

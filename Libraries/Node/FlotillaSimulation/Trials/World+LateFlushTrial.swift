@@ -29,7 +29,7 @@ extension World {
         else { return false }
         join(one, with: [two, three])
         var isLevel = advance(for: Self.healLimit) { self.areLevel(request.cluster) }
-        if !isLevel, computers[one].serving?.kernel?.isLogAtLimit == true {
+        if !isLevel, computers[one].serving?.kernel?.engine.isLogAtLimit == true {
             // Restore the disk's speed if the write-ahead log is full. A full log waits until all members have flushed
             // their segments, which can take minutes on the slow disk.
             disk.troubles = FileTroubles()

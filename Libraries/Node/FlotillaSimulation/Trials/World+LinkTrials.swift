@@ -97,7 +97,7 @@ extension World {
         wait(100_000_000)
         let isLevel = advance(for: Self.healLimit) { [self] in
             quiet.check(in: self)
-            let queued = computers[home].serving?.kernel?.longestPeerQueue ?? 0
+            let queued = computers[home].serving?.kernel?.engine.longestPeerQueue ?? 0
             if queued > (256 + 32) << 10 { fail(.sharedLink, "n\(home + 1) has queued \(queued) bytes for one node") }
             let sent = network.bytesSent(from: home, to: other) - before
             if sent * 10 > lacking * 12 {

@@ -108,7 +108,7 @@ extension World {
 
     /// Returns the names of the running nodes that have a member of the cluster, whether running, stopped or `lost`.
     func hosts(of cluster: ClusterID) -> [NodeName] {
-        computers.filter { $0.serving?.kernel?.hasAnything(of: cluster) ?? false }.map(\.name)
+        computers.filter { $0.serving?.kernel?.engine.hasAnything(of: cluster) ?? false }.map(\.name)
     }
 
     /// Asks a node to delete one member without removing it from its cluster's configuration.

@@ -45,7 +45,7 @@ extension World {
         let read = OwnRead()
         let committed = checker.lastCommitted(of: cluster.cluster)
         let isAsked: Void? = computers[host].serving?.act { kernel in
-            kernel.look(at: cluster.name, .consistent, timeout: .seconds(3)) { [unowned self] result in
+            kernel.engine.look(at: cluster.name, .consistent, timeout: .seconds(3)) { [unowned self] result in
                 if read.isOver { fail(.kernel, "a read at n\(host + 1) ends twice") }
                 read.isOver = true
                 guard case .success((_, let context)) = result else { return }

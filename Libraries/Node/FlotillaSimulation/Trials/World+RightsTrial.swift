@@ -40,6 +40,6 @@ extension World {
 
     private func giveTrialClient(_ right: String?) {
         trialClientRight = right
-        for computer in computers { computer.serving?.act { $0.setAccess(accessRules) } }
+        for computer in computers { computer.serving?.act { $0.engine.setAccess(accessRules) } }
     }
 }

@@ -98,7 +98,7 @@ extension World {
     func areConnected(_ nodes: [Int]) -> Bool {
         nodes.allSatisfy { node in
             guard let kernel = computers[node].serving?.kernel else { return false }
-            return nodes.allSatisfy { $0 == node || kernel.isConnected(to: computers[$0].name) }
+            return nodes.allSatisfy { $0 == node || kernel.engine.isConnected(to: computers[$0].name) }
         }
     }
 

@@ -18,16 +18,16 @@ extension Queue: MachineWithAges {
     public var overview: [NamedValue] {
         let status = status
         return [
-            NamedValue("queue_messages_ready", UInt64(status.ready)),
-            NamedValue("queue_messages_held", UInt64(status.held)),
-            NamedValue("queue_messages_delayed", UInt64(status.delayed)),
-            NamedValue("queue_dead_letters", UInt64(status.dead)),
+            NamedValue(.queueMessagesReady, UInt64(status.ready)),
+            NamedValue(.queueMessagesHeld, UInt64(status.held)),
+            NamedValue(.queueMessagesDelayed, UInt64(status.delayed)),
+            NamedValue(.queueDeadLetters, UInt64(status.dead)),
             NamedValue("queue_consumers", UInt64(status.consumers)),
             NamedValue("queue_refused_messages_total", tallies.refused),
             NamedValue("queue_expired_messages_total", tallies.expired),
-            NamedValue("queue_messages_max", UInt64(settings.messagesMax)),
-            NamedValue("queue_bytes", UInt64(status.bytes)),
-            NamedValue("queue_bytes_max", UInt64(settings.bytesMax)),
+            NamedValue(.queueMessagesMax, UInt64(settings.messagesMax)),
+            NamedValue(.queueBytes, UInt64(status.bytes)),
+            NamedValue(.queueBytesMax, UInt64(settings.bytesMax)),
             NamedValue("queue_deliveries_max", UInt64(settings.deliveriesMax)),
         ]
     }

@@ -171,8 +171,8 @@ public struct Tree: StateMachine, MachineWithScans {
             NamedValue("tree_compacted_revision", UInt64(clamping: history.compacted)),
             NamedValue("tree_live_bytes", UInt64(liveBytes)),
             NamedValue("tree_history_bytes", UInt64(records.historyBytes)),
-            NamedValue("tree_max_bytes", UInt64(settings.maxBytes)), NamedValue("tree_leases", UInt64(leases.count)),
-            NamedValue("tree_triggers", UInt64(triggers.count)), NamedValue("tree_used_bytes", UInt64(usedBytes)),
+            NamedValue(.treeMaxBytes, UInt64(settings.maxBytes)), NamedValue("tree_leases", UInt64(leases.count)),
+            NamedValue("tree_triggers", UInt64(triggers.count)), NamedValue(.treeUsedBytes, UInt64(usedBytes)),
         ] + triggerLag
     }
 }
