@@ -281,9 +281,9 @@ import Testing
             #expect(try await stage.archiver("export", "--snapshot", "\(newest)", "--to", exported).status == 0)
             let right = try Data(contentsOf: URL(filePath: exported))
             let whole = try Data(contentsOf: URL(filePath: stage.database))
-            var damaged: String?
+            var corrupted: String?
             // Try at least 30 bits, and go on until one of them was in the newest snapshot.
-            for round in 0..<1_000 where round < 30 || damaged == nil {
+            for round in 0..<1_000 where round < 30 || corrupted == nil {
                 var bytes = whole
                 let place = Int.random(in: 0..<bytes.count)
                 bytes[place] ^= 1 << UInt8.random(in: 0..<8)
@@ -302,9 +302,9 @@ import Testing
                     #expect(again.status == 0, "bit \(place) of \(whole.count)")
                     continue
                 }
-                if verified.output.contains("snapshot \(newest) of kv") { damaged = copy }
+                if verified.output.contains("snapshot \(newest) of kv") { corrupted = copy }
             }
-            let copy = try #require(damaged, "one in the snapshot itself")
+            let copy = try #require(corrupted, "one in the snapshot itself")
             let refused = try await run(
                 "flotilla-archiver",
                 [

@@ -25,7 +25,7 @@ import Testing
 
     /// Starts a second cluster named `c` while the node of the first cluster is down. Retries until the catalogue has
     /// released the name, because the catalogue may still be electing a leader or may not exist yet.
-    private func startNamesake(on members: String, in fleet: LocalCluster) async throws -> ToolResult {
+    private func startDuplicate(on members: String, in fleet: LocalCluster) async throws -> ToolResult {
         try await eventually(within: 60, "the catalogue does not hold the name") { () -> ToolResult? in
             _ = try await fleet.command("cluster forget c --force")
             let start = try await fleet.command("cluster start c --members \(members)")
@@ -54,7 +54,7 @@ import Testing
             try await fleet.must("cluster start c --members n2")
             try await fleet.must("put precious yes --cluster c")
             try await fleet["n2"].killed()
-            let second = try await startNamesake(on: "n1", in: fleet)
+            let second = try await startDuplicate(on: "n1", in: fleet)
             #expect(second.status == 0 && second.error.contains("could not check these nodes"), "\(second.error)")
             let id = try #require(
                 try await fleet.command("cluster list --output json").output.firstMatch(of: /[0-9a-f]{32}/)
@@ -81,7 +81,7 @@ import Testing
         try await LocalCluster.with(4) { fleet in
             try await fleet.must("cluster start c --members n4")
             try await fleet["n4"].killed()
-            #expect(try await startNamesake(on: "n1,n2", in: fleet).status == 0)
+            #expect(try await startDuplicate(on: "n1,n2", in: fleet).status == 0)
             try await fleet.restart("n4")
             for name in ["n1", "n2"] { try await fleet[name].prints("two clusters have one name") }
             for line in ["node drain n1", "node undrain n1", "node drain n2"] { try await fleet.must(line) }

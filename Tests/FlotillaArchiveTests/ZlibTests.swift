@@ -28,7 +28,7 @@ import Testing
     @Test func `a chunk with an invalid declared size is rejected before memory is allocated`() throws {
         let chunk = Chunk(stored: .file, rawBytes: .max, checksum: 0, data: [1, 2, 3])
         #expect { try chunk.bytes("piece 3") } throws: {
-            ($0 as? ArchiveError)?.code == .damaged && "\($0)".contains("piece 3")
+            ($0 as? ArchiveError)?.code == .corrupted && "\($0)".contains("piece 3")
         }
         #expect(throws: ArchiveError.self) {
             try Chunk(stored: .file, rawBytes: -1, checksum: 0, data: [1, 2, 3]).bytes("piece 3")

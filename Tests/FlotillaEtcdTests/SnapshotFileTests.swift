@@ -89,11 +89,11 @@ import Testing
         #expect(file.leases.map(\.seconds) == (count == 0 ? [60] : [60, 2]))
     }
 
-    @Test func `each kind of damage has its own error`() throws {
+    @Test func `each kind of corruption has its own error`() throws {
         let intact = try written((0..<20).map { record($0, valueBytes: 1_000) })
-        func expect(_ text: String, checksHash: Bool = false, _ damage: (inout ByteBuffer) -> Void) {
+        func expect(_ text: String, checksHash: Bool = false, _ corruption: (inout ByteBuffer) -> Void) {
             var bytes = intact
-            damage(&bytes)
+            corruption(&bytes)
             let error = #expect(throws: EtcdFileError.self) { try read(bytes, checksHash: checksHash) }
             #expect(error?.description.contains(text) == true, "\(String(describing: error))")
         }

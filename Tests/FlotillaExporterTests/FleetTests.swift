@@ -205,11 +205,11 @@ extension Fleet {
     }
 
     @Test func `a lost member and its replacement on the same node yield one sample`() throws {
-        let damaged = NodeOverview.Server(
+        let corrupted = NodeOverview.Server(
             id: try ServerID("a@n1"), uid: ServerUID(high: 2, low: 2), cluster: try ClusterName("a"), machine: "kv",
             state: "lost", leader: nil, note: "damaged", values: [])
         let fleet = Fleet(nodes: [
-            try Sample.node("n1", [damaged, try Sample.server("a", on: "n1", state: "leader", leader: "n1")])
+            try Sample.node("n1", [corrupted, try Sample.server("a", on: "n1", state: "leader", leader: "n1")])
         ])
         let shown = FleetMetrics(fleet: fleet, details: DetailFilter(pattern: "*", limit: 100)).text(.prometheus)
         let samples = shown.split(separator: "\n").filter { $0.hasPrefix("flotilla_server_is_leader{") }
@@ -236,7 +236,7 @@ extension Fleet {
     }
 }
 
-@Suite struct NamesakeTests {
+@Suite struct DuplicateNameTests {
     private let ids = [ClusterID(high: 0, low: 1), ClusterID(high: 0, low: 2)]
 
     /// Returns a fleet with two clusters named `a`. The first has its leader on n1. The second has a single member,

@@ -46,7 +46,7 @@ import Testing
             }
         }
         #expect(obstacles { $0.isCandidate = true } == [nil, .candidate, .candidate])
-        #expect(obstacles { $0.hasNamesake = true } == [nil, .namesake, .namesake])
+        #expect(obstacles { $0.hasDuplicateName = true } == [nil, .duplicate, .duplicate])
         #expect(obstacles { $0.isFull = true } == [nil, nil, .full])
         #expect(obstacles { $0.machines = ["tree": 0...1] } == [nil, .lacksMachine("kv", 1), .lacksMachine("kv", 1)])
         #expect(obstacles { $0.machines = ["kv": 0...0] }[0] == .oldMachine("kv", needed: 1, highest: 0))

@@ -17,8 +17,8 @@ import Testing
         #expect(scene.decision.step == .replace(members[2], on: Scene.id(2)))
     }
 
-    @Test mutating func `a damaged member stays while its vote is needed, or while another member catches up`() {
-        scene.cluster.damaged = [members[2].uid]
+    @Test mutating func `a corrupted member stays while its vote is needed, or while another member catches up`() {
+        scene.cluster.corrupted = [members[2].uid]
         #expect(scene.decision.step == .replace(members[2], on: Scene.id(2)))
         scene.cluster.absent = [members[1].uid]
         #expect(scene.decision.step == nil)

@@ -86,7 +86,7 @@ import Testing
         store.flush(server, through: 8)
         try finish("thin 1...8", with: .flushed([], unread: .corrupt(file)))
         #expect(host.events.drain() == ["snapshot written", "read failed", "flushed"])
-        #expect(log.damagedSnapshots.needsReplacement)
+        #expect(log.corruptedSnapshots.needsReplacement)
     }
 
     @Test func `a flush on a full disk is retried after a second`() throws {

@@ -27,7 +27,7 @@ import Testing
         #expect(notifies { store.limitTail(of: server, toAfter: 5) })
         #expect(notifies { store.holdLog(of: server, from: 9, for: 1) { _ in true } })
         #expect(notifies { store.offerSnapshot(of: server, to: memberA) })
-        try findDamage(at: [3])
+        try findCorruption(at: [3])
         #expect(notifies { checkRepairs(after: 1) })
         #expect(notifies { store.repair(server, segment: 2) })
         #expect(notifies { receiveOffer(20) })

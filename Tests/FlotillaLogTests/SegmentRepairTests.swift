@@ -11,7 +11,7 @@ import Testing
     init() throws { try writeSegment() }
 
     @Test func `a corrupted segment is examined, rewritten with entries from other members, and deleted`() throws {
-        try findDamage(at: [3, 4, 7])
+        try findCorruption(at: [3, 4, 7])
         receiveEntries(entries([3, 4]), first: 3)
         receiveEntries(entries([7]), first: 7)
         #expect(host.messages.drain() == ["ask A for [3, 4, 7]", "ask A for [7]"])
@@ -51,7 +51,7 @@ import Testing
         truncated.moveWriterIndex(to: 120)
         for bytes in [corrupt, truncated, entries([4]), entries([3], term: 2), entries([3, 4, 5])] {
             let node = try Self()
-            try node.findDamage(at: [3, 4])
+            try node.findCorruption(at: [3, 4])
             node.receiveEntries(bytes, first: 3)
             #expect(node.host.messages.drain() == ["ask A for [3, 4]", "ask B for [3, 4]"])
         }
@@ -73,7 +73,7 @@ import Testing
     }
 
     @Test func `a repair asks another member after a second, and still accepts a late reply`() throws {
-        try findDamage(at: [3])
+        try findCorruption(at: [3])
         checkRepairs(after: 0)
         #expect(host.messages.drain() == ["ask A for [3]"])
         checkRepairs(after: 1)
@@ -84,7 +84,7 @@ import Testing
 
     @Test func `a repair that receives no replies alternates with a queued repair`() throws {
         try writeSegment()
-        try findDamage(at: [3])
+        try findCorruption(at: [3])
         store.repair(server, segment: try #require(log.segments.lookUp(11)).number)
         store.repair(server, segment: 1)
         checkRepairs(after: 1)
@@ -94,7 +94,7 @@ import Testing
     }
 
     @Test func `a repair does not rewrite a segment that a compaction has deleted`() throws {
-        try findDamage(at: [3])
+        try findCorruption(at: [3])
         try takeSnapshot(appending: 10)
         var outcome = CompactionOutcome()
         outcome.needless = [1]
@@ -108,10 +108,10 @@ import Testing
         let file = try takeSnapshot()
         try settle()
         for error in [StorageError.diskFull, .unreadable(file.path), .writeFailed] {
-            try findDamage(at: [])
+            try findCorruption(at: [])
             try fail("repair 1...10 with 0 bytes", with: error)
         }
-        #expect(host.fatalErrors == [.writeFailed] && log.damagedSnapshots.needsReplacement)
+        #expect(host.fatalErrors == [.writeFailed] && log.corruptedSnapshots.needsReplacement)
     }
 
     @Test func `a truncation before a repair does not cause WAL files to be retained during the repair`() throws {
@@ -127,7 +127,7 @@ import Testing
 
     @Test func `a reply is appended in place, without a copy of the entries that were fetched before`() throws {
         let indexes = (1...10).map { LogIndex(UInt64($0)) }
-        try findDamage(at: indexes)
+        try findCorruption(at: indexes)
         var addresses: Set<UnsafeRawPointer?> = []
         // The buffer grows to 1,024 bytes with the sixth entry.
         for index in indexes.dropLast() {

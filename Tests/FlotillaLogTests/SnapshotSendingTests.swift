@@ -80,7 +80,7 @@ import Testing
         for offset: UInt64 in [0, 100, 0, 100, 0, 100, 0] { receiveRequest(for: 10, at: .file(offset: offset)) }
         #expect(log.outgoing[memberA]?.isRepeating == true)
         try fail("verify 10", with: .corrupt(try #require(log.floor)))
-        #expect(!jobs.contains("verify 10") && log.damagedSnapshots.needsReplacement)
+        #expect(!jobs.contains("verify 10") && log.corruptedSnapshots.needsReplacement)
     }
 
     @Test func `a request for an unknown snapshot starts no transfer`() {

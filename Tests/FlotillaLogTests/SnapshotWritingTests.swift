@@ -67,7 +67,7 @@ import Testing
             let file = try takeSnapshot(appending: 1)
             advance(seconds: seconds)
             store.repair(server, after: .unreadable(file.path))
-            #expect(log.damagedSnapshots.needsReplacement == isReplaced)
+            #expect(log.corruptedSnapshots.needsReplacement == isReplaced)
             #expect(receiveRequest(for: file.index) == "accepted")
         }
     }
@@ -77,6 +77,6 @@ import Testing
         receiveRequest(for: 10)
         try takeSnapshot(appending: 10)
         store.repair(server, after: .corrupt(old))
-        #expect(receiveRequest(for: 10) == "gone" && !log.damagedSnapshots.needsReplacement)
+        #expect(receiveRequest(for: 10) == "gone" && !log.corruptedSnapshots.needsReplacement)
     }
 }

@@ -21,7 +21,7 @@ import Testing
         try takeSnapshot()
         receiveRequest(for: 10)
         try settle()
-        try findDamage(at: [3])
+        try findCorruption(at: [3])
         store.repair(server, segment: 2)
         receiveOffer(20)
         _ = store.holdSnapshot(snapshotName(10), of: server, for: 1)
@@ -42,7 +42,7 @@ import Testing
         replaceServer(isStarting: false)
         retryJobs(after: 1)
         #expect(jobs == ["abandon", "remove snapshots [10]"])
-        #expect(log.damagedSnapshots.needsReplacement && log.offersIgnoredUntil != nil)
+        #expect(log.corruptedSnapshots.needsReplacement && log.offersIgnoredUntil != nil)
     }
 
     @Test(arguments: [false, true])

@@ -11,7 +11,7 @@ import Testing
 
     /// Starts a repair of the entry at `index`, and makes all members reply for ten seconds that they lack the entry.
     private func exhaustRepair(of index: LogIndex) throws {
-        try findDamage(at: [index])
+        try findCorruption(at: [index])
         try settle()
         for seconds in [0, 9, 1] {
             #expect(host.events.drain() == [])
@@ -45,7 +45,7 @@ import Testing
 
     @Test func `a repair is not abandoned while a member is unreachable`() throws {
         host.membersDown = [memberA]
-        try findDamage(at: [3])
+        try findCorruption(at: [3])
         for _ in 1...3 {
             receiveEmptyReplies(for: 3, from: [memberB])
             #expect(host.messages.drain() == ["ask B for [3]"])
@@ -65,7 +65,7 @@ import Testing
     }
 
     @Test func `receiving an entry restarts the timeout after which a repair is abandoned`() throws {
-        try findDamage(at: [3, 4])
+        try findCorruption(at: [3, 4])
         receiveEmptyReplies(for: 3)
         checkRepairs(after: 10)
         receiveEntries(entries([3]), first: 3)
@@ -75,7 +75,7 @@ import Testing
 
     @Test func `a queued repair starts only when the running repair has been abandoned`() throws {
         try writeSegment()
-        try findDamage(at: [3])
+        try findCorruption(at: [3])
         receiveEmptyReplies(for: 3)
         store.repair(server, segment: try #require(log.segments.lookUp(11)).number)
         checkRepairs(after: 10)

@@ -72,8 +72,8 @@ import Testing
 
     @Test(arguments: [false, true])
     func `a WAL file is retained for a quarantined member only if the member may recover`(mayComeBack: Bool) {
-        let damage = Damage(file: "data", offset: 0, kind: .directory, isRefusal: mayComeBack)
-        host.quarantined = [LostServer(uid: stranger, creation: nil, damage: damage)]
+        let corruption = Corruption(file: "data", offset: 0, kind: .directory, isRefusal: mayComeBack)
+        host.quarantined = [LostServer(uid: stranger, creation: nil, corruption: corruption)]
         store.logFilesClosed([WALFileContents(sequence: 1, shares: [.init(server: stranger, last: 1, bytes: 100)])])
         #expect(store.closedFileCount == (mayComeBack ? 1 : 0))
     }

@@ -151,13 +151,13 @@ struct DiskFaultTests {
         }
         var places: Set<Int> = []
         for seed in 1...200 as ClosedRange<UInt64> {
-            for kind in DiskDamage.allCases {
+            for kind in DiskCorruption.allCases {
                 var settings = DiskSettings()
                 settings.tearsSectors = false
                 let world = DiskWorld(seed: seed, settings: settings)
                 let process = DiskProcess(world)
                 var random = Randomness(seed: seed)
-                #expect(world.disk.damageAtRest(kind, using: &random) == nil)
+                #expect(world.disk.corruptAtRest(kind, using: &random) == nil)
                 try process.perform(.makeDirectory(path: "/wal"))
                 let file = try process.open("/wal/1.wal", [.write, .create])
                 try process.perform(.zeroFill(file, count: 32_768))
@@ -165,7 +165,7 @@ struct DiskFaultTests {
                 try process.perform(.syncAll(file))
                 try process.write(file, at: 5 * 4_096, bytes(5, 4_096))
                 let before = try #require(world.disk.contents("/wal/1.wal"))
-                #expect(world.disk.damageAtRest(kind, using: &random) != nil)
+                #expect(world.disk.corruptAtRest(kind, using: &random) != nil)
                 let after = try #require(world.disk.contents("/wal/1.wal"))
                 try #require(before.count == 8 * 4_096 && after.count == before.count)
                 let changed = (0..<8).filter { block($0, of: before) != block($0, of: after) }
@@ -195,7 +195,7 @@ struct DiskFaultTests {
             let left = try #require(world.disk.contents("/wal/1.wal"))
             var random = Randomness(seed: seed)
             let isWitness = Array(left[8_192..<12_288]) == bytes(2, 4_096)
-            #expect((world.disk.damageAtRest(.flippedBit, using: &random) != nil) == isWitness)
+            #expect((world.disk.corruptAtRest(.flippedBit, using: &random) != nil) == isWitness)
         }
     }
 

@@ -104,7 +104,7 @@ final class DiskLogLife: @unchecked Sendable {
             let node = try await Recovery.run(
                 settings: settings, nodeID: directory.nodeID, bases: [Self.uid: base], files: files)
             if let lost = node.lost.first {
-                throw StorageError(.corrupt, lost.damage?.description ?? "\(lost.uid) was lost before")
+                throw StorageError(.corrupt, lost.corruption?.description ?? "\(lost.uid) was lost before")
             }
             let server = node.servers.first
             isNew = server == nil

@@ -102,13 +102,13 @@ struct DiskLogTests {
                 history.cutOff(life)
             }
             var random = Randomness(seed: seed)
-            let kind = random.pick(DiskDamage.allCases)
-            guard let damage = history.world.disk.damageAtRest(kind, using: &random) else { continue }
+            let kind = random.pick(DiskCorruption.allCases)
+            guard let corruption = history.world.disk.corruptAtRest(kind, using: &random) else { continue }
             do {
                 _ = try history.start()
                 harmless += 1
             } catch let error as StorageError {
-                #expect(error.code == .corrupt, "seed \(seed), \(damage): \(error)")
+                #expect(error.code == .corrupt, "seed \(seed), \(corruption): \(error)")
                 refused += 1
             }
         }

@@ -10,7 +10,7 @@ struct OperatorTests {
         options.clusters = []
         let world = World(Plan(seed: 1, options: options))
         defer { world.finish() }
-        let (nodes, client) = ([0, 1, 2], TrialClient(world: world))
+        let (nodes, client) = ([0, 1, 2], ScenarioClient(world: world))
         defer { client.close() }
         var random = Randomness.of("details", seed: 1)
         for computer in world.computers { computer.start() }

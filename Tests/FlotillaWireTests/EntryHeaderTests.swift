@@ -69,10 +69,10 @@ struct EntryHeaderTests {
     func bits() {
         let bytes = encoded
         for bit in 0..<(bytes.count * 8) {
-            var damaged = bytes
-            damaged[bit / 8] ^= 1 << (bit % 8)
+            var corrupted = bytes
+            corrupted[bit / 8] ^= 1 << (bit % 8)
             let expected: EntryHeader.Damage = bit / 8 < EntryHeader.byteCount ? .headerChecksum : .bodyChecksum
-            #expect(throws: expected) { try verify(damaged) }
+            #expect(throws: expected) { try verify(corrupted) }
         }
     }
 

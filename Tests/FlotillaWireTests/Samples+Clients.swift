@@ -114,7 +114,7 @@ extension Sample {
         Sample(
             "forget-node", "may node n2 be forgotten, under one identity?", correlation: 42,
             .request(
-                .forgetNode(node(2).name, [NodeID(high: 7, low: 2)], isTrial: true, timeoutMilliseconds: 5_000))),
+                .forgetNode(node(2).name, [NodeID(high: 7, low: 2)], isDryRun: true, timeoutMilliseconds: 5_000))),
         Sample("list-versions", "what can the node run?", correlation: 44, .request(.listVersions)),
         Sample(
             "approve-versions", "clusters may run version 3 of a machine", correlation: 45,

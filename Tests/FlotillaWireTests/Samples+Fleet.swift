@@ -100,7 +100,9 @@ extension Sample {
                             cluster: cluster, machine: "kv", local: uid(1), leader: uid(1), term: 5,
                             configuration: configuration)
                     ) {
-                        $0.namesakes = [.init(cluster: ClusterID(high: 0, low: 1), node: node(4).name, isSingle: true)]
+                        $0.namesakes = [
+                            .init(cluster: ClusterID(high: 0, low: 1), node: node(4).name, isSingle: true)
+                        ]
                     }
                 ))),
         Sample(

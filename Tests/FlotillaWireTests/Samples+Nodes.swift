@@ -86,7 +86,7 @@ extension Sample {
         Sample("servers-lost", "two servers are not whole any more", .peer(.serversLost([uid(3), uid(4)]))),
         Sample(
             "left-behind", "another member has gone on without this one",
-            .peer(.leftBehind([PeerMessage.LeftBehind(cluster: cluster, server: uid(3), survivor: 0x1234)]))),
+            .peer(.excluded([PeerMessage.Exclusion(cluster: cluster, server: uid(3), survivor: 0x1234)]))),
         Sample("unknown-server", "no such server is hosted", .peer(.unknownServer(uid(3), cluster))),
         Sample(
             "snapshot-request", "asks for the file of the snapshot through index 400 from byte 262144 on",

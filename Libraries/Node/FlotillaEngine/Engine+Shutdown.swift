@@ -34,7 +34,7 @@ extension Engine {
             peer.link = nil
             peer.standby.removeAll()
             peer.sharedServers.removeAll()
-            peer.excludedServers.removeAll()
+            peer.unlistedServers.removeAll()
         }
         for link in links.all { link.lastServer = nil }
         waitingWork = WaitingWork()

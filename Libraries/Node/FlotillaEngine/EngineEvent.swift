@@ -32,7 +32,7 @@ package enum EngineEvent: Sendable, Equatable {
     case serverStarted(ServerID, ClusterID)
     /// A member's snapshot or state is permanently corrupted. The member asks its leader for a replacement, and
     /// continues to vote until it is replaced.
-    case serverDamaged(ServerID, reason: String)
+    case serverCorrupted(ServerID, reason: String)
 
     // MARK: State machines
 

@@ -10,7 +10,7 @@ extension Eligibility {
         case oldMachine(String, needed: MachineVersion, highest: MachineVersion)
         case lacksMachine(String, MachineVersion)
         case awaitsMachine(String)
-        case namesake
+        case duplicate
         case lacks(Resource)
         case crowded(Resource)
         case full
@@ -52,7 +52,7 @@ extension Eligibility {
             case .lacksMachine(let name, let version):
                 "node \(node) lacks version \(version) of the state machine \(name)"
             case .awaitsMachine(let name): "node \(node) has not reported the state machine \(name)"
-            case .namesake: "node \(node) already has another cluster of this name"
+            case .duplicate: "node \(node) already has another cluster of this name"
             case .lacks(.memory): "node \(node) has too little memory for the member (memory-max-bytes)"
             case .lacks(.disk): "node \(node) has too little disk space for the member"
             case .crowded(let resource):

@@ -18,7 +18,7 @@ package struct Eligibility: Sendable {
         /// connection, until the node has reported its state machines.
         package var machines: [String: ClosedRange<MachineVersion>]?
         /// Whether the node already hosts a different cluster with the same name.
-        package var hasNamesake = false
+        package var hasDuplicateName = false
         /// Whether the node currently has no memory or WAL space for more log entries.
         package var isFull = false
         package var freeCapacity = FreeCapacity()
@@ -92,7 +92,7 @@ package struct Eligibility: Sendable {
 
     package func verdict(on node: Node) -> Verdict {
         if let obstacle = obstacle(inRoster: node) ?? obstacle(inCode: node) { return .refused(obstacle) }
-        if node.hasNamesake, purpose >= .request { return .refused(.namesake) }
+        if node.hasDuplicateName, purpose >= .request { return .refused(.duplicate) }
         let verdict = verdict(onCapacityOf: node)
         return verdict.obstacle == nil && node.isFull && purpose == .healing ? .refused(.full) : verdict
     }

@@ -44,7 +44,7 @@ extension MemberReplacementPlanner {
     private func needs(of cluster: Cluster) -> [Need] {
         let members = cluster.configuration.members
         let unusable =
-            members.filter { cluster.lost.contains($0.uid) } + members.filter { cluster.damaged.contains($0.uid) }
+            members.filter { cluster.lost.contains($0.uid) } + members.filter { cluster.corrupted.contains($0.uid) }
         let rebuilt = members.compactMap { member -> Need? in
             guard let old = nodes[member.nodeID], old.isReplaced, old.health == .down, let disk = otherDisk(of: member),
                 nodes[disk]?.isReached == true

@@ -41,7 +41,7 @@ extension MemberReplacementPlanner {
         /// The members whose running nodes report that the member's data is lost.
         package var lost: Set<ServerUID> = []
         /// The running members that have asked to be replaced, because they are corrupted or can't catch up.
-        package var damaged: Set<ServerUID> = []
+        package var corrupted: Set<ServerUID> = []
         /// Whether a new member is catching up in order to become a voter.
         package var isCatchingUp = false
         /// The members that have recently reported that they cannot become leader.

@@ -17,7 +17,7 @@ package struct UnusableMembers {
     package var isEmpty: Bool { lost.isEmpty && requests.isEmpty }
 
     /// The running members that have recently asked for a replacement.
-    package var damaged: [ServerUID] { requests.map(\.member) }
+    package var corrupted: [ServerUID] { requests.map(\.member) }
 
     package mutating func noteLoss(of member: ServerUID) { if !lost.contains(member) { lost.append(member) } }
 
@@ -31,7 +31,7 @@ package struct UnusableMembers {
     ///
     /// - Returns: Whether a member has left the cluster.
     package mutating func update(at now: Instant, hasLeft: (ServerUID) -> Bool) -> Bool {
-        let wasReplaced = (lost + damaged).contains(where: hasLeft)
+        let wasReplaced = (lost + corrupted).contains(where: hasLeft)
         lost.removeAll(where: hasLeft)
         requests.removeAll { hasLeft($0.member) || $0.until <= now }
         return wasReplaced

@@ -62,7 +62,7 @@ extension Kernel {
             var shown = NodeOverview.Server(
                 id: creation.id, uid: server.uid, cluster: creation.clusterName, machine: creation.machine,
                 state: MemberStatus.lost.rawValue, leader: nil,
-                note: server.damage?.description
+                note: server.corruption?.description
                     ?? "it was given up: its files were damaged, or another member has gone on alone",
                 values: [])
             shown.membership = ReportedMembership(
@@ -78,7 +78,7 @@ extension Kernel {
             NamedValue(.lostServers, UInt64(servers.lost.count { !$0.isCatalogue })),
             NamedValue("failing_snapshots", UInt64(servers.count { $0.snapshotRetry.fault != nil })),
             NamedValue("deletions", UInt64(deletions.count)),
-            NamedValue("duplicate_names", UInt64(duplicateNames)),
+            NamedValue("duplicate_names", UInt64(duplicateNameCount)),
             NamedValue("format_level", UInt64(ownRow.level.rawValue)),
             NamedValue("auto_heal", configuration.healsAutomatically ? 1 : 0),
             NamedValue("configured_peers", UInt64(configuredPeers.count)),

@@ -182,7 +182,7 @@ package final class Kernel {
         engine.attach(self)
         recoverRoster(of: recovered)
         for seed in seeds where seed.name != identity.name { engine.addSeed(named: seed.name, at: seed.address) }
-        for server in recovered.lost { quarantine(server, because: server.damage?.description) }
+        for server in recovered.lost { quarantine(server, because: server.corruption?.description) }
         for server in recovered.servers { engine.addToGate(server.creation) }
         for server in engine.inOrderOfRecovery(recovered.servers) { recover(server) }
         recoverDeletions(of: recovered)

@@ -64,7 +64,7 @@ package enum KernelEvent: Sendable, Equatable {
     /// The `ServerID` is `nil` if the member's name cannot be read.
     case serverLost(ServerUID, ServerID?, reason: String)
     /// A member on this node was quarantined, because a shrink made a member on another node the cluster's only member.
-    case serverLeftBehind(ServerID, by: NodeName)
+    case serverExcluded(ServerID, by: NodeName)
     /// A leader on this node has replaced a `lost` member on another node.
     case memberReplaced(ClusterName, NodeName)
     /// A leader on this node has completed the move of a member to another node by removing the old member.

@@ -43,7 +43,7 @@ package final class ServerLog {
     var compaction = Compaction() { didSet { changed() } }
     package internal(set) var reclaiming: Reclaiming { didSet { changed() } }
     var failedRemovals = FailedRemovals() { didSet { changed() } }
-    package internal(set) var damagedSnapshots = DamagedSnapshots() { didSet { changed() } }
+    package internal(set) var corruptedSnapshots = CorruptedSnapshots() { didSet { changed() } }
     /// The repair in progress, if any. Invariant: unless the repair is in the `fetching` phase, `work.segmentJob` is
     /// `repair`.
     @Indirect var repair: Repair? { didSet { changed() } }
@@ -99,7 +99,7 @@ package final class ServerLog {
         work = old.work
         compaction = old.compaction
         failedRemovals = old.failedRemovals
-        damagedSnapshots = old.damagedSnapshots
+        corruptedSnapshots = old.corruptedSnapshots
         repairBacklog = old.repairBacklog
         offersIgnoredUntil = old.offersIgnoredUntil
         outgoing = old.outgoing

@@ -202,7 +202,7 @@ public final class FlotillaNode: Service {
                 "the file system of \(configuration.dataDirectory) can't be asked to make names in directories durable; it must do so by itself"
             )
         }
-        for damage in report.harmless { logger.warning("harmless damage: \(damage)") }
+        for corruption in report.harmless { logger.warning("harmless damage: \(corruption)") }
     }
 
     // MARK: Start

@@ -17,7 +17,7 @@ extension NodeRuntime {
             logger.error(
                 "\(server?.description ?? "a server") (\(uid)) is corrupt and was quarantined; the leader of its cluster replaces it: \(reason)"
             )
-        case .serverLeftBehind(let server, let node):
+        case .serverExcluded(let server, let node):
             logger.error(
                 "\(server) takes part in nothing more: the member on node \(node) was made the only one of its cluster (server shrink); its files stay until the cluster has a member here again"
             )
@@ -119,7 +119,7 @@ extension NodeRuntime {
             leadership.note(leader: leader, term: term, at: Self.now)
             logger.debug("\(server) follows \(leader?.description ?? "no leader") in term \(term)")
         case .serverStarted(let server, let cluster): logger.debug("\(server) of cluster \(cluster) started")
-        case .serverDamaged(let server, let reason):
+        case .serverCorrupted(let server, let reason):
             logger.error("\(server) is damaged; it votes until the leader of its cluster has replaced it: \(reason)")
         case .emptyNodeIsOutOfReach(let name, let address):
             logger.error(

@@ -85,10 +85,10 @@ struct NodeStorage: Sendable {
             var report = recovered.report
             report.nanoseconds = flotilla_monotonic_nanoseconds() - began
             let start = recovered.start
-            let (applyMark, applyMarkThread, damage) = try openApplyMark(
+            let (applyMark, applyMarkThread, corruption) = try openApplyMark(
                 in: directory.path, atTraps: configuration.handlesTraps, applyMarkFailed: applyMarkFailed)
             let gate = applyMark.gate
-            if let damage { report.harmless.append(damage) }
+            if let corruption { report.harmless.append(corruption) }
             return NodeStorage(
                 directory: directory, files: files, zeroFillPace: zeroFillPace, settings: settings,
                 segmentLimits: limits, mode: mode, start: start, report: report,
@@ -106,10 +106,10 @@ struct NodeStorage: Sendable {
     /// not fatal, because the file is needed only to identify commands that make a state machine trap.
     private static func openApplyMark(
         in directory: String, atTraps: Bool, applyMarkFailed: @escaping @Sendable (any Error) -> Void
-    ) throws(StorageError) -> (ApplyMark, ApplyMarkThread?, Damage?) {
+    ) throws(StorageError) -> (ApplyMark, ApplyMarkThread?, Corruption?) {
         do throws(StorageError) {
-            let (mark, file, damage) = try ApplyMark.open(in: directory)
-            return (mark, ApplyMarkThread(file, gate: mark.gate, atTraps: atTraps, failed: applyMarkFailed), damage)
+            let (mark, file, corruption) = try ApplyMark.open(in: directory)
+            return (mark, ApplyMarkThread(file, gate: mark.gate, atTraps: atTraps, failed: applyMarkFailed), corruption)
         } catch {
             guard error.code == .fileSystem else { throw error }
             applyMarkFailed(error)

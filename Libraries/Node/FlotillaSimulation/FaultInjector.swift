@@ -218,7 +218,7 @@ final class FaultInjector {
             computer.startSoon(after: random.time(0...500_000_000))
         case .rot(let number, let rot):
             let computer = world.computers[number]
-            guard let done = damage(computer, rot) else { return nil }
+            guard let done = corrupt(computer, rot) else { return nil }
             // Restart the node half of the time, because it may not detect the corruption until its next startup.
             if random.chance(perMille: 500) {
                 computer.kill("killed")
@@ -235,19 +235,19 @@ final class FaultInjector {
         return ""
     }
 
-    private func damage(_ computer: Computer, _ rot: Fault.Rot) -> String? {
-        guard !computer.isDamaged, world.mayLose(computer) else { return nil }
+    private func corrupt(_ computer: Computer, _ rot: Fault.Rot) -> String? {
+        guard !computer.isCorrupted, world.mayLose(computer) else { return nil }
         let done =
             switch rot {
-            case .bitFlip: computer.disk.damageAtRest(.flippedBit, using: &random)
-            case .lostWrite: computer.disk.damageAtRest(.lostWrite, using: &random)
-            case .misdirectedWrite: computer.disk.damageAtRest(.misdirectedWrite, using: &random)
-            case .serverFile: computer.disk.damageServerFile(using: &random)
+            case .bitFlip: computer.disk.corruptAtRest(.flippedBit, using: &random)
+            case .lostWrite: computer.disk.corruptAtRest(.lostWrite, using: &random)
+            case .misdirectedWrite: computer.disk.corruptAtRest(.misdirectedWrite, using: &random)
+            case .serverFile: computer.disk.corruptServerFile(using: &random)
             case .badSector: computer.disk.spoilServerFile(using: &random)
             case .lostSegment: loseSegment(on: computer)
             }
         guard let done else { return nil }
-        computer.isDamaged = true
+        computer.isCorrupted = true
         return done
     }
 

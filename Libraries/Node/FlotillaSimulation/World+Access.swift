@@ -22,10 +22,10 @@ extension World {
         guard plan.options.hasAccessFile else { return nil }
         var lines = [
             "client/\(RequestFuzzer.host) \(Self.allRights)",
-            "client/\(ClusterDeleter.host) admin doomed*", "client/\(LockClient.host) write trial*",
+            "client/\(ClusterDeleter.host) admin doomed*", "client/\(LockClient.host) write scenario*",
             "client/\(Intruder.host) observe *",
         ]
-        if let trialClientRight { lines.append("client/\(TrialClient.host) \(trialClientRight)") }
+        if let scenarioClientRight { lines.append("client/\(ScenarioClient.host) \(scenarioClientRight)") }
         for cluster in plan.options.clusters {
             // Use a wildcard, because a cluster whose start fails is retried with a suffix on its name.
             let name = "\(cluster.name)*"
@@ -40,12 +40,12 @@ extension World {
     }
 
     /// Checks a logged event about a request that was rejected for lack of permission. Only `Intruder`, and
-    /// `TrialClient` while its permissions are restricted, may be rejected. Both send so few requests that nodes log
+    /// `ScenarioClient` while its permissions are restricted, may be rejected. Both send so few requests that nodes log
     /// every rejection.
     func heardRefusal(_ event: EngineEvent) {
         if plan.options.hasAccessFile, case .requestForbidden(let caller, _, isDone: false) = event {
             if caller.speaker == speaker(on: Intruder.host) { return report.count("requests of an intruder refused") }
-            if caller.speaker == speaker(on: TrialClient.host), trialClientRight != Self.allRights { return }
+            if caller.speaker == speaker(on: ScenarioClient.host), scenarioClientRight != Self.allRights { return }
         }
         fail(.kernel, "somebody may not do what the access file allows: \(event)")
     }

@@ -16,7 +16,7 @@ extension World {
         return computers.allSatisfy { computer in
             report.examinations += 1
             guard let visit = visit(computer) else { return false }
-            guard !computer.isDamaged, !computer.disk.counts.hasHarmedFiles else { return true }
+            guard !computer.isCorrupted, !computer.disk.counts.hasHarmedFiles else { return true }
             switch visit {
             case .failure(let error): fail(.durability, "the disk of \(computer.name) can't be looked at: \(error)")
             case .success(let findings):

@@ -62,7 +62,7 @@ extension World {
 
     private func isOnGoodDisk(_ member: Member, without lost: [Int]) -> Bool {
         computers.contains { computer in
-            computer.name == member.id.node && !lost.contains(computer.number) && !computer.isDamaged
+            computer.name == member.id.node && !lost.contains(computer.number) && !computer.isCorrupted
                 && computer.hosts(member.nodeID)
         }
     }
@@ -121,7 +121,8 @@ extension World {
 
 extension World {
     func addMember(to cluster: Int, on host: Int, _ role: MemberRole) -> String? {
-        guard let leader = leader(of: cluster), let process = computers[leader.host].serving, !computers[host].isDamaged
+        guard let leader = leader(of: cluster), let process = computers[leader.host].serving,
+            !computers[host].isCorrupted
         else { return nil }
         // The node may already have a member of the cluster. Check that a majority stays on intact disks without that
         // member, because adding the member again in another role would take away its vote.
@@ -153,7 +154,7 @@ extension World {
         guard let (host, leader) = leader(of: cluster), let process = computers[host].serving else { return nil }
         var after = leader.core.configuration
         let free = computers.filter { computer in
-            !computer.isDamaged && !after.members.contains { $0.id.node == computer.name }
+            !computer.isCorrupted && !after.members.contains { $0.id.node == computer.name }
         }
         let old = after.members.remove(at: position % after.members.count)
         // Count the new member as a dead voter, because its disk may already have been lost without the leader knowing.

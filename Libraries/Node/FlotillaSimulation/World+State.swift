@@ -122,7 +122,7 @@ extension World {
             guard let leader = leader(of: cluster)?.server else { continue }
             // Skip members on corrupted disks, whose corruption may be undetected until the data is read.
             let members = servers(of: cluster).filter {
-                leader.core.configuration.member($0.server.uid) != nil && !computers[$0.host].isDamaged
+                leader.core.configuration.member($0.server.uid) != nil && !computers[$0.host].isCorrupted
             }
             if Set(members.map { $0.server.inspectedMachine.sessions.encodedPieces() }).count > 1 {
                 fail(.stateMachineSafety, "the sessions of \(clusterNames[cluster]) differ")

@@ -51,12 +51,12 @@ package final class World {
     /// The handler calls that custom state machines have requested and that `drainHandlerCalls` has not yet returned.
     private var calls: [HandlerCall] = []
     private(set) var calledOnce = CalledOnce()
-    /// The permission that the access file gives to `TrialClient`, or `nil` for no permission.
-    var trialClientRight: String? = World.allRights
+    /// The permission that the access file gives to `ScenarioClient`, or `nil` for no permission.
+    var scenarioClientRight: String? = World.allRights
     /// A description of the most recent scenario step that did not complete, for the failure message.
     var failedStep = ""
     /// The number of scripted scenarios so far, including the current one. Used to give their clusters unique names.
-    var trialsHeld = 0
+    var scenariosHeld = 0
 
     /// Creates a simulation that has not started yet.
     ///
@@ -151,10 +151,10 @@ package final class World {
     package func run() -> Violation? {
         defer { finish() }
         if plan.options.heals {
-            let trial = plan.options.trials[0]
-            report.count("trial: \(trial)")
-            let isPassed = trial.kind == .healing ? runHealing(trial) : FleetScenario(self).run()
-            return isPassed ? violation : late("stand the trial, \(failedStep)")
+            let scenario = plan.options.scenarios[0]
+            report.count("scenario: \(scenario)")
+            let isPassed = scenario.kind == .healing ? runHealing(scenario) : FleetScenario(self).run()
+            return isPassed ? violation : late("stand the scenario, \(failedStep)")
         }
         begin()
         if plan.options.startsCalmly, !awaitStart() { return late("start") }
@@ -229,8 +229,8 @@ package final class World {
         // writing.
         wantsWork = false
         guard allLetGo() else { return late("let go of what nobody needs: \(whatIsHeld)") }
-        for trial in plan.options.trials {
-            guard hold(trial) else { return late("stand the trial, \(failedStep)") }
+        for scenario in plan.options.scenarios {
+            guard hold(scenario) else { return late("stand the scenario, \(failedStep)") }
         }
         guard becomeEqual() else { return late("agree") }
         note("clients write once more, and read the end")
@@ -361,11 +361,11 @@ package final class World {
         case .engine(let event): judge(event, from: host)
         case .serverLost(let uid, _, let reason):
             report.lostServers += 1
-            guard !computers[host].isDamaged, !computers[host].earlyRemovals.mayBeLost(uid) else { break }
+            guard !computers[host].isCorrupted, !computers[host].earlyRemovals.mayBeLost(uid) else { break }
             fail(
                 .recovery,
                 "node \(computers[host].name) loses server \(uid) on a disk that nobody has damaged: \(reason)")
-        case .serverLeftBehind: report.count("left behind")
+        case .serverExcluded: report.count("excluded members")
         case .dataKept: report.count("deleted servers that are kept")
         case .memberReplaced: report.replacedMembers += 1
         case .manyDeletions:
@@ -425,9 +425,9 @@ package final class World {
         case .dataDiskFull: report.count("data directories without room")
         case .logNotKept: report.count("readers of logs that were given up")
         case .clockJumped: report.count("jumps of clocks that were noticed")
-        case .serverDamaged(let server, let reason):
+        case .serverCorrupted(let server, let reason):
             report.count("damaged servers")
-            guard machines == nil, !computers[host].isDamaged, !errs(server, on: host) else { break }
+            guard machines == nil, !computers[host].isCorrupted, !errs(server, on: host) else { break }
             fail(.recovery, "\(server) asks to be replaced, on a disk that nobody has damaged: \(reason)")
         case .machineIsSlow: report.count("slow machines")
         case .commandsSkipped: report.count("skipped commands")
@@ -447,7 +447,7 @@ package final class World {
     /// Returns whether a member is on a corrupted disk and has been removed from its cluster. Such a member has no peer
     /// to repair from, and no cluster needs it.
     private func isRemoved(_ id: ServerID, from host: Int) -> Bool {
-        guard computers[host].isDamaged else { return false }
+        guard computers[host].isCorrupted else { return false }
         let servers = computers[host].serving?.kernel?.hostedServers ?? []
         return servers.contains { server in
             let isOut = server.core.isRemoved || server.core.configuration.member(server.uid) == nil

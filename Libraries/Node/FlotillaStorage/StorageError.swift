@@ -45,14 +45,14 @@ public struct StorageError: Error, Equatable, CustomStringConvertible {
     /// A human-readable message that says what failed, where, and what to do about it.
     public let message: String
     /// The locations of the corruption, if the code is `corrupt`.
-    package let damages: [Damage]
+    package let corruptions: [Corruption]
     /// The system call that failed, if the code is `fileSystem`.
     package let cause: FileSystemError?
 
-    package init(_ code: Code, _ message: String, damages: [Damage] = [], cause: FileSystemError? = nil) {
+    package init(_ code: Code, _ message: String, corruptions: [Corruption] = [], cause: FileSystemError? = nil) {
         self.code = code
         self.message = message
-        self.damages = damages
+        self.corruptions = corruptions
         self.cause = cause
     }
 
@@ -64,7 +64,7 @@ public struct StorageError: Error, Equatable, CustomStringConvertible {
 
 extension StorageError {
     /// Whether the disk could not return stored data.
-    var isOfDamage: Bool { cause?.isOfDamage ?? false }
+    var isOfCorruption: Bool { cause?.isOfCorruption ?? false }
 
     /// Runs `read`, with up to three attempts if the disk can't return the data. The cause may be temporary, and a
     /// failed read can make a member unusable.
@@ -72,7 +72,9 @@ extension StorageError {
         _ read: () async throws(StorageError) -> Value
     ) async throws(StorageError) -> Value {
         for _ in 0..<2 {
-            do throws(StorageError) { return try await read() } catch { guard error.isOfDamage else { throw error } }
+            do throws(StorageError) { return try await read() } catch {
+                guard error.isOfCorruption else { throw error }
+            }
         }
         return try await read()
     }

@@ -19,7 +19,7 @@ extension FrameType {
         switch self {
         case .hello, .welcome, .error, .listNodes: .everybody
 
-        case .ping, .pong, .leaderships, .serverStopped, .goodbye, .serversLost, .leftBehind, .startServer,
+        case .ping, .pong, .leaderships, .serverStopped, .goodbye, .serversLost, .excluded, .startServer,
             .startServerReply, .deleteServer, .clustersDeleted, .machines, .forwardedCommand, .addresses,
             .deletionsHeard, .emptyNodes, .roster, .whoHas, .nameHolders:
             .nodes

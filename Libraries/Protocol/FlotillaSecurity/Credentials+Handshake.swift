@@ -22,7 +22,7 @@ extension Credentials {
 
     private func explain(_ error: any Error) -> SecurityFileError {
         let problem =
-            path.restriction(for: .dialling) ?? trust.namesake(in: path) ?? path.unmetCondition
+            path.restriction(for: .dialling) ?? trust.duplicate(in: path) ?? path.unmetCondition
             ?? .unfit("fails in a handshake with itself: \(error)")
         return SecurityFileError(problem.text(files.certificate.path, authorities: authoritiesPath))
     }

@@ -81,7 +81,7 @@ extension Credentials {
         let path = trust.path(from: leaf, over: Array(chain.dropFirst()), at: now)
         let known = path ?? CertificatePath(leaf: leaf, authorities: [])
         let problem =
-            known.lapse(at: now) ?? known.restriction(for: .dialling) ?? trust.namesake(in: known)
+            known.lapse(at: now) ?? known.restriction(for: .dialling) ?? trust.duplicate(in: known)
             ?? known.unmetCondition
         if let problem { return problem.text(subject, authorities: authoritiesPath) }
         if path == nil, trust.authorities.contains(where: { $0.subject == leaf.issuer }) {

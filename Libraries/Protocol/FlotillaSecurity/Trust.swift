@@ -88,7 +88,7 @@ extension Trust {
 
     /// Returns a problem if BoringSSL could confuse a CA in `path` with another trusted CA that has the same name but a
     /// different key.
-    func namesake(in path: CertificatePath) -> CertificateProblem? {
+    func duplicate(in path: CertificatePath) -> CertificateProblem? {
         for (signed, signer) in zip([path.leaf] + path.authorities, path.authorities) {
             guard authorities.contains(where: { $0.isNamed(by: signed) && $0.publicKey != signer.publicKey }) else {
                 continue

@@ -197,9 +197,9 @@ struct StoreFounder: Sendable {
         // Ask the leader for the members. The contacted node may not know yet that an earlier attempt replaced a
         // member, and its outdated list would cause the new member to be removed.
         let members = try await cluster.members().configuration.members
-        let namesake = members.first { $0.id.node == here.name }
-        if let namesake, namesake.nodeID == here.id {
-            return namesake.role == .nonVoter ? nil : "its other members bring this node up to date"
+        let duplicate = members.first { $0.id.node == here.name }
+        if let duplicate, duplicate.nodeID == here.id {
+            return duplicate.role == .nonVoter ? nil : "its other members bring this node up to date"
         }
         for member in members where member.id.node != here.name {
             let isLeader = member.uid == there.leader
@@ -211,8 +211,8 @@ struct StoreFounder: Sendable {
                 // Ignore the error. The member's node is down, and will learn of this node from the other nodes.
             }
         }
-        if let namesake {
-            try await checkThatGone(namesake)
+        if let duplicate {
+            try await checkThatGone(duplicate)
             // Declare the old data directory lost, so that the leaders of the store and of all other clusters replace
             // this node's members.
             do { try await client.rebuildNode(here.name) } catch let error as FlotillaError
@@ -220,7 +220,7 @@ struct StoreFounder: Sendable {
             {
                 return "the other nodes have not met this one yet: \(error.message)"
             }
-            return "its other members replace \(namesake.id), whose data is in another data directory than this node's"
+            return "its other members replace \(duplicate.id), whose data is in another data directory than this node's"
         }
         try await cluster.addMember(on: here.name)
         return "its other members bring this node up to date"

@@ -17,7 +17,7 @@ public struct MachineRegistry: Sendable {
 
     /// The types that were registered under their default name, which is the unqualified type name. `checkNames()` uses
     /// the lists to detect name collisions.
-    private var namesakes: [String: [any Any.Type]] = [:]
+    private var duplicates: [String: [any Any.Type]] = [:]
 
     /// Creates an empty registry.
     public init() {}
@@ -28,15 +28,15 @@ public struct MachineRegistry: Sendable {
     /// with this registry.
     public mutating func register<Machine: StateMachine>(_ type: Machine.Type) {
         let name = Machine.registryName
-        let others = namesakes[name, default: []].filter { $0 != type }
+        let others = duplicates[name, default: []].filter { $0 != type }
         register(type, as: name)
-        if name == String(describing: type) { namesakes[name] = others + [type] }
+        if name == String(describing: type) { duplicates[name] = others + [type] }
     }
 
     /// Throws if two registered types have the same default name, because one type would then run on the other type's
     /// data.
     package func checkNames() throws(FlotillaError) {
-        guard let (name, types) = namesakes.filter({ $0.value.count > 1 }).min(by: { $0.key < $1.key }) else { return }
+        guard let (name, types) = duplicates.filter({ $0.value.count > 1 }).min(by: { $0.key < $1.key }) else { return }
         throw FlotillaError(
             .invalidArgument,
             """
@@ -48,7 +48,7 @@ public struct MachineRegistry: Sendable {
     /// Registers a state machine under `name`, replacing any state machine with that name.
     public mutating func register<Machine: StateMachine>(_ type: Machine.Type, as name: String) {
         proven.remove(name)
-        namesakes[name] = nil
+        duplicates[name] = nil
         ranges[name] = Machine.versions
         types[name] = ObjectIdentifier(type)
         factories[name] = { try MachineHost<Machine>(configuration: $0) }

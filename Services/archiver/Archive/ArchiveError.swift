@@ -7,7 +7,7 @@ package struct ArchiveError: Error, Equatable, CustomStringConvertible {
         /// The requested archive, snapshot or log entries do not exist.
         case notFound
         /// Data is corrupted: it fails a checksum or a consistency check.
-        case damaged
+        case corrupted
         /// The file is not an archive, or was written by a newer release.
         case notAnArchive
         /// The request is invalid or ambiguous.

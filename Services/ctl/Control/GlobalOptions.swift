@@ -169,8 +169,8 @@ struct GlobalOptions: ParsableArguments {
         _ context: ControlContext, forMembersOn node: NodeName, _ body: (FlotillaClient) async throws -> Result
     ) async throws -> Result {
         try await withClient(context) { client in
-            let namesakes = Dictionary(grouping: try await client.clusters(), by: \.name).filter { $0.value.count > 1 }
-            let meant = namesakes.compactMapValues { all in
+            let duplicates = Dictionary(grouping: try await client.clusters(), by: \.name).filter { $0.value.count > 1 }
+            let meant = duplicates.compactMapValues { all in
                 let there = all.filter { $0.members.contains { $0.node == node } }
                 return there.count == 1 ? there[0].id : nil
             }

@@ -86,7 +86,7 @@ struct FleetCluster: Sendable {
     var name: String { observed.name.description }
 
     /// The cluster ID if it is needed to distinguish this cluster from another with the same name, and otherwise `nil`.
-    var namesakeID: ClusterID? { observed.needsID ? observed.id : nil }
+    var duplicateID: ClusterID? { observed.needsID ? observed.id : nil }
 
     /// The leader's explanation of why the cluster has too few voters; `nil` if it has enough.
     var shortage: String? { observed.servers.first { $0["short"] == 1 }?.note }

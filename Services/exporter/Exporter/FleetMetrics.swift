@@ -202,7 +202,7 @@ struct FleetMetrics {
 
     private func addDetails(of member: FleetCluster.Server, in cluster: FleetCluster, to text: inout MetricsText) {
         var labels = [("node", member.node), ("cluster", cluster.name), ("server", "\(member.server.id)")]
-        if let id = cluster.namesakeID { labels.append(("cluster_id", id.description)) }
+        if let id = cluster.duplicateID { labels.append(("cluster_id", id.description)) }
         text.add(
             "flotilla_server_is_leader", .gauge, "Whether the server leads its cluster.", labels,
             member.server.state == "leader" ? 1 : 0)

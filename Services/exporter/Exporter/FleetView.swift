@@ -179,7 +179,7 @@ extension FleetView.Cluster {
         let (leader, missing) = (cluster.observed.leader, cluster.observed.missingNodes.map(\.description))
         let latest = leader ?? servers.max { $0["applied_index"] ?? 0 < $1["applied_index"] ?? 0 }
         self.init(
-            name: cluster.name, id: cluster.namesakeID?.description, machine: servers[0].machine,
+            name: cluster.name, id: cluster.duplicateID?.description, machine: servers[0].machine,
             leader: cluster.problems.contains { $0.code == .noLeader } ? nil : leader?.id.description,
             hasTrouble: !cluster.problems.isEmpty, isFailing: cluster.problems.contains { $0.severity == .failure },
             commands: cluster.servers.reduce(0) { $0 &+ ($1.server["commands_total"] ?? 0) },

@@ -20,7 +20,7 @@ final class Campaign: Sendable {
     }
 
     private let seeds: SeedRange
-    private let trial: Trial.Kind?
+    private let scenario: Scenario.Kind?
     private let failuresMax: Int
     private let keepsHashes: Bool
     private let failed: @Sendable (_ seed: UInt64, Violation) -> Void
@@ -29,16 +29,16 @@ final class Campaign: Sendable {
     /// Creates a campaign that has not started yet.
     ///
     /// - Parameters:
-    ///   - trial: The only kind of scripted scenario that the simulations run, or `nil` for any kind.
+    ///   - scenario: The only kind of scripted scenario that the simulations run, or `nil` for any kind.
     ///   - failuresMax: The number of failures after which no further seed is started.
     ///   - failed: Called immediately for each failure, on any thread.
     init(
-        _ seeds: SeedRange, trial: Trial.Kind?, failuresMax: Int, keepsHashes: Bool,
+        _ seeds: SeedRange, scenario: Scenario.Kind?, failuresMax: Int, keepsHashes: Bool,
         failed: @escaping @Sendable (_ seed: UInt64, Violation) -> Void
     ) {
         self.failed = failed
         self.seeds = seeds
-        self.trial = trial
+        self.scenario = scenario
         self.failuresMax = failuresMax
         self.keepsHashes = keepsHashes
         state = Mutex(State(next: seeds.first))
@@ -76,7 +76,7 @@ final class Campaign: Sendable {
     }
 
     private func runSeed(_ seed: UInt64) {
-        let world = World(Plan(seed: seed, trial: trial))
+        let world = World(Plan(seed: seed, scenario: scenario))
         let violation = world.run()
         let (report, hash) = (world.report, world.trace.hash)
         state.withLock { state in

@@ -29,7 +29,7 @@ struct FailureText {
     private func command(for smallest: Plan) -> String {
         let numbers = smallest.faults.map { "\($0.number)" }.joined(separator: ",")
         let keep = smallest.faults.count == plan.faults.count ? "" : " --keep '\(numbers)'"
-        let trial = plan.trial.map { " --trial \($0.name)" } ?? ""
-        return ".build/release/flotilla-simulate --seeds \(plan.seed)\(trial)\(keep) --trace"
+        let scenario = plan.scenario.map { " --scenario \($0.name)" } ?? ""
+        return ".build/release/flotilla-simulate --seeds \(plan.seed)\(scenario)\(keep) --trace"
     }
 }

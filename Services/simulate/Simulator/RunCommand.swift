@@ -15,8 +15,8 @@ struct RunCommand: ParsableCommand {
     var failures = 3
     @Option(help: ArgumentHelp("Inject only the faults with these numbers.", valueName: "numbers"))
     var keep: String?
-    @Option(help: ArgumentHelp("Run only this trial (test scenario) for every seed.", valueName: "name"))
-    var trial: Trial.Kind?
+    @Option(help: ArgumentHelp("Run only this scenario for every seed.", valueName: "name"))
+    var scenario: Scenario.Kind?
     @Flag(help: "Print every event. Requires a single seed.")
     var trace = false
     @Flag(help: "Print the hash of each seed's trace.")
@@ -43,7 +43,7 @@ struct RunCommand: ParsableCommand {
     }
 
     private func runOne() throws {
-        var plan = Plan(seed: seeds.first, trial: trial)
+        var plan = Plan(seed: seeds.first, scenario: scenario)
         if let keptFaults { plan = plan.keeping(keptFaults) }
         let world = World(plan)
         if trace { world.trace.listener = { print($0) } }
@@ -58,7 +58,8 @@ struct RunCommand: ParsableCommand {
 
     private func runMany() throws {
         let start = Date()
-        let campaign = Campaign(seeds, trial: trial, failuresMax: failures, keepsHashes: hashes) { seed, violation in
+        let campaign = Campaign(seeds, scenario: scenario, failuresMax: failures, keepsHashes: hashes) {
+            seed, violation in
             Self.tell("seed \(seed) breaks \(violation.text.prefix { $0 != "\n" }) (\(violation.rule.rawValue))")
         }
         campaign.run(threads: threads, every: 10) { report, failures in
@@ -68,7 +69,7 @@ struct RunCommand: ParsableCommand {
         ReportText(campaign.report).print(since: start)
         let failed = campaign.failures
         for failure in failed {
-            let plan = Plan(seed: failure.seed, trial: trial)
+            let plan = Plan(seed: failure.seed, scenario: scenario)
             FailureText(plan: plan, violation: failure.violation).print(shrinks: !noShrink)
         }
         guard failed.isEmpty else { throw ExitCode(1) }

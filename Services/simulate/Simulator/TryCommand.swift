@@ -10,13 +10,13 @@ package struct TryCommand: ParsableCommand {
 
     @Argument(help: "The seed to run.")
     var seed: UInt64
-    @Option(help: ArgumentHelp("Run only this trial (test scenario).", valueName: "name"))
-    var trial: Trial.Kind?
+    @Option(help: ArgumentHelp("Run only this scenario.", valueName: "name"))
+    var scenario: Scenario.Kind?
 
     package init() {}
 
     package mutating func run() throws {
-        guard let violation = World(Plan(seed: seed, trial: trial), keepingEvents: 1).run() else { return }
+        guard let violation = World(Plan(seed: seed, scenario: scenario), keepingEvents: 1).run() else { return }
         print("\(violation.rule.rawValue)\t\(violation.text.prefix { $0 != "\n" })")
         throw ExitCode(1)
     }

@@ -39,7 +39,7 @@ import Testing
         for number in 1...2 {
             let client = fleet.client(of: fleet[number])
             let request = ClientRequest.forgetNode(
-                fleet[3].name, [fleet[3].id], isTrial: false, timeoutMilliseconds: 5_000)
+                fleet[3].name, [fleet[3].id], isDryRun: false, timeoutMilliseconds: 5_000)
             let asked = client.ask(request)
             #expect(await files.run { client.response(asked) != nil })
             #expect(client.response(asked) == .done)

@@ -8,7 +8,7 @@ import Testing
 /// Tests that the loss or deletion of one member is not mistaken for the deletion of the cluster, in particular by a
 /// member that was down when the cluster started.
 @Suite struct LateMemberTests {
-    enum Fault: CaseIterable { case damaged, deleted }
+    enum Fault: CaseIterable { case corrupted, deleted }
 
     /// A cluster starts while its third node is down. Another member is then lost, and the third node starts its member
     /// for the first time. If `isCut` is set, the third node is partitioned from the intact member for a while, so that
@@ -26,9 +26,9 @@ import Testing
         fleet.run(milliseconds: 3_000)
         let whole = 3 - leader
         switch fault {
-        case .damaged:
+        case .corrupted:
             fleet.kill(fleet[leader])
-            try fleet.restart(fleet[leader], damaged: [uid])
+            try fleet.restart(fleet[leader], corrupted: [uid])
         case .deleted: try fleet[leader].kernel.deleteServer(of: ClusterName("c"))
         }
         fleet.run(milliseconds: 5_000)

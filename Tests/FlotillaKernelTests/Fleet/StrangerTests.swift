@@ -72,8 +72,8 @@ import Testing
 
     @Test func `a configured peer that belongs to another fleet is not listed to clients`() throws {
         let stranger = try addUsedNode("x")
-        let namesake = try fleet.addNode("n2", peers: ["x": stranger])
-        #expect(fleet.run { fleet.sees(stranger, namesake) })
+        let duplicate = try fleet.addNode("n2", peers: ["x": stranger])
+        #expect(fleet.run { fleet.sees(stranger, duplicate) })
         fleet.peersOfNodes[fleet[1].id] = [(fleet[stranger].name, fleet[stranger].address)]
         try fleet.restart(1)
         fleet.run(milliseconds: 4_000)
@@ -114,12 +114,12 @@ import Testing
 
     private func mergeWithCommonNodeName() throws {
         let stranger = try addUsedNode("x")
-        let namesake = try fleet.addNode("n2", peers: ["x": stranger])
-        #expect(fleet.run { fleet.sees(stranger, namesake) })
+        let duplicate = try fleet.addNode("n2", peers: ["x": stranger])
+        #expect(fleet.run { fleet.sees(stranger, duplicate) })
         let refusal = meet(stranger)?.failure
         #expect(refusal?.code == .unreachable && refusal?.message.hasSuffix("a node named n2 is up in both") == true)
         expectApart(stranger, because: "a node named n2 is up in both")
-        fleet.kill(fleet[namesake])
+        fleet.kill(fleet[duplicate])
         fleet.peersOfNodes[fleet[stranger].id] = [(fleet[1].name, fleet[1].address)]
         try fleet.restart(stranger)
         expectApart(stranger, because: "each has a node named n2")

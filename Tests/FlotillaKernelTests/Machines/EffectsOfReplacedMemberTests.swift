@@ -20,7 +20,7 @@ import Testing
 
         let old = try rig.uid(hurt)
         fleet.kill(fleet[hurt])
-        try fleet.restart(fleet[hurt], damaged: [old])
+        try fleet.restart(fleet[hurt], corrupted: [old])
         #expect(
             fleet.run(atMost: 60_000) {
                 guard let server = fleet.server("c", on: hurt), let other = fleet.server("c", on: leader) else {

@@ -52,10 +52,10 @@ import Testing
 
     @Test func `a state machine's log read is retried while the corrupted segment is repaired`() throws {
         #expect(try rig.run("read \(index)") == "did read")
-        let damage = Damage(
+        let corruption = Corruption(
             file: "/servers/x/0000000000000001.seg", offset: 4_096, kind: .entryBody, server: server.uid,
             entries: index...index)
-        try endRead(with: .failure(StorageError(.corrupt, "an entry is damaged", damages: [damage])))
+        try endRead(with: .failure(StorageError(.corrupt, "an entry is damaged", corruptions: [corruption])))
         #expect(server.log.repair != nil)
         rig.fleet.run(milliseconds: 2_000)
         try endRead(with: .success(.lookedUp([entry])))

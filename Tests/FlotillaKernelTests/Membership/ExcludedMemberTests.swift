@@ -65,7 +65,7 @@ import Testing
         for number in 2...3 {
             #expect(fleet.server("c", on: number) == nil)
             #expect(fleet[number].kernel.servers.lost.count == 1, "its data stays")
-            #expect(fleet[number].events.contains(.serverLeftBehind(try ServerID("c@n\(number)"), by: fleet[1].name)))
+            #expect(fleet[number].events.contains(.serverExcluded(try ServerID("c@n\(number)"), by: fleet[1].name)))
         }
         // An excluded member stays quarantined after another restart of its node.
         fleet.kill(fleet[2])

@@ -33,7 +33,7 @@ import Testing
         let old = try #require(fleet.server("c", on: hurt)).uid
         fleet.kill(fleet[hurt])
         fleet.run(milliseconds: 2_000)
-        try fleet.restart(fleet[hurt], damaged: [old])
+        try fleet.restart(fleet[hurt], corrupted: [old])
         #expect(fleet.run(atMost: 30_000) { fleet.server("c", on: hurt) != nil }, "it is never replaced")
         #expect(fleet.server("c", on: hurt)?.uid != old)
         #expect(fleet[hurt].kernel.servers.lost.isEmpty)

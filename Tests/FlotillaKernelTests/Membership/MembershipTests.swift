@@ -228,7 +228,7 @@ import Testing
         for (node, other) in [(left, right), (right, left)] {
             let server = try #require(node.kernel.servers[cluster])
             let peer = try #require(node.kernel.peersByID[other.id])
-            node.kernel.engine.exclude(server, on: peer)
+            node.kernel.engine.markUnlisted(server, on: peer)
         }
         fleet.run(milliseconds: 3_000)
         #expect(isQuiet(fleet))

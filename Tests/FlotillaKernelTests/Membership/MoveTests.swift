@@ -151,9 +151,9 @@ import Testing
 
     @Test func `a corrupted member that is being moved keeps its vote while its successor catches up`() throws {
         try beginStalledMove(3)
-        let damaged = try fleet.damageSnapshot(on: 3)
+        let corrupted = try fleet.corruptSnapshot(on: 3)
         fleet.run(milliseconds: 2_000)
-        #expect(try server(1).core.configuration.isVoter(damaged.uid))
+        #expect(try server(1).core.configuration.isVoter(corrupted.uid))
         releaseDisk()
         try expectEnd(on: [1, 2, 4])
     }
@@ -164,9 +164,9 @@ import Testing
         if isLost {
             let uid = try server(broken).uid
             fleet.kill(fleet[broken])
-            try fleet.restart(fleet[broken], damaged: [uid])
+            try fleet.restart(fleet[broken], corrupted: [uid])
         } else {
-            try fleet.damageSnapshot(on: broken)
+            try fleet.corruptSnapshot(on: broken)
         }
         #expect(fleet.run { fleet[1].events.contains { if case .moveEndedEarly = $0 { true } else { false } } })
         releaseDisk()
@@ -177,7 +177,7 @@ import Testing
         fleet.mark(3, .leaving, at: 1)
         let uid = try server(3).uid
         fleet.kill(fleet[3])
-        try fleet.restart(fleet[3], damaged: [uid])
+        try fleet.restart(fleet[3], corrupted: [uid])
         fleet.run(milliseconds: 1_000)
         #expect(try fleet.changeMembers(.move(uid, to: fleet[4].name))?.changed != nil)
         try expectEnd(on: [1, 2, 4])

@@ -248,7 +248,7 @@ import Testing
     @Test func `an excluded member that follows another excluded member is told that it was removed`() throws {
         let survivor = try #require(fleet.server("c", on: 1))
         let member = try #require(fleet.server("c", on: 2))
-        let leader = try #require(survivor.fleet.leftBehind.first { $0.uid != member.uid })
+        let leader = try #require(survivor.fleet.excluded.first { $0.uid != member.uid })
         let peer = try #require(fleet[1].kernel.peersByID[fleet[2].id])
         let belief = PeerMessage.Leaderships.Cluster(
             cluster: survivor.creation.clusterID, server: member.uid, term: Term(2), leader: leader.uid)

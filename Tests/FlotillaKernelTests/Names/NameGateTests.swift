@@ -77,7 +77,7 @@ import Testing
         let (name, uid) = (try ClusterName("c"), try #require(fleet.server("c", on: 1)).uid)
         if isLost {
             fleet.kill(fleet[1])
-            try fleet.restart(fleet[1], damaged: [uid])
+            try fleet.restart(fleet[1], corrupted: [uid])
             #expect(fleet.run { fleet.sees(2, 1) })
         } else {
             #expect(fleet.ask(.controlServer(name, .stop, timeoutMilliseconds: 1_000), at: 1) == .done)
@@ -242,7 +242,7 @@ import Testing
         try fleet.start("c", on: [1])
         let holder = try #require(fleet.server("c", on: 1))
         fleet.kill(fleet[1])
-        try fleet.restart(fleet[1], damaged: isLost ? [holder.uid] : [])
+        try fleet.restart(fleet[1], corrupted: isLost ? [holder.uid] : [])
         #expect(fleet.run { fleet.sees(2, 1) })
         let restore = try StagedRestore(on: 2, of: fleet)
         let answer = restore.decide(restore.decision())

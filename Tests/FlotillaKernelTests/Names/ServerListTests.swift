@@ -27,7 +27,7 @@ import Testing
         for cluster in ["e", "b", "a"] { try fleet.start(cluster, on: [1]) }
         for cluster in ["d", "c"] { try fleet.start(cluster, on: [2, 1]) }
         fleet.kill(fleet[1])
-        try fleet.restart(fleet[1], damaged: [try #require(fleet.server("a", on: 1)).uid])
+        try fleet.restart(fleet[1], corrupted: [try #require(fleet.server("a", on: 1)).uid])
         fleet.run(milliseconds: 2_000)
         #expect(try fleet.changeMembers(.remove(ServerID("c@n1")))?.changed != nil)
         #expect(fleet.ask(.controlServer(try ClusterName("b"), .stop, timeoutMilliseconds: 1_000), at: 1) == .done)
@@ -78,7 +78,7 @@ import Testing
         try fleet.start("c", on: [1])
         let uid = try #require(fleet.server("c", on: 1)).uid
         fleet.kill(fleet[1])
-        try fleet.restart(fleet[1], damaged: [uid])
+        try fleet.restart(fleet[1], corrupted: [uid])
         #expect(try control(ServerUID(high: 1, low: 1), .delete) == .done && inspect(nil, at: 1).servers.count == 1)
         #expect(try control(uid, .delete) == .done && inspect(nil, at: 1).servers == [])
     }

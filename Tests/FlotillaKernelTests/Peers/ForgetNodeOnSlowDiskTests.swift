@@ -23,7 +23,7 @@ import Testing
 
         let client = fleet.client(of: node)
         let asked = client.ask(
-            .forgetNode(fleet[2].name, [fleet[2].id], isTrial: false, timeoutMilliseconds: 5_000))
+            .forgetNode(fleet[2].name, [fleet[2].id], isDryRun: false, timeoutMilliseconds: 5_000))
         let later = Array(node.unsynced.dropFirst(earlier.count))
         node.unsynced = earlier
         fleet.sync(node)
@@ -42,7 +42,7 @@ import Testing
         fleet.run(milliseconds: 50)
         fleet[1].hasPromptDisk = false
         let client = fleet.client(of: fleet[1])
-        let asked = client.ask(.forgetNode(fleet[2].name, [fleet[2].id], isTrial: false, timeoutMilliseconds: 500))
+        let asked = client.ask(.forgetNode(fleet[2].name, [fleet[2].id], isDryRun: false, timeoutMilliseconds: 500))
         fleet.run(milliseconds: 400)
         #expect(client.response(asked) == nil)
         fleet.run(milliseconds: 200)

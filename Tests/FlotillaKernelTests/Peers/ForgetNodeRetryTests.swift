@@ -15,7 +15,7 @@ import Testing
         fleet.run(milliseconds: 3_000)
         fleet[1].hasPromptDisk = false
         let client = fleet.client(of: fleet[1])
-        let request = ClientRequest.forgetNode(fleet[3].name, [id], isTrial: false, timeoutMilliseconds: 5_000)
+        let request = ClientRequest.forgetNode(fleet[3].name, [id], isDryRun: false, timeoutMilliseconds: 5_000)
         let first = client.ask(request)
         fleet.run(milliseconds: 100)
         let second = client.ask(request)

@@ -20,7 +20,7 @@ import Testing
     private func forget(_ gone: Int, on number: Int) -> ClientResponse? {
         let client = fleet.client(of: fleet[number])
         let asked = client.ask(
-            .forgetNode(fleet[gone].name, [fleet[gone].id], isTrial: false, timeoutMilliseconds: 5_000))
+            .forgetNode(fleet[gone].name, [fleet[gone].id], isDryRun: false, timeoutMilliseconds: 5_000))
         _ = fleet.run(atMost: 1_000) { client.response(asked) != nil }
         return client.response(asked)
     }

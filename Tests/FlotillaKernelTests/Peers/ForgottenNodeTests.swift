@@ -17,10 +17,10 @@ import Testing
     }
 
     private func ask(
-        _ number: Int, _ node: Int, _ nodes: [NodeID] = [], isTrial: Bool = false
+        _ number: Int, _ node: Int, _ nodes: [NodeID] = [], isDryRun: Bool = false
     ) throws -> ClientResponse? {
         let client = fleet.client(of: fleet[number])
-        let request = ClientRequest.forgetNode(fleet[node].name, nodes, isTrial: isTrial, timeoutMilliseconds: 5_000)
+        let request = ClientRequest.forgetNode(fleet[node].name, nodes, isDryRun: isDryRun, timeoutMilliseconds: 5_000)
         let correlation = client.ask(request)
         _ = fleet.run(atMost: 1_000) { client.response(correlation) != nil }
         return client.response(correlation)
@@ -39,8 +39,8 @@ import Testing
         fleet.kill(fleet[3])
         fleet.run(milliseconds: 3_000)
         #expect(try ask(1, 3) == .identities([fleet[3].id]))
-        for isTrial in [true, false] {
-            let error = refusal(try ask(1, 3, [fleet[3].id], isTrial: isTrial))
+        for isDryRun in [true, false] {
+            let error = refusal(try ask(1, 3, [fleet[3].id], isDryRun: isDryRun))
             #expect(error?.code == .refused && error?.message.contains("a member of c:") == true)
         }
         #expect(knows(1, fleet[3].id))
@@ -50,7 +50,7 @@ import Testing
         let id = fleet[4].id
         fleet.kill(fleet[4])
         fleet.run(milliseconds: 3_000)
-        #expect(try ask(1, 4, [id], isTrial: true) == .done && knows(1, id))
+        #expect(try ask(1, 4, [id], isDryRun: true) == .done && knows(1, id))
         fleet[1].hasPromptDisk = false
         #expect(try ask(1, 4, [id]) == nil, "it is not durable")
         fleet[1].hasPromptDisk = true
@@ -90,7 +90,7 @@ import Testing
         for number in 1...2 { fleet.cut(fleet[4], fleet[number]) }
         fleet.run(milliseconds: 3_000)
         #expect(try ask(1, 4) == .identities([fleet[4].id]))
-        #expect(refusal(try ask(3, 4, [fleet[4].id], isTrial: true))?.code == .refused)
+        #expect(refusal(try ask(3, 4, [fleet[4].id], isDryRun: true))?.code == .refused)
     }
 
     /// The member was removed again before it received the log, so it knows only the cluster's initial members.

@@ -98,8 +98,8 @@ import Testing
         let fleet = try KernelFleet(1)
         let client = try begun(on: fleet)
         let server = try #require(fleet[1].kernel.servers[Self.uid])
-        var damaged = entries(from: 1, term: 7, adding: [3])
-        damaged.setInteger(UInt8(0xff), at: damaged.writerIndex - 1)
+        var corrupted = entries(from: 1, term: 7, adding: [3])
+        corrupted.setInteger(UInt8(0xff), at: corrupted.writerIndex - 1)
         var ended = entries(from: 1, term: 7, adding: [])
         append(.endOfLife, ByteBuffer(), at: 2, 7, to: &ended)
         var (members, changed) = (ByteBuffer(), entries(from: 1, term: 7, adding: []))
@@ -109,7 +109,7 @@ import Testing
         append(.command, ByteBuffer(repeating: 0, count: (8 << 20) + 1), at: 1, 7, to: &long)
         for wrong in [
             ended, changed, long, entries(from: 1, term: Term(Limits.position / 2), adding: [3]), ByteBuffer(),
-            ByteBuffer(string: "nonsense"), entries(from: 2, term: 7, adding: [3]), damaged,
+            ByteBuffer(string: "nonsense"), entries(from: 2, term: 7, adding: [3]), corrupted,
             entries(from: 1, term: Term(Limits.position + 1), adding: [3]),
         ] {
             let sent = client.ask(.archive(.restoreEntries(Self.uid, wrong, timeoutMilliseconds: 1_000)))

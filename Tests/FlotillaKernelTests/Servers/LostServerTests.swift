@@ -37,7 +37,7 @@ import Testing
     }
 
     @Test func `the leader replaces a corrupted member, and the node's other members keep running`() throws {
-        try fleet.restart(fleet[follower], damaged: [old])
+        try fleet.restart(fleet[follower], corrupted: [old])
         let other = try #require(fleet.server("d", on: follower))
         #expect(fleet.server("c", on: follower) == nil)
         #expect(fleet.run { isReplaced(on: follower) })
@@ -54,7 +54,7 @@ import Testing
     @Test func `a corrupted member is kept until its replacement is committed`() throws {
         let others = (1...3).filter { $0 != follower }
         for number in others { fleet[number].hasPromptDisk = false }
-        try fleet.restart(fleet[follower], damaged: [old])
+        try fleet.restart(fleet[follower], corrupted: [old])
         fleet.run(milliseconds: 2_000)
         #expect(fleet.server("c", on: follower) == nil && fleet[follower].kernel.servers[lost: old] != nil)
         // Simulate a power failure on the other nodes, which discards the uncommitted membership change.
@@ -73,7 +73,7 @@ import Testing
 
     @Test func `a lost member does not vote, and appears as lost in the node's overview`() throws {
         for node in fleet.nodes { fleet.kill(node) }
-        try fleet.restart(fleet[follower], damaged: [old])
+        try fleet.restart(fleet[follower], corrupted: [old])
         let second = (1...3).first { $0 != leader && $0 != follower }
         try fleet.restart(fleet[try #require(second)])
         fleet.run(milliseconds: 5_000)
@@ -87,7 +87,7 @@ import Testing
 
     @Test func `a corrupted member stays lost even if its files appear intact at the next start`() throws {
         for node in fleet.nodes where node.isRunning { fleet.kill(node) }
-        try fleet.restart(fleet[follower], damaged: [old])
+        try fleet.restart(fleet[follower], corrupted: [old])
         fleet.run(milliseconds: 100)
         fleet.kill(fleet[follower])
         try fleet.restart(fleet[follower])
@@ -99,7 +99,7 @@ import Testing
     }
 
     @Test func `a newly elected leader also replaces a corrupted member`() throws {
-        try fleet.restart(fleet[follower], damaged: [old])
+        try fleet.restart(fleet[follower], corrupted: [old])
         // Run only until the leader has learned about the lost member, which is too early for the replacement to
         // finish.
         _ = fleet.run(atMost: 1_000) { fleet.server("c", on: leader)?.fleet.unusable.lost == [old] }

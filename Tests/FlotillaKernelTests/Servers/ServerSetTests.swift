@@ -48,7 +48,7 @@ import Testing
         fleet.run(milliseconds: 2_000)
         let peers = fleet.nodes.flatMap(\.kernel.peers)
         #expect(peers.count == 2)
-        #expect(peers.allSatisfy { $0.sharedServers.count == 14 && $0.excludedServers.isEmpty })
+        #expect(peers.allSatisfy { $0.sharedServers.count == 14 && $0.unlistedServers.isEmpty })
         #expect(peers[0].digest == peers[1].digest)
     }
 }

@@ -53,7 +53,7 @@ private final class Sector: Sendable {
         _ = await files.run(atMost: 120_000) { server.applied.rawValue >= 3 && fleet.leader(of: "c") == behind }
         #expect(
             fleet.leader(of: "c") == behind,
-            "two minutes after the disk is well: applied \(server.applied), installed \(server.counters.snapshotsInstalled), damaged \(source.log.damagedSnapshots.corruptFiles.map(\.name)), failure \(String(describing: source.failure))"
+            "two minutes after the disk is well: applied \(server.applied), installed \(server.counters.snapshotsInstalled), damaged \(source.log.corruptedSnapshots.corruptFiles.map(\.name)), failure \(String(describing: source.failure))"
         )
         #expect(await files.get("some longer key", on: behind) == "new")
     }

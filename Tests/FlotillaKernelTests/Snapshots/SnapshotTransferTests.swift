@@ -47,9 +47,9 @@ import Testing
             #expect(await files.put(key, "v"))
         }
         await snapshot()
-        let damaged = try #require(source.log.floor)
-        #expect(damaged.bytes > 600_000)
-        files.change(damaged.name, of: source.uid, on: leader) { bytes in
+        let corrupted = try #require(source.log.floor)
+        #expect(corrupted.bytes > 600_000)
+        files.change(corrupted.name, of: source.uid, on: leader) { bytes in
             guard let found = bytes.range(of: Data("key 250 ".utf8)) else {
                 Issue.record("no such key")
                 return

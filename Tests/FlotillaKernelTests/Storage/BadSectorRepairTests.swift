@@ -26,8 +26,8 @@ import Testing
         fleet[leader].kernel.engine.logs.flush(server, through: server.core.durableIndex)
         await files.run(milliseconds: 500)
         if isRefused {
-            let damaged = files.names(of: server.uid, on: leader).filter { $0.hasSuffix(".seg") }
-            files.disk(leader).refuse { path in damaged.contains { path.hasSuffix($0) } ? 5 : nil }
+            let corrupted = files.names(of: server.uid, on: leader).filter { $0.hasSuffix(".seg") }
+            files.disk(leader).refuse { path in corrupted.contains { path.hasSuffix($0) } ? 5 : nil }
         } else {
             files.flipBit(ofEntry: "value", of: server.uid, on: leader)
         }

@@ -13,7 +13,7 @@ import Testing
 /// corrupted.
 @Suite(.serialized) struct RepairBehindSnapshotTests {
     @Test(arguments: [false, true]) func `a repaired segment has all entries that follow the snapshot`(
-        isDamaged: Bool
+        isCorrupted: Bool
     ) async throws {
         var configuration = KernelConfiguration()
         configuration.logTail = 0
@@ -40,7 +40,7 @@ import Testing
         #expect(last > floor.index)
 
         fleet.kill(fleet[hurt])
-        if isDamaged { files.flipBit(ofEntry: "more 3", of: server.uid, on: hurt) }
+        if isCorrupted { files.flipBit(ofEntry: "more 3", of: server.uid, on: hurt) }
         files.forgetEntries(through: server.core.durableIndex, of: server.uid, on: hurt)
         try await files.restart(hurt)
         await files.run(milliseconds: 10_000)

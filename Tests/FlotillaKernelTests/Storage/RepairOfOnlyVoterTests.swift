@@ -54,10 +54,10 @@ import Testing
     ) -> Result<StorageOutcome.Value, StorageError> {
         switch job.work {
         case .read:
-            let damage = Damage(
+            let corruption = Corruption(
                 file: "/servers/x/0000000000000001.seg", offset: 4_096, kind: .entryBody, server: job.server,
                 entries: 3...3)
-            return .failure(StorageError(.corrupt, "entry 3 is damaged", damages: [damage]))
+            return .failure(StorageError(.corrupt, "entry 3 is damaged", corruptions: [corruption]))
         case .examine: return .success(.examined([3]))
         case .lookUp(let wanted, _, _): return .success(.lookedUp(wanted.map { _ in nil }))
         // Fail snapshots with a disk-full error, so that a snapshot cannot make the corrupted entry obsolete.

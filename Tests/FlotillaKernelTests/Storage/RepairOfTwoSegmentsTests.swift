@@ -20,10 +20,10 @@ import Testing
         let client = fleet.client(of: fleet[leader])
         #expect(client.add(1, 2, 3, 4, 5, to: try #require(fleet.server("c", on: leader)).uid).count == 5)
         fleet.run(milliseconds: 200)
-        let damaged = leader % 3 + 1
-        let third = damaged % 3 + 1
-        let node = fleet[damaged]
-        let server = try #require(fleet.server("c", on: damaged))
+        let corrupted = leader % 3 + 1
+        let third = corrupted % 3 + 1
+        let node = fleet[corrupted]
+        let server = try #require(fleet.server("c", on: corrupted))
         server.log.simulateFlush(of: Samples.segment(of: server.uid, 1...3))
         server.log.simulateFlush(of: Samples.segment(of: server.uid, 4...6, number: 2))
         server.suspendSnapshots()

@@ -42,13 +42,13 @@ import Testing
         fleet.settle()
     }
 
-    private func damage() throws {
-        let damage = Damage(
+    private func corrupt() throws {
+        let corruption = Corruption(
             file: "/servers/x/0000000000000001.seg", offset: 4_096, kind: .entryBody, server: server.uid, entries: 3...3
         )
         #expect(
             node.kernel.engine.logs.repair(
-                server, after: StorageError(.corrupt, "entry 3 is damaged", damages: [damage])))
+                server, after: StorageError(.corrupt, "entry 3 is damaged", corruptions: [corruption])))
         fleet.settle()
         guard case .examine(let order)? = node.jobs.first?.work else {
             Issue.record("nothing is examined")
@@ -65,7 +65,7 @@ import Testing
     }
 
     @Test func `corrupted entries are fetched from another member and written to a new segment`() throws {
-        try damage()
+        try corrupt()
         try end(on: node, with: .success(.examined([3, 5])))
         guard case .repair(_, let entries)? = node.jobs.first?.work else {
             Issue.record("nothing is written: \(node.jobs)")
@@ -108,7 +108,7 @@ import Testing
         let number = try #require(fleet.nodes.firstIndex { $0 === others[0] }) + 1
         let first = try #require(fleet.server("c", on: number))
         first.table.release(through: first.applied)
-        try damage()
+        try corrupt()
         try end(on: node, with: .success(.examined([3])))
         for other in others {
             if case .lookUp(let wanted, _, _)? = other.jobs.first?.work {
@@ -131,7 +131,7 @@ import Testing
             other.table.release(through: other.applied)
             other.log.simulateCompaction(into: Samples.segment(of: other.uid, 1...6))
         }
-        try damage()
+        try corrupt()
         try end(on: node, with: .success(.examined([3])))
         let lender = try #require(others.first { !$0.jobs.isEmpty })
         try end(on: lender, with: .failure(StorageError(FileSystemError(operation: "read", path: "/a", errno: 5))))
@@ -150,7 +150,7 @@ import Testing
             let other = try #require(fleet.server("c", on: number))
             if other !== server { other.table.release(through: other.applied) }
         }
-        try damage()
+        try corrupt()
         try end(on: node, with: .success(.examined([3])))
         let lender = try #require(others.first { !$0.jobs.isEmpty })
         var wrong = right
@@ -172,7 +172,7 @@ import Testing
             let other = try #require(fleet.server("c", on: number))
             if other !== server { other.table.release(through: other.applied) }
         }
-        try damage()
+        try corrupt()
         try end(on: node, with: .success(.examined([3])))
         for second in 0..<20 where !server.isObsolete {
             #expect(second < 15, "some time it is enough")
@@ -185,7 +185,9 @@ import Testing
         #expect(server.isObsolete && node.kernel.engine.logs.repairingServers.isEmpty)
         #expect(!node.log.contains { if case .serverLost = $0 { true } else { false } }, "it votes until it is removed")
         #expect(
-            node.events.contains { if case .engine(.serverDamaged(server.creation.id, _)) = $0 { true } else { false } }
+            node.events.contains {
+                if case .engine(.serverCorrupted(server.creation.id, _)) = $0 { true } else { false }
+            }
         )
         let leader = try #require(fleet.leader(of: "c"))
         #expect(
@@ -197,7 +199,7 @@ import Testing
 
     @Test func `a repair waits while the other members are unreachable, and resumes when they return`() throws {
         for other in others { fleet.cut(node, other) }
-        try damage()
+        try corrupt()
         try end(on: node, with: .success(.examined([3])))
         fleet.run(milliseconds: 1_500)
         #expect(node.jobs.isEmpty && !server.isObsolete, "nobody can be asked, but somebody may be some time")

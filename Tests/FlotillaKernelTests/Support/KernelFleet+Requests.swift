@@ -52,7 +52,7 @@ extension KernelFleet {
     }
 
     /// Starts a second cluster with an existing name, by partitioning its nodes from all other nodes during the start.
-    func startNamesake(_ name: String, on numbers: [Int]) throws {
+    func startDuplicate(_ name: String, on numbers: [Int]) throws {
         let others = nodes.indices.map { $0 + 1 }.filter { !numbers.contains($0) }
         for number in numbers { for other in others { cut(self[number], self[other]) } }
         try start(name, on: numbers)
@@ -94,7 +94,7 @@ extension KernelFleet {
     /// Makes the member of the cluster `c` on the node `number` find that its snapshot is corrupted, as it would at
     /// startup.
     @discardableResult
-    func damageSnapshot(on number: Int) throws -> HostedServer {
+    func corruptSnapshot(on number: Int) throws -> HostedServer {
         let (node, server) = (self[number], try #require(self.server("c", on: number)))
         server.restore.markMachineMissing(afterInstallation: false)
         node.kernel.engine.restoreMachine(of: server, from: Samples.snapshot(of: server.uid, 1), nil)
@@ -146,7 +146,7 @@ extension KernelFleet {
 
     /// Asks the node `number` to remove the node `other` from the fleet, as `node forget` does.
     func forget(_ other: Int, at number: Int) -> ClientResponse? {
-        ask(.forgetNode(self[other].name, [self[other].id], isTrial: false, timeoutMilliseconds: 5_000), at: number)
+        ask(.forgetNode(self[other].name, [self[other].id], isDryRun: false, timeoutMilliseconds: 5_000), at: number)
     }
 }
 

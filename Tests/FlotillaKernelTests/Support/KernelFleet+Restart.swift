@@ -11,26 +11,26 @@ extension KernelFleet {
     /// Restarts a killed node from the records that were durable on its disk.
     ///
     /// - Parameters:
-    ///   - damaged: The members that recovery reports as having a corrupted file.
+    ///   - corrupted: The members that recovery reports as having a corrupted file.
     ///   - refused: A member with a file that cannot be read at this start because of a file system error.
     ///   - closedFiles: The closed files of the node's write-ahead log.
     func restart(
-        _ node: Node, damaged: Set<ServerUID> = [], refusing refused: ServerUID? = nil,
+        _ node: Node, corrupted: Set<ServerUID> = [], refusing refused: ServerUID? = nil,
         closedFiles: [WALFileContents] = []
     ) throws {
-        let unread = damaged.union([refused].compactMap { $0 })
+        let unread = corrupted.union([refused].compactMap { $0 })
         var replay = WALReplay()
         for record in node.log { try apply(record, to: &replay) }
         var recovered = RecoveredNode(nodeID: node.id)
         recovered.servers = replay.sortedServers.filter { !unread.contains($0.creation.uid) }
         recovered.lost =
             replay.nodeState.sortedLost.map {
-                LostServer(uid: $0, creation: replay.nodeState.creation(of: $0), damage: nil)
+                LostServer(uid: $0, creation: replay.nodeState.creation(of: $0), corruption: nil)
             }
             + unread.sorted().map { uid in
-                let damage = Damage(
+                let corruption = Corruption(
                     file: "a file", offset: 7, kind: .entryBody, server: uid, isRefusal: uid == refused)
-                return LostServer(uid: uid, creation: replay.nodeState.creation(of: uid), damage: damage)
+                return LostServer(uid: uid, creation: replay.nodeState.creation(of: uid), corruption: corruption)
             }
         recovered.tombstones = replay.nodeState.sortedTombstones
         recovered.peers = replay.nodeState.sortedPeers
@@ -54,9 +54,10 @@ extension KernelFleet {
         } else {
             content = .item(.record(record))
         }
-        let damage = replay.apply(WALReadRecord(content: content, offset: 0, checksum: 0))
+        let corruption = replay.apply(WALReadRecord(content: content, offset: 0, checksum: 0))
         #expect(
-            damage == nil || record.uid.map { replay.nodeState.isDeleted($0) } ?? false, "\(String(describing: damage))"
+            corruption == nil || record.uid.map { replay.nodeState.isDeleted($0) } ?? false,
+            "\(String(describing: corruption))"
         )
     }
 

@@ -58,7 +58,7 @@ extension LogScenario {
     }
 
     /// Starts a repair of the first segment, and completes its examination with the given entries reported as missing.
-    func findDamage(at missing: [LogIndex]) throws {
+    func findCorruption(at missing: [LogIndex]) throws {
         store.repair(server, segment: 1)
         try finish("examine 1...10", with: .examined(missing))
     }

@@ -164,7 +164,7 @@ extension LogScenario {
     func quarantine() -> Bool {
         let isFlushing = store.startFinalFlush(of: server, because: stopError)
         server.isDeleted = true
-        host.quarantined.append(LostServer(uid: host.servers.removeFirst().uid, creation: nil, damage: nil))
+        host.quarantined.append(LostServer(uid: host.servers.removeFirst().uid, creation: nil, corruption: nil))
         store.releaseLogFiles()
         return isFlushing
     }

@@ -51,12 +51,13 @@ extension StorageError {
     }
 
     static func corrupt(_ file: SnapshotFile) -> StorageError {
-        file.directory.damaged(file.name, at: 0, kind: .snapshotBlock, "wrong checksum")
+        file.directory.corrupted(file.name, at: 0, kind: .snapshotBlock, "wrong checksum")
     }
 
     static func corrupt(segment: UInt64, of uid: ServerUID) -> StorageError {
-        let damage = Damage(file: "data/\(SegmentFormat.fileName(segment))", offset: 0, kind: .entryBody, server: uid)
-        return StorageError(.corrupt, "wrong checksum", damages: [damage])
+        let corruption = Corruption(
+            file: "data/\(SegmentFormat.fileName(segment))", offset: 0, kind: .entryBody, server: uid)
+        return StorageError(.corrupt, "wrong checksum", corruptions: [corruption])
     }
 }
 

@@ -67,8 +67,8 @@ extension LogEvent {
         case .readersDropped(let index, let members): "dropped readers from \(index), members: \(members.count)"
         case .repairStarted: "repair started"
         case .repairFinished(let count): "repaired \(count)"
-        case .repairAbandoned(let index, let isDamaged, let needsReplacement):
-            "abandoned \(isDamaged ? "damaged" : "missing") \(index)\(needsReplacement ? ", needs replacement" : "")"
+        case .repairAbandoned(let index, let isCorrupted, let needsReplacement):
+            "abandoned \(isCorrupted ? "damaged" : "missing") \(index)\(needsReplacement ? ", needs replacement" : "")"
         case .snapshotWritten(let file): "\(file.kind) written"
         case .snapshotFailed: "snapshot failed"
         case .snapshotVerified(_, let error): error == nil ? "snapshot verified" : "snapshot unreadable"

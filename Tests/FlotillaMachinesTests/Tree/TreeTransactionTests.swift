@@ -71,9 +71,9 @@ struct TreeTransactionTests {
         for bytes in commands.map({ encoded($0) }) {
             for offset in 0..<bytes.readableBytes {
                 for byte in [0, 1, 127, 255] as [UInt8] {
-                    var damaged = bytes
-                    damaged.setInteger(byte, at: offset)
-                    if let command = try? Tree.Command(wholePiece: damaged) { try runner.send(command) }
+                    var corrupted = bytes
+                    corrupted.setInteger(byte, at: offset)
+                    if let command = try? Tree.Command(wholePiece: corrupted) { try runner.send(command) }
                 }
             }
             try runner.restart()

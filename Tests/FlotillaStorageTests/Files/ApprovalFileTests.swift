@@ -42,8 +42,8 @@ import Testing
                 bytes = Self.bytes
                 bytes[place] ^= 0x10
             }
-            let (approvals, damage) = try await file.read()
-            #expect(approvals == nil && damage?.file == Self.path)
+            let (approvals, corruption) = try await file.read()
+            #expect(approvals == nil && corruption?.file == Self.path)
         }
         for length in Self.bytes.indices {
             disk.disk.change(Self.path) { $0 = Array(Self.bytes.prefix(length)) }

@@ -71,7 +71,7 @@ import Testing
                 $0 = whole; $0[place] ^= 0x10
             }
             let error = await #expect(throws: StorageError.self) { try await open() }
-            #expect(error?.code == .corrupt && error?.damages.first?.file == "/data/n1/node")
+            #expect(error?.code == .corrupt && error?.corruptions.first?.file == "/data/n1/node")
         }
         for length in 0..<whole.count {
             disk.disk.change("/data/n1/node") { $0 = Array(whole.prefix(length)) }

@@ -34,8 +34,8 @@ import Testing
                 bytes = whole
                 bytes[place] ^= 0x10
             }
-            let (read, damage) = try await file.read()
-            #expect(read == nil && damage?.file == Self.path)
+            let (read, corruption) = try await file.read()
+            #expect(read == nil && corruption?.file == Self.path)
         }
         let node = try await DoctorDisk.recover(disk)
         #expect(node.roster == nil && node.servers.count == 2 && node.report.harmless.map(\.file) == [Self.path])

@@ -73,13 +73,13 @@ import Testing
         #expect(try Data(contentsOf: URL(fileURLWithPath: path)) == bytes, "what a newer program has written stays")
         bytes[0] = 0xff
         try bytes.write(to: URL(fileURLWithPath: path))
-        let (mark, file, damage) = try ApplyMark.open(in: directory)
-        #expect(damage?.file == path)
+        let (mark, file, corruption) = try ApplyMark.open(in: directory)
+        #expect(corruption?.file == path)
         #expect(mark.suspect == nil)
         try file.write(file.page)
         file.close()
         let next = try ApplyMark.open(in: directory)
-        #expect(next.damage == nil)
+        #expect(next.corruption == nil)
         next.file.close()
     }
 

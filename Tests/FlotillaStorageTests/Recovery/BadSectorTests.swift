@@ -29,9 +29,9 @@ import Testing
         }
         let whole = try await start(MemoryDisk(copying: made.disk))
         for name in files {
-            for isDamaged in [true, false] {
+            for isCorrupted in [true, false] {
                 let disk = MemoryDisk(copying: made.disk)
-                if isDamaged {
+                if isCorrupted {
                     disk.disk.change("\(directory)/\(name)") { for place in 0..<$0.count { $0[place] = 0x55 } }
                 } else {
                     disk.disk.fail("read", on: "\(directory)/\(name)", errno: 5)

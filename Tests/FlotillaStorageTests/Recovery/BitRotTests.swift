@@ -9,28 +9,28 @@ import Testing
     private func expectNoticed(_ disk: MemoryFileSystem, _ small: SmallLog, around place: Int) async {
         do {
             let found = try await recover(disk)
-            let damages = found.node.lost.compactMap(\.damage)
-            #expect(!(found.node.report.harmless + damages).isEmpty, "byte \(place) was accepted silently")
+            let corruptions = found.node.lost.compactMap(\.corruption)
+            #expect(!(found.node.report.harmless + corruptions).isEmpty, "byte \(place) was accepted silently")
             #expect(found.node.report.harmless.allSatisfy { $0.file == small.path })
             var rest = small.prefixes[small.prefixes.count - 1]
             rest.servers.removeAll { server in found.node.lost.contains { $0.uid == server.creation.uid } }
             #expect(found.values == rest, "byte \(place) changed something")
-            if !damages.isEmpty { expectNear(damages, small, place) }
+            if !corruptions.isEmpty { expectNear(corruptions, small, place) }
         } catch let error as StorageError {
             #expect(error.code == .corrupt || error.code == .wrongNode)
-            #expect(!error.damages.isEmpty, "byte \(place)")
-            expectNear(error.damages, small, place)
+            #expect(!error.corruptions.isEmpty, "byte \(place)")
+            expectNear(error.corruptions, small, place)
         } catch {
             Issue.record(error)
         }
     }
 
-    private func expectNear(_ damages: [Damage], _ small: SmallLog, _ place: Int) {
-        #expect(damages.allSatisfy { $0.file == small.path })
-        let near = damages.contains { damage in
-            Int(damage.offset) <= place && place < Int(damage.offset) + max(8_192, Int(damage.length))
+    private func expectNear(_ corruptions: [Corruption], _ small: SmallLog, _ place: Int) {
+        #expect(corruptions.allSatisfy { $0.file == small.path })
+        let near = corruptions.contains { corruption in
+            Int(corruption.offset) <= place && place < Int(corruption.offset) + max(8_192, Int(corruption.length))
         }
-        #expect(near, "byte \(place): \(damages)")
+        #expect(near, "byte \(place): \(corruptions)")
     }
 
     @Test func `a flipped bit in any byte of a write-ahead log file is detected`() async throws {
@@ -60,11 +60,11 @@ import Testing
         // The third batch begins with one entry of 5,000 bytes.
         let body = small.offsets[2] + 32 + 32 + 24 + 40
         let found = try await recover(small.changed { $0[body + 2_000] ^= 4 })
-        let damage = found.node.lost.first?.damage
-        #expect(damage?.kind == .entryBody)
-        #expect(damage?.server == Sample.uid(2))
-        #expect(damage?.entries == 1...1)
-        #expect(damage?.offset == UInt64(body - 40))
+        let corruption = found.node.lost.first?.corruption
+        #expect(corruption?.kind == .entryBody)
+        #expect(corruption?.server == Sample.uid(2))
+        #expect(corruption?.entries == 1...1)
+        #expect(corruption?.offset == UInt64(body - 40))
     }
 
     @Test func `a truncated write-ahead log file is reported as corruption`() async throws {
@@ -72,7 +72,7 @@ import Testing
         let error = await #expect(throws: StorageError.self) {
             try await recover(small.changed { $0.removeLast(4_096) })
         }
-        #expect(error?.damages.map(\.kind) == [.fileLength])
+        #expect(error?.corruptions.map(\.kind) == [.fileLength])
     }
 
     @Test func `a corrupted file header is recovered from its copy`() async throws {
@@ -83,6 +83,6 @@ import Testing
         let error = await #expect(throws: StorageError.self) {
             try await recover(small.changed { bytes in for place in 0..<4_096 { bytes[place] = 0 } })
         }
-        #expect(error?.damages.first?.kind == .fileHeader)
+        #expect(error?.corruptions.first?.kind == .fileHeader)
     }
 }

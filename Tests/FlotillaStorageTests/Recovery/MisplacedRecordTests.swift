@@ -17,8 +17,8 @@ import Testing
                     bytes.replaceSubrange(to..<to + block, with: Array(bytes[from..<from + block]))
                 })
         }
-        #expect(error?.damages.first?.offset == UInt64(to))
-        #expect(error?.damages.first?.kind == .batchHeader)
+        #expect(error?.corruptions.first?.offset == UInt64(to))
+        #expect(error?.corruptions.first?.kind == .batchHeader)
     }
 
     @Test func `a record that is moved to another offset in its batch is rejected`() async throws {
@@ -34,7 +34,7 @@ import Testing
             bytes.replaceSubrange(start + 56..<start + 112, with: first)
         }
         let error = await #expect(throws: StorageError.self) { try await recover(log.disk) }
-        #expect(error?.damages.first?.kind == .recordEnvelope)
+        #expect(error?.corruptions.first?.kind == .recordEnvelope)
     }
 
     @Test func `a batch that is copied from another log file is rejected`() async throws {
@@ -44,7 +44,7 @@ import Testing
             bytes.replaceSubrange(block..<2 * block, with: Array(first[block..<2 * block]))
         }
         let error = await #expect(throws: StorageError.self) { try await recover(log.disk) }
-        #expect(error?.damages.contains { $0.file == log.path(2) } == true)
+        #expect(error?.corruptions.contains { $0.file == log.path(2) } == true)
     }
 
     @Test func `batches from a file with the same sequence number but another salt are rejected`() async throws {
@@ -71,7 +71,7 @@ import Testing
         log.disk.move(log.path(3), to: nil)
         log.disk.move(log.path(2), to: log.path(3))
         let error = await #expect(throws: StorageError.self) { try await recover(log.disk) }
-        #expect(error?.damages.map(\.kind).contains(.fileHeader) == true)
+        #expect(error?.corruptions.map(\.kind).contains(.fileHeader) == true)
     }
 
     @Test func `a missing log file is reported as corruption`() async throws {
@@ -79,7 +79,7 @@ import Testing
             let log = try await filledLog()
             log.disk.move(log.path(missing), to: nil)
             let error = await #expect(throws: StorageError.self) { try await recover(log.disk) }
-            #expect(error?.damages.contains { $0.kind == .fileMissing && $0.file == log.path(missing) } == true)
+            #expect(error?.corruptions.contains { $0.kind == .fileMissing && $0.file == log.path(missing) } == true)
         }
     }
 

@@ -66,7 +66,7 @@ import Testing
         let node = try await recover(disk)
         #expect(node.servers.map(\.creation.uid) == [Sample.uid(2)])
         #expect(node.lost.map(\.uid) == [uid])
-        #expect(node.lost.first?.damage?.kind == .endMissing && node.lost.first?.damage?.entries == entries)
+        #expect(node.lost.first?.corruption?.kind == .endMissing && node.lost.first?.corruption?.entries == entries)
     }
 
     @Test func `only the member whose last entries are missing is reported as lost`() async throws {

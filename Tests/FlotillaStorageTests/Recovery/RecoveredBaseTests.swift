@@ -171,7 +171,8 @@ import Testing
         await log.write(.serverCreated(Sample.creation(1)), Sample.entries(1, 40...43, term: 4))
         let bases = base(through: 50, [(1, 1), (26, 4), (31, 5)])
         let found = try await recover(log.disk, bases: bases).node
-        #expect(found.servers.isEmpty && found.lost.first?.damage?.entries == 31...39, "without that they are missing")
+        #expect(
+            found.servers.isEmpty && found.lost.first?.corruption?.entries == 31...39, "without that they are missing")
     }
 
     @Test func `an interrupted rewrite of entries does not truncate the later entries`() async throws {
@@ -258,11 +259,11 @@ import Testing
         #expect(server.table.lastIndex == LogIndex(index - 1))
     }
 
-    @Test func entriesThatLeaveAGapBehindTheBaseAreDamage() async throws {
+    @Test func entriesThatLeaveAGapBehindTheBaseAreCorruption() async throws {
         let log = try await TestLog()
         await log.write(.serverCreated(Sample.creation(1)), Sample.entries(1, 12...13, term: 1))
         let found = try await recover(log.disk, bases: base(through: 10, [(1, 1)])).node
         #expect(found.servers.isEmpty)
-        #expect(found.lost.first?.damage?.kind == .gap && found.lost.first?.damage?.entries == 11...11)
+        #expect(found.lost.first?.corruption?.kind == .gap && found.lost.first?.corruption?.entries == 11...11)
     }
 }

@@ -107,7 +107,7 @@ import Testing
         let found = try await recover(log.disk).node
         #expect(found.servers.isEmpty)
         #expect(found.lost.map(\.uid) == [Sample.uid(1)])
-        #expect(found.lost.first?.damage?.kind == .gap && found.lost.first?.damage?.entries == 4...4)
+        #expect(found.lost.first?.corruption?.kind == .gap && found.lost.first?.corruption?.entries == 4...4)
     }
 
     @Test func `a member that is recorded as lost stays lost after its old log file is released`() async throws {
@@ -128,7 +128,7 @@ import Testing
         base.termRuns = [(1, 1)]
         let found = try await recover(log.disk, bases: [Sample.uid(2): base]).node
         #expect(found.servers.map(\.creation.uid) == [Sample.uid(2)])
-        #expect(found.lost.map(\.uid) == [Sample.uid(1)] && found.lost[0].damage == nil)
+        #expect(found.lost.map(\.uid) == [Sample.uid(1)] && found.lost[0].corruption == nil)
         #expect(found.lost[0].creation == Sample.creation(1))
         await log.write(.serverDeleted(Sample.uid(1), Sample.creation(1).clusterID, index: 0, term: 0))
         let later = try await recover(log.disk, bases: [Sample.uid(2): base]).node

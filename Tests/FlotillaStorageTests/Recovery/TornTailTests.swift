@@ -67,7 +67,7 @@ import Testing
         let error = await #expect(throws: StorageError.self) {
             try await recover(sealed.changed { $0[last + 40] ^= 1 })
         }
-        #expect(error?.damages.first?.file == sealed.path)
-        #expect(error?.damages.first?.offset == UInt64(last + 32))
+        #expect(error?.corruptions.first?.file == sealed.path)
+        #expect(error?.corruptions.first?.offset == UInt64(last + 32))
     }
 }

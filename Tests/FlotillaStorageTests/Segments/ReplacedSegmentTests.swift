@@ -27,7 +27,7 @@ import Testing
 
         let next = SegmentDisk(on: disk.disk)
         let loaded = try await next.load()
-        #expect(loaded.damages.isEmpty && loaded.set.segments == set.segments)
+        #expect(loaded.corruptions.isEmpty && loaded.set.segments == set.segments)
         for index in live.ascending {
             let entry = await next.entry(index, loaded.set)
             #expect(entry == .entry(Sample.entryBytes(index.rawValue...index.rawValue, term: 1)))
@@ -68,7 +68,7 @@ import Testing
         var start = SegmentDisk(on: disk.disk)
         for _ in 1...2 {
             let loaded = try await start.load()
-            #expect(loaded.damages.isEmpty)
+            #expect(loaded.corruptions.isEmpty)
             for index in kept {
                 let entry = await start.entry(index, loaded.set)
                 #expect(entry == .entry(Sample.entryBytes(index.rawValue...index.rawValue, term: 1)))
@@ -88,7 +88,7 @@ import Testing
             bytes[SegmentFormat.entriesOffset + 8] ^= 1
             bytes[bytes.count - 200] ^= 1
         }
-        #expect(try await SegmentDisk(on: disk.disk).load().damages.map(\.kind) == [.segmentIndex])
+        #expect(try await SegmentDisk(on: disk.disk).load().corruptions.map(\.kind) == [.segmentIndex])
         let order = RepairOrder(slice: slice, snapshot: nil, through: .zero, number: 9, salt: 3)
         let job = StorageJob(
             number: 1, server: SegmentDisk.uid, work: .repair(order, with: Sample.entryBytes(11...20, term: 1)))
@@ -97,7 +97,7 @@ import Testing
         let next = SegmentDisk(on: disk.disk)
         if isRefused { next.disk.fail("read", on: SegmentFormat.fileName(2), errno: EIO) }
         let loaded = try await next.load()
-        #expect(loaded.damages.isEmpty)
+        #expect(loaded.corruptions.isEmpty)
         #expect(loaded.set.segments.map(\.number) == [1, 9, 3])
         #expect(try await next.log(loaded.set) == Sample.entryBytes(1...30, term: 1).array)
         #expect(next.names.count == 3)

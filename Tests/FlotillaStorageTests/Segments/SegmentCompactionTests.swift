@@ -44,7 +44,7 @@ import Testing
         try await disk.segments.remove(old)
         await disk.reader.forget(SegmentDisk.uid, numbers: old)
         let loaded = try await disk.load()
-        #expect(loaded.set.segments == set.segments && loaded.damages.isEmpty)
+        #expect(loaded.set.segments == set.segments && loaded.corruptions.isEmpty)
         await expectAll(disk, loaded.set)
         for index in [1, 4, 24, 28] as [LogIndex] { #expect(await disk.entry(index, loaded.set) == .missing) }
     }
@@ -73,7 +73,7 @@ import Testing
         let error = await #expect(throws: StorageError.self) {
             try await SegmentCompactor(disk.segments).rewrite(group, live: live, into: 6, salt: 5)
         }
-        #expect(error?.code == .corrupt && error?.damages.map(\.entries) == [26...26])
+        #expect(error?.code == .corrupt && error?.corruptions.map(\.entries) == [26...26])
         #expect(disk.names.count == 5)
         // Corruption of an entry that is no longer needed does not stop the compaction.
         let other = whole.changed(3) { $0[4_096 + 50] ^= 1 }

@@ -43,7 +43,7 @@ import Testing
             let isDone = (try? await disk.load()) != nil
             let after = disk.afterPowerFailure()
             let loaded = try await after.load()
-            #expect(loaded.damages.isEmpty)
+            #expect(loaded.corruptions.isEmpty)
             #expect(after.names.allSatisfy { $0.hasSuffix(".seg") })
             try await check(after, loaded.set)
             if isDone { return }
@@ -103,7 +103,7 @@ import Testing
         try await crash(start) { disk in
             let loaded = try await disk.load()
             // After the simulated crash, the segments are unreadable and appear corrupted, so stop the job.
-            guard loaded.damages.isEmpty else { throw StorageError(.fileSystem, "the disk is dead") }
+            guard loaded.corruptions.isEmpty else { throw StorageError(.fileSystem, "the disk is dead") }
             var set = loaded.set
             let groups = set.compactionGroups(through: 50, live: live, limits: limits)
             let compactor = SegmentCompactor(disk.segments, limits: limits)

@@ -55,7 +55,7 @@ import Testing
         let disk = try await SegmentDisk.make()
         disk.disk.add(disk.segments.path(Small.number), try small.golden.bytes())
         let loaded = try await disk.load()
-        #expect(loaded.damages.isEmpty)
+        #expect(loaded.corruptions.isEmpty)
         let segment = try await small.write(on: try await SegmentDisk.make())
         #expect(loaded.set.segments == [try #require(segment)])
         for index in small.indexes {

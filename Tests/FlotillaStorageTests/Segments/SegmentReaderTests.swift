@@ -153,7 +153,7 @@ import Testing
         disk.disk.heal()
         #expect(await disk.entry(50, set) == .entry(Sample.entryBytes(50...50, term: 1)))
         disk.disk.fail("read", on: ".seg", errno: EIO, once: true)
-        #expect(try await disk.load().damages.isEmpty, "it is tried again")
+        #expect(try await disk.load().corruptions.isEmpty, "it is tried again")
     }
 
     @Test func `a different segment file with the same number is rejected`() async throws {

@@ -10,7 +10,7 @@ import Testing
 
     /// Creates a Raft log in three segments. The second segment provides entries 11 to 30, and the bodies of entries 15
     /// and 25 are corrupted.
-    private func damaged() async throws -> SegmentDisk {
+    private func corrupted() async throws -> SegmentDisk {
         let disk = try await SegmentDisk.make()
         try await disk.write(1...10, term: 1, number: 1)
         try await disk.write(11...40, term: 1, number: 2)
@@ -40,7 +40,7 @@ import Testing
     private let whole = Sample.entryBytes(1...30, term: 1).array + Sample.entryBytes(31...50, term: 2).array
 
     @Test func `a repair finds the corrupted entries and writes a complete new segment`() async throws {
-        let disk = try await damaged()
+        let disk = try await corrupted()
         var set = try await disk.load().set
         let repair = try await repair(disk)
         #expect(try await repair.missing() == [15, 25])
@@ -50,28 +50,28 @@ import Testing
         #expect(try await disk.log(set) == whole)
         try await disk.segments.remove([2])
         let later = try await SegmentDisk(on: disk.disk).load()
-        #expect(later.damages.isEmpty)
+        #expect(later.corruptions.isEmpty)
         #expect(try await disk.log(later.set) == whole)
     }
 
     @Test func `a repair skips the entries that a snapshot covers and does not need`() async throws {
-        let disk = try await damaged()
+        let disk = try await corrupted()
         #expect(try await repair(disk, through: 20).missing() == [25])
         #expect(try await repair(disk, through: 30).missing() == [25])
         let segment = try #require(try await repair(disk, through: 30).write(found([25])))
         #expect(segment.count == 2 && segment.first == 11 && segment.last == 25)
-        let dense = try #require(try await repair(try await damaged(), through: 20).write(found([25])))
+        let dense = try #require(try await repair(try await corrupted(), through: 20).write(found([25])))
         #expect(dense.count == 11, "entry 11, and 21 to 30")
     }
 
     @Test func `a repair requests all entries if the segment is missing or can't be opened`() async throws {
-        let disk = try await damaged()
+        let disk = try await corrupted()
         let gone = try await repair(disk)
         try await disk.segments.remove([2])
         #expect(try await gone.missing() == (11...30).map { LogIndex($0) })
         let segment = try #require(try await gone.write(found(Array(11...30))))
         #expect(segment.count == 20)
-        let cut = try await damaged()
+        let cut = try await corrupted()
         let headless = try await repair(cut)
         let changed = cut.changed(2) { $0.removeLast($0.count - 3_000) }
         let same = SegmentRepair(files: changed.segments, reader: changed.reader, order: headless.order, live: live)
@@ -80,7 +80,7 @@ import Testing
     }
 
     @Test func `a repair writes no segment while an entry is still missing`() async throws {
-        let disk = try await damaged()
+        let disk = try await corrupted()
         let names = disk.names
         for entries in [found([]), found([15]), found([25])] {
             let error = await #expect(throws: StorageError.self) { try await repair(disk).write(entries) }
@@ -90,7 +90,7 @@ import Testing
     }
 
     @Test func `a crash during a repair leaves either the corrupted or the repaired segment`() async throws {
-        let start = try await damaged()
+        let start = try await corrupted()
         var operations = 0
         var isDone = false
         while !isDone {
@@ -105,7 +105,7 @@ import Testing
             } catch is StorageError {}
             for after in [disk.afterPowerFailure(), SegmentDisk(on: disk.disk)] {
                 let loaded = try await after.load()
-                #expect(loaded.damages.isEmpty)
+                #expect(loaded.corruptions.isEmpty)
                 #expect(after.names.allSatisfy { $0.hasSuffix(".seg") })
                 if loaded.set.slice(of: 2) == nil {
                     #expect(try await after.log(loaded.set) == whole)

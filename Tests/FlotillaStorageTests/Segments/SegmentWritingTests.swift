@@ -13,7 +13,7 @@ import Testing
         #expect(segment.entryBytes == 50 * 73 && segment.kind == .flushed && segment.lastTime == 1_050)
         #expect(Int(segment.fileBytes) == disk.disk.contents(disk.segments.path(1)).count)
         let loaded = try await disk.load()
-        #expect(loaded.damages.isEmpty && loaded.set.segments == written && loaded.set.nextNumber == 2)
+        #expect(loaded.corruptions.isEmpty && loaded.set.segments == written && loaded.set.nextNumber == 2)
         let expected = Sample.entryBytes(1...50, term: 3, body: 33).array
         for limit in [1, 80, 500, 1 << 20] {
             #expect(try await disk.log(loaded.set, maxBytes: limit) == expected)
@@ -60,7 +60,7 @@ import Testing
         #expect(written.map(\.first) == [25, 33] && written.map(\.last) == [26, 40])
         #expect(written.allSatisfy { $0.kind == .thinned })
         let loaded = try await disk.load()
-        #expect(loaded.damages.isEmpty && loaded.set.segments.suffix(2) == written)
+        #expect(loaded.corruptions.isEmpty && loaded.set.segments.suffix(2) == written)
         for index: LogIndex in [25, 26, 33, 40] {
             #expect(
                 await disk.entry(index, loaded.set)
@@ -116,9 +116,9 @@ import Testing
         #expect(set.dropInstalled(exceptFor: 100, term: 7).isEmpty)
         #expect(set.dropInstalled(exceptFor: 101, term: 8).isEmpty)
         let directory = SnapshotDirectory(path: "", server: Sample.uid(1), cluster: .none)
-        let damaged = SnapshotFile(
+        let corrupted = SnapshotFile(
             directory: directory, kind: .snapshot, index: 100, term: 7, bytes: 0, liveCount: 0)
-        #expect(set.dropInstalled(exceptFor: .zero, term: .zero, damaged: [damaged]).isEmpty)
+        #expect(set.dropInstalled(exceptFor: .zero, term: .zero, corrupted: [corrupted]).isEmpty)
         var other = loaded.set
         #expect(other.dropInstalled(exceptFor: 100, term: 8) == [1, 2] && other.segments.isEmpty)
         #expect(set.dropInstalled(exceptFor: 99, term: 7) == [1, 2])

@@ -143,7 +143,7 @@ import Testing
         let disk = whole.changed(2) { $0[SegmentFormat.entriesOffset + 50] ^= 1 }
         let outcome = try await compact(order, on: disk)
         #expect(outcome.needless == [1, 3, 4] && outcome.written.count == 3)
-        #expect(outcome.failure?.damages.map(\.entries) == [11...11])
+        #expect(outcome.failure?.corruptions.map(\.entries) == [11...11])
     }
 
     @Test func `a compaction stops when the disk is full`() async throws {

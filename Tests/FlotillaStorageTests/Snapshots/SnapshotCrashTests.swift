@@ -83,8 +83,8 @@ import Testing
     /// names.
     @discardableResult
     private func check(_ disk: SnapshotDisk, allowed: [[String]], _ comment: Comment) async throws -> [String] {
-        let (set, damages) = try await disk.load()
-        #expect(damages.isEmpty, comment)
+        let (set, corruptions) = try await disk.load()
+        #expect(corruptions.isEmpty, comment)
         for file in set.snapshots + set.checkpoints {
             let contents = try await disk.read(file)
             #expect(contents.pieces == pieces && contents.live == live, comment)

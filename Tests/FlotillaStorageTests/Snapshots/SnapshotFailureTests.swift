@@ -23,8 +23,8 @@ import Testing
 
     private func expectUnchanged(_ disk: SnapshotDisk, _ comment: Comment) async throws {
         #expect(disk.names == ["snapshot-0000000000000005-0000000000000007.snap"], comment)
-        let (set, damages) = try await disk.load()
-        #expect(set.snapshots.map(\.index) == [5] && damages.isEmpty, comment)
+        let (set, corruptions) = try await disk.load()
+        #expect(set.snapshots.map(\.index) == [5] && corruptions.isEmpty, comment)
         // Writing the next snapshot must succeed.
         _ = try await disk.write(pieces: pieces)
     }
@@ -139,10 +139,10 @@ import Testing
         let disk = try await start()
         disk.disk.fail(operation, on: ".snap", errno: EIO)
         let loaded = try await disk.load()
-        #expect(loaded.set.snapshots.isEmpty && !loaded.set.damaged.isEmpty)
-        #expect(loaded.damages.count == loaded.set.damaged.count && loaded.damages.allSatisfy(\.isRefusal))
+        #expect(loaded.set.snapshots.isEmpty && !loaded.set.corrupted.isEmpty)
+        #expect(loaded.corruptions.count == loaded.set.corrupted.count && loaded.corruptions.allSatisfy(\.isRefusal))
         disk.disk.heal()
-        #expect(try await disk.load().damages.isEmpty)
+        #expect(try await disk.load().corruptions.isEmpty)
         try await expectUnchanged(disk, "\(operation)")
     }
 
@@ -163,8 +163,8 @@ import Testing
     @Test func `a missing directory contains no snapshots`() async throws {
         let disk = try await SnapshotDisk()
         let directory = SnapshotDirectory(path: "/none", server: Sample.uid(1), cluster: Sample.clusterID)
-        let (set, damages) = try await SnapshotSet.load(directory: directory, files: disk.files)
-        #expect(set == SnapshotSet(directory: directory) && damages.isEmpty)
+        let (set, corruptions) = try await SnapshotSet.load(directory: directory, files: disk.files)
+        #expect(set == SnapshotSet(directory: directory) && corruptions.isEmpty)
     }
 
     @Test func `a snapshot that is truncated while it is being read is reported as corrupted`() async throws {
@@ -173,7 +173,7 @@ import Testing
         try await SnapshotReader.with(file, files: disk.files) { (reader) async throws(StorageError) in
             disk.disk.change(file.path) { $0.removeLast($0.count - 5_000) }
             let error = await #expect(throws: StorageError.self) { try await reader.verify() }
-            #expect(error?.damages.map(\.kind) == [.fileLength])
+            #expect(error?.corruptions.map(\.kind) == [.fileLength])
         }
     }
 }

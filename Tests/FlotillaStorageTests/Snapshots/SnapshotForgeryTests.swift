@@ -18,11 +18,11 @@ import Testing
         return try await disk.read(file)
     }
 
-    private func expectDamage(
-        _ forge: SnapshotForge, _ kind: Damage.Kind, sourceLocation: SourceLocation = #_sourceLocation
+    private func expectCorruption(
+        _ forge: SnapshotForge, _ kind: Corruption.Kind, sourceLocation: SourceLocation = #_sourceLocation
     ) async {
         let error = await #expect(throws: StorageError.self, sourceLocation: sourceLocation) { try await read(forge) }
-        #expect(error?.damages.map(\.kind) == [kind], "\(error?.message ?? "")", sourceLocation: sourceLocation)
+        #expect(error?.corruptions.map(\.kind) == [kind], "\(error?.message ?? "")", sourceLocation: sourceLocation)
     }
 
     @Test func `the writer follows the documented format`() async throws {
@@ -56,31 +56,33 @@ import Testing
 
     @Test func `blocks in the wrong order are reported as corruption`() async throws {
         let metadata = Sample.metadata(100, term: 7)
-        await expectDamage(
+        await expectCorruption(
             SnapshotForge(metadata, [(3, state), (1, live(3))], counts: [1, 0, 1, 1]), .snapshotBlock)
-        await expectDamage(
+        await expectCorruption(
             SnapshotForge(metadata, [(2, state), (1, live(3))], counts: [1, 1, 0, 1]), .snapshotBlock)
-        await expectDamage(SnapshotForge(metadata, [(255, state), (3, state)], counts: [0, 0, 1, 0]), .snapshotBlock)
-        await expectDamage(SnapshotForge(metadata, [(3, state), (255, state)], counts: [0, 0, 1, 0]), .snapshotBlock)
+        await expectCorruption(
+            SnapshotForge(metadata, [(255, state), (3, state)], counts: [0, 0, 1, 0]), .snapshotBlock)
+        await expectCorruption(
+            SnapshotForge(metadata, [(3, state), (255, state)], counts: [0, 0, 1, 0]), .snapshotBlock)
     }
 
     @Test func `impossible lengths are reported as corruption`() async throws {
         for length in [17, 15, 16 + 64, 16 + 65, 1 << 20, (16 << 20) + (64 << 10) + 1, UInt32.max] as [UInt32] {
             var forge = SnapshotForge(Sample.metadata(100, term: 7), [(3, state)], counts: [0, 0, 1, 0])
             forge.claimedLength = (0, length)
-            await expectDamage(forge, .snapshotBlock)
+            await expectCorruption(forge, .snapshotBlock)
         }
         for length in [0, 10, 2_000, 65_537, UInt32.max] as [UInt32] {
             var forge = SnapshotForge(Sample.metadata(100, term: 7), counts: [0, 0, 0, 0])
             forge.metadataLength = length
-            await expectDamage(forge, .fileHeader)
+            await expectCorruption(forge, .fileHeader)
         }
     }
 
     @Test func `an invalid list of needed log indexes is reported as corruption`() async throws {
         let metadata = Sample.metadata(100, term: 7)
         for second in [live(5, 9), live(1), live(101), live(6, .max), live(0), ByteBuffer(), state] {
-            await expectDamage(
+            await expectCorruption(
                 SnapshotForge(metadata, [(1, live(2, 5)), (1, second)], counts: [2, 0, 0, 3]), .snapshotBlock)
         }
     }
@@ -93,18 +95,18 @@ import Testing
                 var counts = right
                 counts[place] = wrong
                 let forge = SnapshotForge(Sample.metadata(100, term: 7), blocks, counts: counts)
-                await expectDamage(forge, .snapshotEnd)
+                await expectCorruption(forge, .snapshotEnd)
             }
         }
         let whole = SnapshotForge(Sample.metadata(100, term: 7), blocks, counts: right)
         for length in [0, UInt64(whole.bytes().count) - 1, .max] {
             var forge = whole
             forge.counts.append(length)
-            await expectDamage(forge, .snapshotEnd)
+            await expectCorruption(forge, .snapshotEnd)
         }
         var forge = whole
         forge.digest = 1
-        await expectDamage(forge, .snapshotEnd)
+        await expectCorruption(forge, .snapshotEnd)
     }
 
     @Test func `reading only the needed log indexes still checks them against the end block`() async throws {
@@ -119,7 +121,7 @@ import Testing
                     try await reader.liveIndexes()
                 }
             }
-            #expect(error?.damages.map(\.kind) == [.snapshotEnd], "\(pieces) pieces, \(indexes) indexes")
+            #expect(error?.corruptions.map(\.kind) == [.snapshotEnd], "\(pieces) pieces, \(indexes) indexes")
         }
     }
 
@@ -129,13 +131,13 @@ import Testing
         var alone = Sample.metadata(100, term: 7)
         alone.configuration.members = []
         for metadata in [ahead, alone, Sample.metadata(0, term: 7), Sample.metadata(.max, term: 7)] {
-            await expectDamage(SnapshotForge(metadata, counts: [0, 0, 0, 0]), .fileHeader)
+            await expectCorruption(SnapshotForge(metadata, counts: [0, 0, 0, 0]), .fileHeader)
         }
         var forge = SnapshotForge(counts: [0, 0, 0, 0])
         let metadata = forge.metadata
         for cut in 0..<metadata.readableBytes {
             forge.metadata = metadata.getSlice(at: 0, length: cut) ?? ByteBuffer()
-            await expectDamage(forge, .fileHeader)
+            await expectCorruption(forge, .fileHeader)
         }
         forge.metadata = metadata
         forge.metadata.writeString("of a later version")

@@ -17,7 +17,7 @@ import Testing
         let bytes = try golden.bytes()
         let old = disk.changed(file) { $0 = bytes }
         let loaded = try await old.load()
-        #expect(loaded.damages.isEmpty)
+        #expect(loaded.corruptions.isEmpty)
         let contents = try await old.read(try #require(loaded.set.snapshots.last))
         #expect(contents.metadata == Sample.metadata(100, term: 7))
         #expect(contents.pieces == Sample.pieces(70, 3) && contents.live == Sample.live([2, 3, 99]))

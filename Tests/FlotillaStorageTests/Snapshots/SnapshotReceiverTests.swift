@@ -105,13 +105,13 @@ import Testing
         #expect(more?.code == .tooLarge && short.received == 0)
         try await short.append(at: 0, sent.part(0..<sent.bytes.count - 1))
         let cut = await #expect(throws: StorageError.self) { try await short.finish() }
-        #expect(cut?.damages.map(\.kind) == [.snapshotEnd])
+        #expect(cut?.corruptions.map(\.kind) == [.snapshotEnd])
         await short.abandon()
 
         var long = try await begin(disk, length: sent.file.bytes + 1)
         try await long.append(at: 0, sent.part(0..<sent.bytes.count))
         let missing = await #expect(throws: StorageError.self) { try await long.finish() }
-        #expect(missing?.damages.map(\.kind) == [.fileLength])
+        #expect(missing?.corruptions.map(\.kind) == [.fileLength])
         try await long.append(at: sent.file.bytes, ByteBuffer(string: "x"))
         await #expect(throws: StorageError.self) { try await long.finish() }
         await long.abandon()
@@ -127,8 +127,8 @@ import Testing
             var receiver = try await begin(disk, length: sent.file.bytes)
             try await receiver.append(at: 0, sent.part(0..<sent.bytes.count))
             let error = await #expect(throws: StorageError.self) { try await receiver.finish() }
-            #expect(error?.damages.map(\.kind) == [.fileHeader])
-            #expect(error?.damages.first?.file == disk.path(incoming))
+            #expect(error?.corruptions.map(\.kind) == [.fileHeader])
+            #expect(error?.corruptions.first?.file == disk.path(incoming))
             let again = await #expect(throws: StorageError.self) { try await receiver.finish() }
             #expect(again == error)
             await receiver.abandon()

@@ -34,8 +34,8 @@ import Testing
         ) { rest.popFirst() }
         let contents = try await disk.read(file)
         #expect(contents.sessions == sessions && contents.pieces == state && contents.live == Sample.live([4]))
-        let (set, damages) = try await disk.load()
-        #expect(set.snapshots.count == 1 && damages.isEmpty)
+        let (set, corruptions) = try await disk.load()
+        #expect(set.snapshots.count == 1 && corruptions.isEmpty)
     }
 
     @Test func `a snapshot is written sequentially in writes of at most 1 MiB`() async throws {
@@ -161,8 +161,8 @@ import Testing
             directory: directory, index: 10, term: 1, length: 5_000, files: files)
         try await receiver.append(at: 0, ByteBuffer(repeating: 1, count: 5_000))
         await #expect(throws: StorageError.self) { try await receiver.finish() }
-        let (set, damages) = try await SnapshotSet.load(directory: directory, files: files)
-        #expect(set.snapshots == [promoted] && set.checkpoints.isEmpty && damages.isEmpty)
+        let (set, corruptions) = try await SnapshotSet.load(directory: directory, files: files)
+        #expect(set.snapshots == [promoted] && set.checkpoints.isEmpty && corruptions.isEmpty)
         try await SnapshotReader.with(promoted, files: files) { (reader) async throws(StorageError) in
             try await reader.verify()
         }

@@ -53,17 +53,17 @@ import Testing
             disk.disk.change(file.path) { $0.removeLast() }
         }
         var set = try await disk.load().set
-        #expect(set.damaged.map(\.index) == [20, 40] && set.obsolete().isEmpty)
+        #expect(set.corrupted.map(\.index) == [20, 40] && set.obsolete().isEmpty)
         set.insert(try await disk.write(at: 30))
         #expect(set.obsolete().map(\.index) == [20])
         set.insert(try await disk.write(at: 40))
-        #expect(set.damaged.map(\.index) == [20])
+        #expect(set.corrupted.map(\.index) == [20])
         let obsolete = set.obsolete()
         #expect(obsolete.map(\.index) == [30, 20])
         try await SnapshotSet.durablyRemove(obsolete, files: disk.files)
         set.remove(obsolete)
-        let (loaded, damages) = try await disk.load()
-        #expect(loaded == set && damages.isEmpty)
+        let (loaded, corruptions) = try await disk.load()
+        #expect(loaded == set && corruptions.isEmpty)
     }
 
     @Test func `the retained checkpoints are spaced more widely the older they are`() throws {
@@ -173,7 +173,7 @@ import Testing
             model.expectSame(set, cursor: LogIndex(UInt64.random(in: 0...index + 1, using: &random)))
         }
         disk.disk.losePower()
-        let (loaded, damages) = try await disk.load()
-        #expect(loaded == set && damages.isEmpty)
+        let (loaded, corruptions) = try await disk.load()
+        #expect(loaded == set && corruptions.isEmpty)
     }
 }

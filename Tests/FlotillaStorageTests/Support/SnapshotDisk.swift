@@ -31,7 +31,7 @@ struct SnapshotDisk {
 
     func path(_ name: String) -> String { "\(Self.directory.path)/\(name)" }
 
-    func load() async throws(StorageError) -> (set: SnapshotSet, damages: [Damage]) {
+    func load() async throws(StorageError) -> (set: SnapshotSet, corruptions: [Corruption]) {
         try await SnapshotSet.load(directory: Self.directory, files: files)
     }
 

@@ -132,7 +132,7 @@ import Testing
             let disk = MemoryFileSystem(copying: reusing.log.disk, handler: { _ in })
             disk.change(path) { $0.replaceSubrange(..<4_096, with: header) }
             let error = await #expect(throws: StorageError.self) { try await recover(disk, bases: reusing.bases) }
-            #expect(error?.damages.contains { $0.kind == .fileHeader && $0.file == path } == true)
+            #expect(error?.corruptions.contains { $0.kind == .fileHeader && $0.file == path } == true)
         }
     }
 

@@ -22,8 +22,8 @@ import Testing
         // as needed, so recovery must report it as missing.
         log.disk.move(log.path(1), to: nil)
         let error = await #expect(throws: StorageError.self) { try await recover(log.disk) }
-        #expect(error?.damages.contains { $0.kind == .fileMissing } == true)
-        #expect(error?.damages.contains { $0.kind == .unknownServer } == false)
+        #expect(error?.corruptions.contains { $0.kind == .fileMissing } == true)
+        #expect(error?.corruptions.contains { $0.kind == .unknownServer } == false)
     }
 
     @Test func `a new log file is started only when a batch does not fit into the current file`() async throws {

@@ -14,8 +14,8 @@ extension Engine {
 
     /// Selects the most likely current node among peers that had the same name in succession. Returns the connected
     /// peer, or else the last peer that has sent a frame since this node started, or else `nil`.
-    package func lastHeard(of namesakes: [Peer]) -> Peer? {
-        namesakes.first { $0.link != nil } ?? namesakes.last { $0.counters.framesReceived > 0 }
+    package func lastHeard(of duplicates: [Peer]) -> Peer? {
+        duplicates.first { $0.link != nil } ?? duplicates.last { $0.counters.framesReceived > 0 }
     }
 
     /// Adds a peer from a record that was saved before this node restarted.

@@ -131,7 +131,7 @@ extension Engine {
             step(server, .peerDown(member.uid))
             delegate.memberIsNotListed(member.uid, of: server, on: peer)
         }
-        exclude(server, on: peer)
+        markUnlisted(server, on: peer)
     }
 }
 

@@ -90,11 +90,11 @@ extension Engine {
         peer.digest &-= server.digestHash
     }
 
-    /// Removes `server` from each peer's `sharedServers` and `excludedServers`, and from the digest of terms and
+    /// Removes `server` from each peer's `sharedServers` and `unlistedServers`, and from the digest of terms and
     /// leaders that pings to the peer carry.
     func stopSharing(_ server: HostedServer) {
         for peer in server.sharingPeers { stopSharing(server, with: peer) }
-        for peer in peers { peer.excludedServers.remove(server) }
+        for peer in peers { peer.unlistedServers.remove(server) }
     }
 
     /// Updates the digests of terms and leaders that pings to the peers carry. Called after the term or leader of
@@ -128,30 +128,30 @@ extension Engine {
 
     /// Omits the cluster of `server` from the digest of terms and leaders that pings to `peer` carry, for the duration
     /// of `KernelConfiguration.lateStartInterval`.
-    package func exclude(_ server: HostedServer, on peer: Peer) {
+    package func markUnlisted(_ server: HostedServer, on peer: Peer) {
         guard server.sharingPeers.contains(where: { $0 === peer }) else { return }
         stopSharing(server, with: peer)
-        peer.excludedServers.insert(server, now + configuration.lateStartInterval)
+        peer.unlistedServers.insert(server, now + configuration.lateStartInterval)
     }
 
     /// Includes the cluster of `server` again in the digest of terms and leaders that pings to `peer` carry, if
     /// `exclude` had omitted the cluster.
     func readmit(_ server: HostedServer, on peer: Peer) {
-        guard peer.excludedServers.remove(server) else { return }
+        guard peer.unlistedServers.remove(server) else { return }
         if !server.sharingPeers.contains(where: { $0 === peer }) { startSharing(server, with: peer) }
     }
 
     /// Includes all temporarily omitted clusters again in the digest of terms and leaders that pings to `peer` carry.
     /// Called when the peer comes up, because the nodes then exchange their full lists of terms and leaders anyway.
     func readmitAll(on peer: Peer) {
-        for server in peer.excludedServers.servers { readmit(server, on: peer) }
+        for server in peer.unlistedServers.servers { readmit(server, on: peer) }
     }
 
     /// Includes temporarily omitted clusters again in the digests of terms and leaders that pings carry, once their
     /// exclusion has expired. Also schedules another exchange of the full lists of terms and leaders.
-    package func checkExcludedServers() {
-        for peer in peers where peer.isUp && !peer.excludedServers.isEmpty {
-            let due = zip(peer.excludedServers.servers, peer.excludedServers.notes).filter { $0.1 <= now }
+    package func checkUnlistedServers() {
+        for peer in peers where peer.isUp && !peer.unlistedServers.isEmpty {
+            let due = zip(peer.unlistedServers.servers, peer.unlistedServers.notes).filter { $0.1 <= now }
             for (server, _) in due { readmit(server, on: peer) }
             if !due.isEmpty { exchangeLeaderships(with: peer) }
         }

@@ -97,13 +97,13 @@ package final class Peer {
     var sharedServers = ServerSet<Void>()
     /// The local members that are temporarily excluded from `sharedServers` and `digest`, because the peer's leadership
     /// list did not contain their cluster. Each member's note is the time at which the exclusion ends.
-    var excludedServers = ServerSet<Instant>()
-    /// The members in `sharedServers` and `excludedServers`.
+    var unlistedServers = ServerSet<Instant>()
+    /// The members in `sharedServers` and `unlistedServers`.
     package var allSharedServers: [HostedServer] {
-        excludedServers.isEmpty ? sharedServers.servers : sharedServers.servers + excludedServers.servers
+        unlistedServers.isEmpty ? sharedServers.servers : sharedServers.servers + unlistedServers.servers
     }
     /// Whether `allSharedServers` is non-empty.
-    package var hasServers: Bool { !sharedServers.isEmpty || !excludedServers.isEmpty }
+    package var hasServers: Bool { !sharedServers.isEmpty || !unlistedServers.isEmpty }
     /// The number of consecutive pings whose digest differed from `digest`. `differingDigests` holds both digests from
     /// the last such ping.
     var digestMismatches = 0

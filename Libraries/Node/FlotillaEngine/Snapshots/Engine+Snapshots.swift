@@ -22,7 +22,7 @@ extension Engine {
         let newest = server.log.snapshots.newestIndex
         let isRequested = server.snapshotWaiters.contains { $0 > newest }
         guard server.snapshotRetry.allowsAttempt(isRequested: isRequested) else { return }
-        if bytesToSnapshot(of: server) <= 0 || server.log.damagedSnapshots.needsReplacement {
+        if bytesToSnapshot(of: server) <= 0 || server.log.corruptedSnapshots.needsReplacement {
             takeSnapshot(of: server, .snapshot)
         } else if isCursorFarEnough(server) {
             if !promoteCheckpoint(of: server) { takeSnapshot(of: server, .snapshot) }
@@ -35,7 +35,7 @@ extension Engine {
 
     /// Returns whether a snapshot or checkpoint may become due for a reason other than the number of applied bytes.
     func isSnapshotWanted(of server: HostedServer) -> Bool {
-        server.log.damagedSnapshots.needsReplacement || isCursorFarEnough(server) || !server.snapshotWaiters.isEmpty
+        server.log.corruptedSnapshots.needsReplacement || isCursorFarEnough(server) || !server.snapshotWaiters.isEmpty
             || server.wantsCheckpoint
     }
 
@@ -96,7 +96,7 @@ extension Engine {
             return
         }
         guard file == floor else { return logs.verify(floor, of: server) }
-        guard error == nil || !server.log.damagedSnapshots.needsReplacement else { return }
+        guard error == nil || !server.log.corruptedSnapshots.needsReplacement else { return }
         let failure = error.map {
             FlotillaError(.busy, "the snapshot of \(server.creation.id) can't be read: \($0.message)")
         }
@@ -163,7 +163,7 @@ extension Engine {
     func takeSnapshot(of server: HostedServer, _ kind: SnapshotKind) {
         let index = server.applied
         let newest = server.log.snapshots.newestIndex
-        guard index > newest || index == newest && server.log.damagedSnapshots.needsReplacement,
+        guard index > newest || index == newest && server.log.corruptedSnapshots.needsReplacement,
             index <= server.core.durableIndex,
             let configuration = server.core.configuration(at: index)
         else { return }

@@ -29,8 +29,8 @@ extension Engine {
             // if other entries are still missing.
             if server.failure == nil { server.nextReplacementRequest = nil }
             output.events.append(.repairEnded(id, entries: count))
-        case .repairAbandoned(let index, let isDamaged, let needsReplacement):
-            let state = isDamaged ? "which is damaged here" : "whose segment is gone here"
+        case .repairAbandoned(let index, let isCorrupted, let needsReplacement):
+            let state = isCorrupted ? "which is damaged here" : "whose segment is gone here"
             let reason = "no member of \(server.creation.clusterName) has entry \(index) any more, \(state)"
             if needsReplacement { requestReplacement(of: server, because: reason) }
             output.events.append(.readFailed(id, reason: reason))

@@ -38,7 +38,7 @@ extension Engine {
     func couldNotRestore(
         _ file: SnapshotFile, _ metadata: SnapshotMetadata?, _ error: StorageError, for server: HostedServer
     ) {
-        let told = StorageError(error.code, "snapshot \(file.path): \(error.message)", damages: error.damages)
+        let told = StorageError(error.code, "snapshot \(file.path): \(error.message)", corruptions: error.corruptions)
         guard error.code == .fileSystem else {
             if error.code == .corrupt { requestReplacement(of: server, because: told.message) }
             haltUnreadable(told, for: server)

@@ -47,14 +47,14 @@ extension Kernel {
         let holders = servers.filter {
             !$0.core.isRemoved && $0.core.committedEnd == nil && (!$0.isHidden || $0.fleet.staging?.holdsName == true)
         }
-        let damaged = servers.lost.compactMap(\.creation)
+        let corrupted = servers.lost.compactMap(\.creation)
         let rows =
             holders.map {
                 Registration(
                     name: $0.creation.clusterName, cluster: $0.clusterID,
                     claimant: $0.core.commitIndex > .zero ? nil : identity.id)
             }
-            + damaged.map { Registration(name: $0.clusterName, cluster: $0.clusterID) }
+            + corrupted.map { Registration(name: $0.clusterName, cluster: $0.clusterID) }
         return rows.filter { !$0.name.isCatalogue }
     }
 

@@ -130,7 +130,7 @@ extension Kernel {
                 .unknownMember,
                 "node \(identity.name) is not in the member list: ask one of \(names) to start the cluster")
         }
-        if let namesake = servers[runningOrStopped: request.name] { throw nameIsTaken(by: namesake) }
+        if let duplicate = servers[runningOrStopped: request.name] { throw nameIsTaken(by: duplicate) }
         // Do not check whether the fleet has accepted the node's data directory for a private (single-node) store,
         // because `Store.join` needs such a store even on a node whose data directory was replaced.
         if mode != .private { try checkDisks(of: request) }

@@ -40,7 +40,7 @@ extension Kernel {
             // alone through `server shrink`.
             if servers[tombstone.clusterID] != nil { deletions.markAlive(tombstone.clusterID) }
         }
-        recoverLeftBehind()
+        recoverExclusions()
     }
 
     // MARK: Telling other nodes
@@ -80,7 +80,7 @@ extension Kernel {
         // Building these collections for each message is cheap, because they are nearly always empty.
         let lostClusters = Set(servers.lost.compactMap { $0.creation?.clusterID })
         let unreadClusters = Set(servers.lost.filter(\.mayComeBack).compactMap { $0.creation?.clusterID })
-        forgetNamesakes(ofDeleted: clusters.map(\.cluster))
+        forgetDuplicateNames(ofDeleted: clusters.map(\.cluster))
         var confirmed: [ClusterID] = []
         for end in clusters {
             if let server = servers[runningOrStopped: end.cluster] {
@@ -102,7 +102,7 @@ extension Kernel {
                 for member in server.members where member.peer === peer { engine.step(server, .peerDown(member.uid)) }
                 // Stop treating the cluster as shared with the peer, which no longer hosts it. Otherwise both nodes
                 // would keep resending their lists of clusters.
-                engine.exclude(server, on: peer)
+                engine.markUnlisted(server, on: peer)
                 clusterEnded(end, server)
                 continue
             }

@@ -27,9 +27,9 @@ extension Kernel {
             }
             deletions.markAlive(request.cluster)
         }
-        let namesake = servers[runningOrStopped: request.name] ?? stagedHolders(of: request.name).first
-        if let namesake, staging == nil, namesake.creation.clusterID != request.cluster {
-            throw nameIsTaken(by: namesake)
+        let duplicate = servers[runningOrStopped: request.name] ?? stagedHolders(of: request.name).first
+        if let duplicate, staging == nil, duplicate.creation.clusterID != request.cluster {
+            throw nameIsTaken(by: duplicate)
         }
         let existing = servers[runningOrStopped: request.cluster]
         if let existing, !isOfLosingStart(existing, for: request) {

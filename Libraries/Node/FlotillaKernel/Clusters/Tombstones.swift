@@ -49,7 +49,7 @@ struct Tombstones {
     private var single: [ClusterID: [ServerUID]] = [:]
     /// For each cluster, the members on other nodes that were excluded when `server shrink` made the local member the
     /// only member.
-    private(set) var leftBehind: [ClusterID: [Tombstone]] = [:]
+    private(set) var excluded: [ClusterID: [Tombstone]] = [:]
     /// The clusters in `gone`, oldest first. An element is stale if its cluster has since been removed from `gone` or
     /// given a new sequence number.
     private var order: Deque<ClusterID> = []
@@ -110,7 +110,7 @@ struct Tombstones {
     mutating func add(_ tombstone: Tombstone, _ stage: Stage, at now: Instant) {
         let (uid, cluster) = (tombstone.uid, tombstone.clusterID)
         records[uid] = Record(tombstone: tombstone, stage: stage, since: now)
-        if tombstone.isLeftBehind { leftBehind[cluster, default: []].append(tombstone) }
+        if tombstone.isExcluded { excluded[cluster, default: []].append(tombstone) }
         // If the cluster is already in `gone`, treat a tombstone without an index as the deletion of a single member.
         // Earlier releases recorded such deletions in the same way as abandoned starts.
         guard tombstone.index > .zero || tombstone.isOfCluster && gone[cluster] == nil else {
@@ -165,9 +165,9 @@ struct Tombstones {
     /// member for it.
     ///
     /// - Returns: whether a tombstone was removed.
-    mutating func removeLeftBehind(toReplaceBy new: Tombstone) -> Bool {
-        guard let old = records[new.uid]?.tombstone, old.isLeftBehind, old != new else { return false }
-        leftBehind[old.clusterID]?.removeAll { $0 == old }
+    mutating func removeExclusion(toReplaceBy new: Tombstone) -> Bool {
+        guard let old = records[new.uid]?.tombstone, old.isExcluded, old != new else { return false }
+        excluded[old.clusterID]?.removeAll { $0 == old }
         records[new.uid] = nil
         return true
     }
@@ -258,7 +258,7 @@ struct Tombstones {
 
     private mutating func forget(_ cluster: ClusterID) {
         removeFirst()
-        leftBehind[cluster] = nil
+        excluded[cluster] = nil
         let servers =
             (gone.removeValue(forKey: cluster).map { [$0.server] } ?? []) + (single.removeValue(forKey: cluster) ?? [])
         for server in servers {

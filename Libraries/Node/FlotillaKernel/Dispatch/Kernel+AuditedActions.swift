@@ -18,8 +18,8 @@ extension Kernel {
             decision.replaced.map { "delete cluster \($0.cluster) in order to replace it" } ?? "finish the restore"
         case .archive(.unfreeze): "unfreeze the cluster"
         case .meetNode(let node, let address, _): "connect to node \(node) at \(address)"
-        case .forgetNode(let node, let disks, let isTrial, _):
-            isTrial || disks.isEmpty ? "check whether node \(node) can be forgotten" : "forget node \(node)"
+        case .forgetNode(let node, let disks, let isDryRun, _):
+            isDryRun || disks.isEmpty ? "check whether node \(node) can be forgotten" : "forget node \(node)"
         case .approveVersions(let approvals): "approve \(approvals.map { "\($0.machine) \($0.version)" }.abridged)"
         case .rebuildNode(let node): "rebuild node \(node)"
         case .fleet(.markNode(let id, let mark, _)): "mark node \(roster[id]?.name.description ?? "\(id)") as \(mark)"

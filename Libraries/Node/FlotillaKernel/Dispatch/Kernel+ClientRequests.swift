@@ -66,12 +66,12 @@ extension Kernel {
             whenFleetIsKnown(ticket) { $0.start(request, ticket) }
         case .meetNode(let name, let address, let timeout):
             meetNode(name, at: address, engine.ticket(correlation, on: link, timeout: timeout))
-        case .forgetNode(let name, let nodes, let isTrial, let timeout):
+        case .forgetNode(let name, let nodes, let isDryRun, let timeout):
             let ticket = engine.ticket(correlation, on: link, timeout: timeout)
             if nodes.isEmpty {
                 engine.respond(identitiesToForget(of: name), to: ticket)
             } else {
-                forgetNode(name, nodes, isTrial: isTrial, ticket)
+                forgetNode(name, nodes, isDryRun: isDryRun, ticket)
             }
         case .listVersions: list(for: engine.ticket(correlation, on: link)) { .versions($0.versions) }
         case .approveVersions(let versions): approve(versions, engine.ticket(correlation, on: link))

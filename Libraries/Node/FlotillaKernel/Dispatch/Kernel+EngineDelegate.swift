@@ -23,7 +23,7 @@ extension Kernel: EngineDelegate {
         sendReport(to: peer)
         peer.fleet.missedSince = nil
         peer.fleet.deletions.resendAll(at: now)
-        sendLeftBehind(to: peer)
+        sendExclusions(to: peer)
         sendLostServers(to: peer)
         sendEmptyNodes(to: peer)
     }
@@ -31,7 +31,7 @@ extension Kernel: EngineDelegate {
     package func peerCameUp(_ peer: Peer, isNewConnection: Bool) {
         sendDeletions(to: peer)
         peer.fleet.nameSurveyAt = isNewConnection ? now : now + configuration.suspicionCeiling * 2
-        findNamesakesIfDue(on: peer)
+        findDuplicateNamesIfDue(on: peer)
         guard isNewConnection else { return }
         sendMachineVersions(to: peer)
         sendApprovals(to: peer)
@@ -43,7 +43,7 @@ extension Kernel: EngineDelegate {
 
     package func peerWentDown(_ peer: Peer) {
         if let id = peer.id { deadNodeDetector.wentDown(id, at: now) }
-        peer.fleet.namesakes = peer.fleet.namesakes.mapValues { _ in Namesake() }
+        peer.fleet.duplicateNames = peer.fleet.duplicateNames.mapValues { _ in DuplicateName() }
     }
 
     // MARK: Members on other nodes
@@ -104,7 +104,7 @@ extension Kernel: EngineDelegate {
     package func pendingWork(of server: HostedServer) -> PendingWork { server.fleet.pendingWork }
 
     package func finishTurn(of server: HostedServer) -> Bool {
-        if server.fleet.isShrinkPending { sendLeftBehindOnceCommitted(server) }
+        if server.fleet.isShrinkPending { sendExclusionsOnceCommitted(server) }
         if !starts.isEmpty { finishStartIfLed(server) }
         return server.core.endIndex != nil && deleteIfClusterEnded(server)
     }

@@ -72,7 +72,7 @@ extension Kernel {
             receive(machines, from: peer)
             receiveApprovals(approved)
         case .serversLost(let servers): receiveLostServers(servers, from: peer)
-        case .leftBehind(let servers): receiveLeftBehind(servers, from: peer)
+        case .excluded(let servers): receiveExclusions(servers, from: peer)
         case .replacement(let replacement): receive(replacement, from: peer)
         case .progressQuery(let address): answerProgressQuery(address, from: peer)
         case .progressReport(let report): receive(report, from: peer)

@@ -38,11 +38,11 @@ extension Kernel {
 
     private func checkNodes(after pause: Engine.Pause) {
         for peer in peers where pause.isSuspension && peer.fleet.missedSince != nil { peer.fleet.missedSince = now }
-        engine.checkPeers(wasStopped: pause.isSuspension) { findNamesakesIfDue(on: $0) }
+        engine.checkPeers(wasStopped: pause.isSuspension) { findDuplicateNamesIfDue(on: $0) }
         engine.checkTime(after: pause)
         if !isForgotten { engine.dialMissingPeers() }
         checkMeetNodeWaiters()
-        engine.checkExcludedServers()
+        engine.checkUnlistedServers()
     }
 
     private func checkRequests(after pause: Engine.Pause) {
@@ -62,7 +62,7 @@ extension Kernel {
             if server.hasOpenMove { continueMove(of: server) }
             engine.repeatRequestsToLeader(of: server)
         }
-        if !servers.awaitingQuarantine.isEmpty { quarantineLeftBehind() }
+        if !servers.awaitingQuarantine.isEmpty { quarantineExcluded() }
         engine.checkStorage()
     }
 
@@ -80,7 +80,7 @@ extension Kernel {
         checkRoster()
         checkEmptyNodes()
         dropNeedlessPlaceholders()
-        checkNamesakes()
+        checkDuplicateNames()
         checkDrain()
         dropCandidates()
         updatePlanner()

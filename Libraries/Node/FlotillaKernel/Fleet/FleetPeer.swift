@@ -9,9 +9,9 @@ final class FleetPeer {
     var isStranger: Bool { refusalOfStranger != nil }
     /// The names that this node and the peer are known or suspected to use for different clusters. All are only
     /// suspected while the peer is down.
-    var namesakes: [ClusterName: Namesake] = [:]
-    /// The earliest time at which the peer may be asked about `namesakes` again.
-    var nextNamesakeCheck = Instant(nanoseconds: 0)
+    var duplicateNames: [ClusterName: DuplicateName] = [:]
+    /// The earliest time at which the peer may be asked about `duplicateNames` again.
+    var nextDuplicateNameCheck = Instant(nanoseconds: 0)
     /// The time at which the peer is asked about all of this node's cluster names, or `nil` if that is not planned.
     var nameSurveyAt: Instant?
     /// The names of the peer's state machines, each with the range of versions that the peer supports.

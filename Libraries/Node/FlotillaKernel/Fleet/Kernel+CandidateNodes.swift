@@ -67,11 +67,12 @@ extension Kernel {
         guard founding.tracksDiskGenerations else { return }
         let up = Dictionary(grouping: peers.filter(\.isUp), by: \.name)
         for peer in peers {
-            guard let link = peer.link, let namesakes = up[peer.name], namesakes.contains(where: { $0 !== peer }) else {
+            guard let link = peer.link, let duplicates = up[peer.name], duplicates.contains(where: { $0 !== peer })
+            else {
                 continue
             }
             let current = roster.currentDisk(of: peer.name)?.id
-            guard peer.id != current, namesakes[0] !== peer || namesakes.contains(where: { $0.id == current }) else {
+            guard peer.id != current, duplicates[0] !== peer || duplicates.contains(where: { $0.id == current }) else {
                 continue
             }
             engine.drop(link, of: peer, reason: "another disk has its name")

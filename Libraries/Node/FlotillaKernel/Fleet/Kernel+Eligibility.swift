@@ -35,7 +35,7 @@ extension Kernel {
             )
         } else if let peer = peersByID[id], peer.isUp {
             (node.freeCapacity, node.machines, node.isFull) = (peer.freeCapacity, peer.fleet.machines, peer.isFull)
-            node.hasNamesake = cluster.flatMap { peer.fleet.namesakes[$0]?.holder } != nil
+            node.hasDuplicateName = cluster.flatMap { peer.fleet.duplicateNames[$0]?.holder } != nil
         }
         return node
     }

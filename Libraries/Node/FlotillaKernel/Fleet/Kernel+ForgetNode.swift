@@ -32,9 +32,9 @@ extension Kernel {
     /// members.
     ///
     /// - Parameter isTrial: Whether to perform only the checks, without removing anything.
-    func forgetNode(_ name: NodeName, _ nodes: [NodeID], isTrial: Bool, _ ticket: RequestTicket) {
+    func forgetNode(_ name: NodeName, _ nodes: [NodeID], isDryRun: Bool, _ ticket: RequestTicket) {
         if let refusal = refusalToForget(name, nodes) { return engine.respond(.error(refusal), to: ticket) }
-        guard !isTrial else { return engine.respond(.done, to: ticket) }
+        guard !isDryRun else { return engine.respond(.done, to: ticket) }
         for id in nodes.sorted() {
             // If the ID is not in the roster, use this node's address as a placeholder, because a forgotten node's
             // address is never used.

@@ -82,17 +82,17 @@ extension Kernel {
     }
 
     private func addUnusableMembers(of server: HostedServer, to cluster: inout MemberReplacementPlanner.Cluster) {
-        // A damaged member still has its data, so replace it only if the leader can initialize a new member.
+        // A corrupted member still has its data, so replace it only if the leader can initialize a new member.
         let isHealthy = !server.cannotServe && !server.isApplyStalled && server.nextReplacementRequest == nil
         for member in cluster.configuration.members {
             guard let peer = peersByID[member.nodeID], peer.isUp else { continue }
             let isLost = server.fleet.unusable.lost.contains(member.uid)
-            guard isLost || server.fleet.unusable.damaged.contains(member.uid) else {
+            guard isLost || server.fleet.unusable.corrupted.contains(member.uid) else {
                 // A member that its node refuses to host will never catch up.
                 if member.isPromotable, server.fleet.loggedRefusals[peer.name] == nil { cluster.isCatchingUp = true }
                 continue
             }
-            if isLost { cluster.lost.insert(member.uid) } else if isHealthy { cluster.damaged.insert(member.uid) }
+            if isLost { cluster.lost.insert(member.uid) } else if isHealthy { cluster.corrupted.insert(member.uid) }
             // The new member inherits the capacity of the old member.
             cluster.verdicts[member.nodeID] = Eligibility(for: .addition).verdict(
                 on: facts(about: member.nodeID, named: peer.name))

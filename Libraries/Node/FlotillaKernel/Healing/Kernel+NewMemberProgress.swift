@@ -69,7 +69,7 @@ extension Kernel {
             if move.successors?.isEmpty == true { return .hindered(reason: "no other voter is able to become leader") }
         }
         if let transfer = server.log.outgoing[member.uid] {
-            guard let file = transfer.file, !server.log.damagedSnapshots.corruptFiles.contains(file),
+            guard let file = transfer.file, !server.log.corruptedSnapshots.corruptFiles.contains(file),
                 !transfer.awaitsFlush || !engine.isDataDiskFull
             else {
                 return server.log.work.isWritingSnapshot && !engine.isDataDiskFull

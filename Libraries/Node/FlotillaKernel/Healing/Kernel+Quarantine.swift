@@ -34,7 +34,7 @@ extension Kernel {
     func sendLostServer(_ uid: ServerUID, to peer: Peer) {
         // First tell the peer which members a shrink has excluded, so that an excluded member does not try to replace
         // the lost member.
-        if let cluster = servers[lost: uid]?.creation?.clusterID { sendLeftBehind(to: peer, of: cluster) }
+        if let cluster = servers[lost: uid]?.creation?.clusterID { sendExclusions(to: peer, of: cluster) }
         engine.send(.serversLost([uid]), to: peer)
     }
 

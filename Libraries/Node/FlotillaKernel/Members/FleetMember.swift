@@ -54,8 +54,8 @@ final class FleetMember {
     /// they can form a majority without that voter.
     var replacementProbe: ProbeEntry?
     /// The records of the members that were excluded when a shrink made this member the cluster's only member.
-    var leftBehind: [Tombstone] = [] { didSet { server.leaveFastPath() } }
-    /// Whether the configuration that a shrink created is not yet known to be committed. The members in `leftBehind`
+    var excluded: [Tombstone] = [] { didSet { server.leaveFastPath() } }
+    /// Whether the configuration that a shrink created is not yet known to be committed. The members in `excluded`
     /// are notified of their exclusion only after the commit.
     var isShrinkPending = false { didSet { server.leaveFastPath() } }
 
@@ -63,12 +63,12 @@ final class FleetMember {
 
     var pendingWork: PendingWork {
         if !locateWaiters.isEmpty || !changeWaiters.isEmpty || !waitingChanges.isEmpty { return .timeouts }
-        return isShrinkPending || !unusable.isEmpty || !leftBehind.isEmpty ? .endOfTurn : .none
+        return isShrinkPending || !unusable.isEmpty || !excluded.isEmpty ? .endOfTurn : .none
     }
 
     /// Copies the state that survives when a member is stopped or started again.
     func succeed(_ earlier: FleetMember) {
-        (leftBehind, isShrinkPending) = (earlier.leftBehind, earlier.isShrinkPending)
+        (excluded, isShrinkPending) = (earlier.excluded, earlier.isShrinkPending)
     }
 }
 

@@ -9,12 +9,12 @@ extension Kernel {
         let creation = recovered.creation
         let inconsistency = engine.recover(recovered) { server, state in
             resumeStaging(of: server)
-            server.fleet.leftBehind = Self.leftBehind(in: state, of: creation.clusterID)
-            server.fleet.isShrinkPending = !server.fleet.leftBehind.isEmpty
+            server.fleet.excluded = Self.excluded(in: state, of: creation.clusterID)
+            server.fleet.isShrinkPending = !server.fleet.excluded.isEmpty
         }
         guard let inconsistency else { return }
         quarantine(
-            LostServer(uid: creation.uid, creation: creation, damage: nil),
+            LostServer(uid: creation.uid, creation: creation, corruption: nil),
             because: "its Raft log is inconsistent: \(inconsistency)")
     }
 

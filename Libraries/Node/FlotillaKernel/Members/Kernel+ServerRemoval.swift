@@ -39,10 +39,10 @@ extension Kernel {
         guard !engine.hasUncancellableJob(server) else {
             throw FlotillaError(.busy, "\(server.creation.id) is writing data received from other members")
         }
-        releaseLeftBehind(by: server)
+        releaseExclusions(by: server)
         if !server.core.isRemoved, server.core.hasBeenMember {
             let wasAlone =
-                server.fleet.leftBehind.isEmpty
+                server.fleet.excluded.isEmpty
                 && server.core.possibleConfigurations.allSatisfy { $0.members.map(\.uid) == [server.uid] }
             releaseIfLast(server.creation, wasAlone: wasAlone)
         }

@@ -178,9 +178,9 @@ extension Kernel {
         let before = server.core.possibleConfigurations
         switch engine.shrink(server, to: member) {
         case .success(let index):
-            let others = Self.leftBehind(by: server.core.configuration, before, of: server.creation.clusterID)
-            server.fleet.leftBehind += others.filter { !server.fleet.leftBehind.contains($0) }
-            server.fleet.isShrinkPending = !server.fleet.leftBehind.isEmpty
+            let others = Self.excluded(by: server.core.configuration, before, of: server.creation.clusterID)
+            server.fleet.excluded += others.filter { !server.fleet.excluded.contains($0) }
+            server.fleet.isShrinkPending = !server.fleet.excluded.isEmpty
             return index
         case .failure(let refusal): throw error(for: refusal, by: server)
         }

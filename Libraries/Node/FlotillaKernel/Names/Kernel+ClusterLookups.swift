@@ -30,7 +30,7 @@ extension Kernel {
             cluster: server.creation.clusterID, machine: server.creation.machine, local: server.uid,
             leader: server.isFrozen ? server.uid : leads ? server.core.leader : nil, term: server.core.term,
             configuration: ClusterConfiguration(members: configuration.members))
-        located.namesakes = namesakes(of: server)
+        located.namesakes = duplicateNames(of: server)
         engine.respond(.located(located), to: ticket)
     }
 

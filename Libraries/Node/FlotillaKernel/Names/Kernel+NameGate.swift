@@ -66,7 +66,7 @@ extension Kernel {
         }
         let check = server.fleet.nameCheck ?? NameCheck()
         if check.mode == .private {
-            for peer in peers { suspectNamesake(of: server.creation.clusterName, on: peer) }
+            for peer in peers { suspectDuplicateName(of: server.creation.clusterName, on: peer) }
             return engine.passGate(server, electorate: nil)
         }
         guard durableStarts[server.uid] == nil, check.attempt == nil, check.nextAttempt.map({ $0 <= now }) ?? true

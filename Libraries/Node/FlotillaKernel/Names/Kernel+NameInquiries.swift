@@ -80,7 +80,9 @@ extension Kernel {
             case .restore(let server, let attempt):
                 continueRestore(of: server, attempt, holders: holders, silent: silent)
             case .duplicate(let peer):
-                if peer.id.map(inquiry.answered.contains) == true { noteNamesake(holders.first, of: name, on: peer) }
+                if peer.id.map(inquiry.answered.contains) == true {
+                    noteDuplicateName(holders.first, of: name, on: peer)
+                }
             }
         }
     }
@@ -98,7 +100,7 @@ extension Kernel {
         let holders = holders(for: questions)
         engine.write(.nameHolders(holders), correlation: correlation, to: link)
         let claimed = Set(questions.filter { $0.cluster != nil }.map(\.name))
-        for holder in holders where claimed.contains(holder.name) { suspectNamesake(of: holder.name, on: peer) }
+        for holder in holders where claimed.contains(holder.name) { suspectDuplicateName(of: holder.name, on: peer) }
     }
 
     // MARK: Searches of clients

@@ -60,7 +60,7 @@ extension LogStore {
         }
         guard failure.cause?.isOfReading ?? true else { return host.endNode(because: failure) }
         host.report(.readFailed(reason: "a compaction has failed: \(failure.message)"), of: server)
-        let pause = server.log.compaction.recordReadFailure(in: failure.damagedSegment)
+        let pause = server.log.compaction.recordReadFailure(in: failure.corruptedSegment)
         repeatCompaction(of: server.log, after: pause)
     }
 

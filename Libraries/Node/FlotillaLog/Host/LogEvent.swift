@@ -20,7 +20,7 @@ package enum LogEvent {
     /// A repair was abandoned, because no other member has the corrupted or missing entry at this index.
     /// `needsReplacement` is `true` if a new local snapshot cannot make the entry obsolete, so that this member must be
     /// replaced.
-    case repairAbandoned(LogIndex, isDamaged: Bool, needsReplacement: Bool)
+    case repairAbandoned(LogIndex, isCorrupted: Bool, needsReplacement: Bool)
 
     /// A snapshot or checkpoint that this member wrote has become durable.
     case snapshotWritten(SnapshotFile)

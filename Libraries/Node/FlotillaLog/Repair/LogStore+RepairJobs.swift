@@ -15,7 +15,7 @@ extension LogStore {
     ///   has no other member from which to fetch its entries.
     @discardableResult
     package func repair(_ server: Server, after error: StorageError) -> Bool {
-        guard let name = damagedFile(of: server.log, error) else { return false }
+        guard let name = corruptedFile(of: server.log, error) else { return false }
         guard let number = SegmentFormat.number(ofFile: name) else {
             return replaceSnapshot(named: name, of: server, after: error)
         }
@@ -70,9 +70,9 @@ extension LogStore {
         return true
     }
 
-    private func damagedFile(of log: ServerLog, _ error: StorageError) -> String? {
-        let refused = error.cause.flatMap { $0.isOfDamage ? $0.path : nil }
-        let path = error.damages.first { $0.server == log.uid }?.file ?? refused
+    private func corruptedFile(of log: ServerLog, _ error: StorageError) -> String? {
+        let refused = error.cause.flatMap { $0.isOfCorruption ? $0.path : nil }
+        let path = error.corruptions.first { $0.server == log.uid }?.file ?? refused
         return path?.split(separator: "/").last.map(String.init)
     }
 
@@ -175,7 +175,7 @@ extension LogStore {
     func repairFailed(_ error: StorageError, for server: Server) {
         endRepair(of: server)
         // The repair job also reads a snapshot, so the corrupted file may be that snapshot.
-        if let name = damagedFile(of: server.log, error) { replaceSnapshot(named: name, of: server, after: error) }
+        if let name = corruptedFile(of: server.log, error) { replaceSnapshot(named: name, of: server, after: error) }
         server.log.work.end(.repair)
         if let cause = error.cause, !cause.isOutOfSpace, !cause.isOfReading { host.endNode(because: error) }
     }

@@ -31,9 +31,10 @@ extension LogStore {
             if hasNewState, log.repairBacklog.admitSnapshot(at: now) { host.takeSnapshotSoon(of: server) }
         }
         log.repairBacklog.pauseGapSearches(at: now)
-        let isDamaged = repair.target?.isForGap == false
+        let isCorrupted = repair.target?.isForGap == false
         host.report(
-            .repairAbandoned(index, isDamaged: isDamaged, needsReplacement: isDamaged && !snapshotHelps), of: server)
+            .repairAbandoned(index, isCorrupted: isCorrupted, needsReplacement: isCorrupted && !snapshotHelps),
+            of: server)
         // Start any queued repair now. Otherwise each new read of this entry would restart the abandoned repair first,
         // and starve the queued repair.
         startWaitingJobs(of: server)

@@ -30,7 +30,7 @@ extension LogStore {
         log.outgoing[member]?.renew(at: now)
         // Do not offer a corrupted snapshot. A replacement will be written soon.
         guard let file = log.outgoing[member]?.file ?? log.floor, file.index >= base,
-            !log.damagedSnapshots.contains(file)
+            !log.corruptedSnapshots.contains(file)
         else { return }
         let needsFlush = log.needsFlush(toSend: file)
         log.outgoing[member]?.choose(file, needsFlush: needsFlush)
@@ -77,7 +77,7 @@ extension LogStore {
             log.outgoing[member]?.memberDeclined()
             return .memberLacksSpace
         }
-        guard let file = log.snapshot(request.snapshot), !log.damagedSnapshots.contains(file) else {
+        guard let file = log.snapshot(request.snapshot), !log.corruptedSnapshots.contains(file) else {
             return .unavailable(reply: SnapshotPart(.gone, answering: request))
         }
         var transfer = log.outgoing[member] ?? OutgoingTransfer(at: now)

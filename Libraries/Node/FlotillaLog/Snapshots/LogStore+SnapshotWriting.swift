@@ -28,7 +28,7 @@ extension LogStore {
         log.work.endSnapshot()
         log.addWritten(file)
         if file.kind == .snapshot {
-            log.damagedSnapshots.snapshotWritten(at: file.index)
+            log.corruptedSnapshots.snapshotWritten(at: file.index)
             host.append(.snapshotFloor(log.uid, file.index, file.term))
         }
         host.report(.snapshotWritten(file), of: server)
@@ -46,13 +46,13 @@ extension LogStore {
     /// Starts to read a snapshot and check its checksums, unless a check is already running for the member. A corrupted
     /// snapshot is replaced.
     package func verify(_ file: SnapshotFile, of server: Server) {
-        guard !server.log.damagedSnapshots.isVerifying else { return }
-        server.log.damagedSnapshots.isVerifying = true
+        guard !server.log.corruptedSnapshots.isVerifying else { return }
+        server.log.corruptedSnapshots.isVerifying = true
         start(.verify(file), of: server, .verifySnapshot(file))
     }
 
     func verificationEnded(of file: SnapshotFile, _ error: StorageError?, for server: Server) {
-        server.log.damagedSnapshots.isVerifying = false
+        server.log.corruptedSnapshots.isVerifying = false
         if let error { repair(server, after: error) }
         host.report(.snapshotVerified(file, error), of: server)
     }
@@ -66,7 +66,7 @@ extension LogStore {
         let log = server.log
         guard let file = log.snapshots.snapshots.first(where: { $0.name == name }) else { return false }
         for member in log.outgoing.members(where: { $0.file == file }) { log.outgoing.restart(member, at: now) }
-        if log.damagedSnapshots.record(file, of: log.snapshots, isCorrupt: error.code == .corrupt, at: now) {
+        if log.corruptedSnapshots.record(file, of: log.snapshots, isCorrupt: error.code == .corrupt, at: now) {
             host.wake(server)
         }
         return true

@@ -10,7 +10,7 @@ extension Checker {
         durable.handedOver(records)
         for record in records {
             do throws(Violation) {
-                try damagedServers.check(record, on: host, departures)
+                try corruptedServers.check(record, on: host, departures)
                 try departures.check(record, on: host) { hasSeen($0, on: host) }
             } catch { world.fail(error) }
         }

@@ -29,8 +29,8 @@ extension Checker {
         firstElections.note(event, on: host, at: world.scheduler.now)
         switch event {
         case .nodeMarked(_, let node, .forgotten) where world.computers[host].hosts(node): borders.noteForgotten(host)
-        case .engine(.serverDamaged(let id, _)):
-            if let server = uid(of: id, on: host) { damagedServers.add(server, on: host) }
+        case .engine(.serverCorrupted(let id, _)):
+            if let server = uid(of: id, on: host) { corruptedServers.add(server, on: host) }
         default: break
         }
     }
@@ -38,7 +38,7 @@ extension Checker {
     /// Returns whether a member has reported that its data is corrupted. Such a member halts, but still votes until it
     /// is replaced.
     func hasAskedForReplacement(_ id: ServerID, on host: Int) -> Bool {
-        uid(of: id, on: host).map { damagedServers.contains($0, on: host) } ?? false
+        uid(of: id, on: host).map { corruptedServers.contains($0, on: host) } ?? false
     }
 
     private func uid(of id: ServerID, on host: Int) -> ServerUID? {
@@ -70,7 +70,7 @@ extension Checker {
     func checkRecovery(_ recovered: RecoveredNode, of node: NodeID, on host: Int) {
         if recovered.roster?[node]?.mark == .forgotten { borders.noteForgotten(host) }
         do throws(Violation) {
-            for server in recovered.lost { try DamagedServers.check(server, on: host) }
+            for server in recovered.lost { try CorruptedServers.check(server, on: host) }
         } catch { world.fail(error) }
     }
 }

@@ -24,7 +24,7 @@ extension Checker {
             return [LogLine](repeating: .covered, count: Int(end.rawValue) - 1)
         }
         let readable = lines(segments, on: host, from: LogIndex(1), to: end, base: server.snapshot.index)
-        guard world.computers[host].isDamaged else { return readable }
+        guard world.computers[host].isCorrupted else { return readable }
         // Substitute the last durable version for each unreadable entry. A node detects corruption in a segment only
         // when it reads the entry, and until then may still acknowledge an entry that was durable before the simulator
         // corrupted it.
@@ -38,7 +38,7 @@ extension Checker {
     /// Checks that a restart did not load entries into the memory table that the member had already flushed to its last
     /// segment.
     func checkLoadedEntries(of server: RecoveredServer, on host: Int) {
-        guard !world.computers[host].isDamaged, let segment = server.files?.segments.segments.last,
+        guard !world.computers[host].isCorrupted, let segment = server.files?.segments.segments.last,
             segment.kind == .flushed,
             server.table.contains(segment.last),
             server.termRuns.last(where: { $0.first <= segment.last })?.term == segment.termRuns.last?.term
@@ -48,7 +48,7 @@ extension Checker {
 
     /// Returns the summary of an entry that is corrupted in a member's segments, taken from the copy that was seen in
     /// any log. A leader can commit such an entry before it detects the corruption.
-    func damagedLine(of server: HostedServer, at index: LogIndex, _ truth: ClusterTruth) -> LogLine? {
+    func corruptedLine(of server: HostedServer, at index: LogIndex, _ truth: ClusterTruth) -> LogLine? {
         guard index > server.core.logTerms.baseIndex, server.log.segments.lookUp(index) != nil,
             let term = server.core.logTerms.term(at: index)
         else { return nil }

@@ -36,7 +36,7 @@ package final class Checker {
     var departures = Departures()
     var firstElections = FirstElections()
     var sizes = ClusterSizes()
-    var damagedServers = DamagedServers()
+    var corruptedServers = CorruptedServers()
     var finalAnswers = FinalAnswers()
     var borders = FleetBorders()
     var healing = HealingRules()
@@ -198,10 +198,10 @@ package final class Checker {
             var line = seen.log[index]
             if line == .covered {
                 guard index >= truth.committed.count else { continue }
-                guard let damaged = damagedLine(of: server, at: position, truth) else {
+                guard let corrupted = corruptedLine(of: server, at: position, truth) else {
                     throw Violation(.committedIsFinal, "a snapshot covers \(position), which nobody committed")
                 }
-                line = damaged
+                line = corrupted
             }
             try truth.commits(line, at: position, by: host, in: server.core.term)
         }
@@ -280,7 +280,7 @@ package final class Checker {
     func forget(_ host: Int) {
         seen[host] = nil
         firstElections.forget(host)
-        damagedServers.forget(host)
+        corruptedServers.forget(host)
         borders.forget(host)
         for name in configurations.keys.sorted() { noteUndone(name, on: host) }
     }

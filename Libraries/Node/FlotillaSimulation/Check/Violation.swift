@@ -21,7 +21,7 @@ package struct Violation: Error, Equatable, Sendable, CustomStringConvertible {
         case lease = "a session lives as long as its client was told"
         case uniqueName = "one name is one cluster"
         case clusterSize = "a move or a repair keeps the size"
-        case damagedVoter = "a damaged server votes until it is removed"
+        case corruptedVoter = "a damaged server votes until it is removed"
         case finalAnswer = "what is reported as gone stays gone"
         case forgottenNode = "a forgotten node serves nothing"
         case separateFleets = "two fleets stay apart"

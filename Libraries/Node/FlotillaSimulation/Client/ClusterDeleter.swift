@@ -132,7 +132,7 @@ final class ClusterDeleter: ClientConnectionOwner {
         triggerFirstElections()
         return names.allSatisfy { name in
             world.servers(ofClusterNamed: name).allSatisfy { host, server in
-                world.computers[host].isDamaged
+                world.computers[host].isCorrupted
                     || !world.hasGoodMajority(server.core.configuration, withoutAll: hostsThatGaveUp(on: server))
             }
         }

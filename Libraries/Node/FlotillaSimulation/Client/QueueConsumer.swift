@@ -18,7 +18,7 @@ final class QueueConsumer {
     private unowned let world: World
     private let cluster: ClusterID
     private let truth: QueueTruth
-    private let trialClient: TrialClient
+    private let scenarioClient: ScenarioClient
     private var random: Randomness
     private var session: UInt64?
     private var serial: UInt64 = 0
@@ -36,7 +36,7 @@ final class QueueConsumer {
         self.cluster = cluster
         self.truth = truth
         self.world = world
-        trialClient = TrialClient(world: world)
+        scenarioClient = ScenarioClient(world: world)
         random = Randomness(seed: seed)
     }
 
@@ -54,7 +54,7 @@ final class QueueConsumer {
     /// - Returns: The ID of the consumer's session, which has not expired yet.
     func giveUp() -> UInt64? {
         isOver = true
-        trialClient.close()
+        scenarioClient.close()
         return session
     }
 
@@ -70,10 +70,12 @@ final class QueueConsumer {
             serial += 1
             open = OpenCommand(command: command)
         }
-        guard let command = open?.command, isLate || open?.copies.allSatisfy(trialClient.isOver) == true else { return }
+        guard let command = open?.command, isLate || open?.copies.allSatisfy(scenarioClient.isOver) == true else {
+            return
+        }
         sentAt = world.scheduler.now
         let place = CommandPrefix.Session(id: session, serial: serial, lowestOpenSerial: serial)
-        let number = trialClient.submit(command, to: server.uid, on: host, CommandPrefix(session: place))
+        let number = scenarioClient.submit(command, to: server.uid, on: host, CommandPrefix(session: place))
         open?.copies.append(number)
     }
 
@@ -93,29 +95,29 @@ final class QueueConsumer {
     // MARK: The session
 
     private func openSession() {
-        if case .sessionOpened(let opened)? = opening.flatMap(trialClient.response) {
+        if case .sessionOpened(let opened)? = opening.flatMap(scenarioClient.response) {
             session = opened.id
         } else if sentAt + Self.timeout <= world.scheduler.now, let (host, server) = world.leader(of: cluster) {
             sentAt = world.scheduler.now
-            opening = trialClient.ask(.openSession(server.uid, home: nil, timeoutMilliseconds: 1_000), of: host)
+            opening = scenarioClient.ask(.openSession(server.uid, home: nil, timeoutMilliseconds: 1_000), of: host)
         }
     }
 
     private func keepAlive(_ session: UInt64) throws(Violation) {
         for number in keepAlives {
-            guard case .error(let error)? = trialClient.response(number), error.code == .sessionExpired else {
+            guard case .error(let error)? = scenarioClient.response(number), error.code == .sessionExpired else {
                 continue
             }
             throw Violation(.client, "session \(session) has expired though its client spoke all the time")
         }
-        keepAlives.removeAll { trialClient.response($0) != nil || trialClient.isOver($0) }
-        keepAlives += world.servers(of: cluster).map { trialClient.ask(.keepSessions($1.uid, [session]), of: $0) }
+        keepAlives.removeAll { scenarioClient.response($0) != nil || scenarioClient.isOver($0) }
+        keepAlives += world.servers(of: cluster).map { scenarioClient.ask(.keepSessions($1.uid, [session]), of: $0) }
     }
 
     // MARK: Receiving
 
     private func receiveDeliveries(of session: UInt64) throws(Violation) {
-        for message in trialClient.drainMessages() {
+        for message in scenarioClient.drainMessages() {
             for delivery in try read(Queue.Deliveries.self, from: message).list {
                 try truth.got(delivery, by: session)
                 if !held.contains(delivery.id) { held.append(delivery.id) }
@@ -124,7 +126,7 @@ final class QueueConsumer {
     }
 
     private func receiveReply() throws(Violation) {
-        guard let open, let reply = open.copies.compactMap(trialClient.answer).first else { return }
+        guard let open, let reply = open.copies.compactMap(scenarioClient.answer).first else { return }
         self.open = nil
         guard case .settle(let ids) = open.command,
             try read(Queue.Reply.self, from: reply) == .done(count: 1)

@@ -9,7 +9,7 @@ import NIOCore
 struct QueueTaker {
     let cluster: ClusterID
     let truth: QueueTruth
-    let client: TrialClient
+    let client: ScenarioClient
     unowned let world: World
 
     /// Adds a few messages in one command. Each has a deduplication key, so that the command can safely be resent.

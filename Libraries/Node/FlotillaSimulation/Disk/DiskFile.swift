@@ -86,7 +86,7 @@ final class DiskFile {
     /// Simulates a lost write by silently restoring the previous contents of a range.
     func undoWrite(_ range: Range<Int>) {
         let before = range.map { $0 < earlier.count ? earlier[$0] : 0 }
-        damage(range) { $0.copyBytes(from: before) }
+        corrupt(range) { $0.copyBytes(from: before) }
     }
 
     /// Converts the result of a cached read into the result of a direct read. Stale sectors, which were marked clean
@@ -139,7 +139,7 @@ final class DiskFile {
     func spoil(_ sector: Int) { unreadable.insert(sector..<sector + 1) }
 
     /// Corrupts a byte range by calling `body` on it. The change affects both the cache and the durable contents.
-    func damage(_ range: Range<Int>, _ body: (UnsafeMutableRawBufferPointer) -> Void) {
+    func corrupt(_ range: Range<Int>, _ body: (UnsafeMutableRawBufferPointer) -> Void) {
         cached.withUnsafeMutableBytes { body(UnsafeMutableRawBufferPointer(rebasing: $0[range])) }
         let part = range.clamped(to: 0..<durable.count)
         if part == range { copyToDurable(range) }

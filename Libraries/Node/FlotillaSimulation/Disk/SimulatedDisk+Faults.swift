@@ -25,7 +25,7 @@ extension SimulatedDisk {
     /// Flips a bit, in the cache and on the disk. The offset must be within the file.
     package func flipBit(_ path: String, offset: Int, bit: Int) {
         guard let file = file(at: path) else { return }
-        file.damage(offset..<offset + 1) { $0[0] ^= 1 << UInt8(bit & 7) }
+        file.corrupt(offset..<offset + 1) { $0[0] ^= 1 << UInt8(bit & 7) }
         counts.flippedBits += 1
     }
 
@@ -41,13 +41,13 @@ extension SimulatedDisk {
     package func misdirect(_ path: String, from source: Int, to target: Int, count: Int) {
         guard let file = file(at: path) else { return }
         let bytes = Array(file.cached[source..<source + count])
-        file.damage(target..<target + count) { $0.copyBytes(from: bytes) }
+        file.corrupt(target..<target + count) { $0.copyBytes(from: bytes) }
         counts.misdirectedWrites += 1
     }
 }
 
 /// The ways in which durable data can be corrupted.
-package enum DiskDamage: CaseIterable, Sendable {
+package enum DiskCorruption: CaseIterable, Sendable {
     /// One bit flips.
     case flippedBit
     /// A completed write is lost, so the range reverts to its earlier contents.
@@ -62,9 +62,9 @@ extension SimulatedDisk {
     /// would be indistinguishable from a power failure.
     ///
     /// - Returns: A description of the corruption, or `nil` if there is no suitable location.
-    package func damageAtRest(_ kind: DiskDamage, using random: inout Randomness) -> String? {
+    package func corruptAtRest(_ kind: DiskCorruption, using random: inout Randomness) -> String? {
         let victims = names.files.filter { Self.isLogFile($0.path) }.flatMap { path, file in
-            Self.damageable(file).map { (path: path, file: file, range: $0) }
+            Self.corruptible(file).map { (path: path, file: file, range: $0) }
         }
         guard !victims.isEmpty else { return nil }
         let victim = random.pick(victims)
@@ -91,7 +91,7 @@ extension SimulatedDisk {
     /// Flips a random bit in the durable part of a segment or a snapshot.
     ///
     /// - Returns: A description of the corruption, or `nil` if there is no such file.
-    package func damageServerFile(using random: inout Randomness) -> String? {
+    package func corruptServerFile(using random: inout Randomness) -> String? {
         let victims = names.files.filter { Self.isSegmentOrSnapshot($0.path) }.flatMap { path, file in
             file.writes.filter { file.isDurable($0) && !$0.isEmpty }.map { (path: path, range: $0) }
         }
@@ -109,7 +109,7 @@ extension SimulatedDisk {
 
     /// Returns the ranges of a file's durable writes, excluding the header and the last write. The last write must stay
     /// intact, because it proves to recovery that the earlier writes were durable.
-    private static func damageable(_ file: DiskFile) -> [Range<Int>] {
+    private static func corruptible(_ file: DiskFile) -> [Range<Int>] {
         let durable = file.writes.filter { file.isDurable($0) && $0.lowerBound >= 4_096 }
         guard let last = durable.last else { return [] }
         return durable.dropLast().filter { $0.upperBound <= last.lowerBound }

@@ -8,8 +8,8 @@ extension SimulatedDisk {
     /// - Returns: A description of the corruption, or `nil` if the disk has no suitable file.
     func harmAnything(using random: inout Randomness) -> String? {
         switch random.number(0...11) {
-        case 0, 1: damageAtRest(random.pick(DiskDamage.allCases), using: &random)
-        case 2, 3: damageServerFile(using: &random)
+        case 0, 1: corruptAtRest(random.pick(DiskCorruption.allCases), using: &random)
+        case 2, 3: corruptServerFile(using: &random)
         case 4: spoilServerFile(using: &random)
         case 5: flipSmallFile(using: &random)
         case 6: loseSmallFile(using: &random)
@@ -89,7 +89,7 @@ extension SimulatedDisk {
             flipBit(path, offset: 8, bit: 1)
             return "\(path) has another format version"
         case 1:
-            file.damage(0..<min(file.cached.count, Self.blockBytes)) {
+            file.corrupt(0..<min(file.cached.count, Self.blockBytes)) {
                 $0.initializeMemory(as: UInt8.self, repeating: 0)
             }
             return "the first block of \(path) is empty"

@@ -66,7 +66,7 @@ extension SimulatedDisk {
     /// Flips a bit in a random entry of a segment in a directory.
     ///
     /// - Returns: whether there was such a segment.
-    package func damageSegment(in directory: String, using random: inout Randomness) -> Bool {
+    package func corruptSegment(in directory: String, using random: inout Randomness) -> Bool {
         let files = names.files.filter { $0.path.hasPrefix(directory) && $0.path.hasSuffix(".seg") }
             .filter { $0.file.cached.count > SegmentFormat.entriesOffset }
         guard !files.isEmpty else { return false }

@@ -17,13 +17,13 @@ extension FleetScenario {
             var copy = snapshot(of: cluster)
         else { return }
         let computer = world.computers[host]
-        world.trialsHeld += 1
+        world.scenariosHeld += 1
         let member = Member(
-            id: ServerID(cluster: world.trialName, node: computer.name),
+            id: ServerID(cluster: world.scenarioName, node: computer.name),
             uid: ServerUID(high: random.bits(), low: random.bits() | 1), nodeID: computer.lastNodeID,
             address: computer.address, role: .nonVoter)
         let request = ArchiveRequest.RestoreServer(
-            cluster: ClusterID(high: random.bits(), low: random.bits() | 1), name: world.trialName, uid: member.uid,
+            cluster: ClusterID(high: random.bits(), low: random.bits() | 1), name: world.scenarioName, uid: member.uid,
             machine: Ballast.name, machineConfiguration: copy.machineConfiguration, timeoutMilliseconds: 5_000)
         do { try copy.prepare(for: request.cluster, on: member, salt: random.bits()) } catch {
             return world.fail(.client, "a snapshot can't be rewritten: \(error)")
@@ -46,7 +46,7 @@ extension FleetScenario {
             }
         } else {
             world.report.count("restores that fit")
-            _ = world.delete(member.uid, of: world.trialName, on: host, client)
+            _ = world.delete(member.uid, of: world.scenarioName, on: host, client)
         }
     }
 
@@ -65,7 +65,7 @@ extension FleetScenario {
         guard hosts.count == 3 else { return }
         var requests: [ClientRequest.StartCluster] = []
         for _ in 0..<12 {
-            world.trialsHeld += 1
+            world.scenariosHeld += 1
             var request = world.startRequest(&random, machine: Ballast.name, on: hosts, timeoutMilliseconds: 10_000)
             request.mode = .named
             guard world.start(request, by: client, at: hosts[0]) else { return }

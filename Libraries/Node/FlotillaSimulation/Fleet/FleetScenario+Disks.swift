@@ -94,7 +94,7 @@ extension FleetScenario {
         }
         let requests: [ClientRequest] = [
             start(on: [host]), .fleet(.markNode(computer.lastNodeID, .leaving, count: 0)),
-            .controlServer(world.trialName, .delete, timeoutMilliseconds: 1_000),
+            .controlServer(world.scenarioName, .delete, timeoutMilliseconds: 1_000),
         ]
         for request in requests {
             guard let response = answer(to: request, of: host) else { continue }
@@ -104,7 +104,7 @@ extension FleetScenario {
     }
 
     private func start(on hosts: [Int]) -> ClientRequest {
-        world.trialsHeld += 1
+        world.scenariosHeld += 1
         var request = world.startRequest(&random, on: hosts)
         request.mode = .named
         return .startCluster(request)

@@ -12,7 +12,7 @@ final class FleetScenario {
     unowned let world: World
     let truth: FleetTruth
     let oracle: FleetOracle
-    let client: TrialClient
+    let client: ScenarioClient
     var random: Randomness
     /// The clusters that have not been deleted, without the catalogue.
     var clusters: [ClusterID] = []
@@ -27,7 +27,7 @@ final class FleetScenario {
         self.world = world
         truth = FleetTruth(world)
         oracle = FleetOracle(world, truth)
-        client = TrialClient(world: world)
+        client = ScenarioClient(world: world)
         random = .of("fleet", seed: world.plan.seed)
     }
 
@@ -84,7 +84,7 @@ final class FleetScenario {
     }
 
     private func startCluster() -> Bool {
-        world.trialsHeld += 1
+        world.scenariosHeld += 1
         var request = world.startRequest(&random, machine: Ballast.name, on: Self.seeds, timeoutMilliseconds: 10_000)
         request.mode = .named
         let bytes = random.pick([0, 20 << 20, FleetTruth.largestState])

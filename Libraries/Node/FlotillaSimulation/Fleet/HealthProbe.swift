@@ -22,13 +22,13 @@ final class HealthProbe {
     }
 
     private unowned let scenario: FleetScenario
-    private let client: TrialClient
+    private let client: ScenarioClient
     private var records: [ClusterID: Record] = [:]
     private var falseAlarms: [String: Int] = [:]
 
     init(_ scenario: FleetScenario) {
         self.scenario = scenario
-        client = TrialClient(world: scenario.world, host: TrialClient.otherHost)
+        client = ScenarioClient(world: scenario.world, host: ScenarioClient.otherHost)
     }
 
     private var world: World { scenario.world }

@@ -31,7 +31,7 @@ package final class Computer {
     package private(set) var isPowered = true
     /// Whether the simulator has deliberately corrupted the host's disk, so that the node may legitimately refuse to
     /// start.
-    package var isDamaged = false
+    package var isCorrupted = false
     /// Whether the node has refused to start because its disk is corrupted.
     package internal(set) var isRefusing = false
     /// Whether the disk was restored from an old copy, which lacks the node's later votes and acknowledgements. The
@@ -81,7 +81,7 @@ package final class Computer {
         self.clock = clock
         self.world = world
         // A letter followed by a number is always a valid name.
-        name = try! NodeName("n\((world.plan.options.namesakes[number] ?? number) + 1)")
+        name = try! NodeName("n\((world.plan.options.duplicateNames[number] ?? number) + 1)")
         address = NodeAddress(host: "n\(number + 1)", port: 7401)
         addressInSettings = address
         random = .of("computer", number, seed: world.plan.seed)
@@ -199,7 +199,7 @@ package final class Computer {
         wasWiped = true
         lastNodeID = .none
         world.checker.wiped(number)
-        isDamaged = false
+        isCorrupted = false
         isRefusing = false
         isOldCopy = false
     }

@@ -108,7 +108,7 @@ package final class NodeProcess: Party, @unchecked Sendable {
             computer.processEnded(self, "can't start: \(error)", restartAfter: 1_000_000_000)
             return
         }
-        if computer.isDamaged {
+        if computer.isCorrupted {
             computer.isRefusing = true
             world.report.refusedStarts += 1
         } else {

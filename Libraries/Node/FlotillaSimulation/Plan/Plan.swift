@@ -6,21 +6,21 @@ package struct Plan: Equatable, Sendable {
     package static let firstSeedWithWorkers: UInt64 = 1_000_000
 
     package var seed: UInt64
-    /// The only kind of scripted scenario (`Trial`) that the simulation runs, or `nil` to allow any kind.
-    package var trial: Trial.Kind?
+    /// The only kind of scripted scenario (`Scenario`) that the simulation runs, or `nil` to allow any kind.
+    package var scenario: Scenario.Kind?
     package var options: WorldOptions
     package var faults: [PlannedFault]
 
     /// Generates the plan for a seed.
-    package init(seed: UInt64, trial: Trial.Kind? = nil) {
+    package init(seed: UInt64, scenario: Scenario.Kind? = nil) {
         self.seed = seed
-        self.trial = trial
-        options = WorldOptions(seed: seed, trial: trial)
+        self.scenario = scenario
+        options = WorldOptions(seed: seed, scenario: scenario)
         if seed >= Self.firstSeedWithWorkers, !options.isForLoad {
             var random = Randomness.of("workers", seed: seed)
             options.machineThreads = random.number(1...4)
         }
-        guard options.trials.first?.kind != .fleetFaults else {
+        guard options.scenarios.first?.kind != .fleetFaults else {
             faults = FleetFault.draw(seed: seed)
             return
         }

@@ -3,10 +3,10 @@ import FlotillaWire
 extension WorldOptions {
     /// Creates the options for a simulation that runs a single load scenario. The simulation has no random faults and
     /// uses realistic message sizes, so that the scenario can check traffic volumes and latencies.
-    init(for kind: Trial.Kind, seed: UInt64) {
+    init(for kind: Scenario.Kind, seed: UInt64) {
         self.init()
         var random = Randomness.of("load", seed: seed)
-        trials = [Trial(kind: kind, seed: random.bits())]
+        scenarios = [Scenario(kind: kind, seed: random.bits())]
         clusters = [Cluster(name: "counter0", machine: "counter", members: [0, 1, 2])]
         (clients, activeNanoseconds) = (1, 200_000_000)
         (appendBytes, followerWindowEntries) = (Limits.appendBytes, Limits.followerWindowEntries)
@@ -14,7 +14,7 @@ extension WorldOptions {
         // In half of the simulations, flush entries early, so that a returning node catches up from the leader's
         // segments instead of its memory.
         (flushBytes, logFilesBehind) = random.pick([(1, 1), (1 << 20, 20)])
-        guard Trial.kindsOfCapacity.contains(kind) else { return }
+        guard Scenario.kindsOfCapacity.contains(kind) else { return }
         commandBytes = 16 << 10
         walFileBytes = 128 << 10
         logFilesBehind = 2
@@ -31,6 +31,6 @@ extension WorldOptions {
         shortFrameBytes = random.pick([0, shortFrameBytes])
     }
 
-    /// Whether the simulation runs one of the load scenarios in `Trial.kindsOfLoad`.
-    var isForLoad: Bool { trials.contains { Trial.kindsOfLoad.contains($0.kind) } }
+    /// Whether the simulation runs one of the load scenarios in `Scenario.kindsOfLoad`.
+    var isForLoad: Bool { scenarios.contains { Scenario.kindsOfLoad.contains($0.kind) } }
 }

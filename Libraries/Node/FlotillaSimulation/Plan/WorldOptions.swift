@@ -64,7 +64,7 @@ package struct WorldOptions: Equatable, Sendable {
     /// The node that lacks a state machine from some point until all other faults are healed.
     package var nodeWithoutMachine: NodeWithoutMachine?
     /// The scripted scenarios that run, one after the other, once all faults are healed.
-    package var trials: [Trial] = []
+    package var scenarios: [Scenario] = []
     /// Whether a `LocalReader` reads from members without asking the leader.
     package var hasLocalReader = false
     /// Whether a `RequestFuzzer` sends all kinds of requests other than commands and queries.
@@ -142,7 +142,7 @@ package struct WorldOptions: Equatable, Sendable {
     /// leaders to stay where they are.
     var heals = false
     /// The hosts whose node uses the name of another host's node, mapped to that other host's number.
-    var namesakes: [Int: Int] = [:]
+    var duplicateNames: [Int: Int] = [:]
     package var electionTimeoutMilliseconds = 500
     var commandBytes = 2 << 10
     /// Whether nodes accept commands as large as a real node does. `commandBytes` then determines only the initial size
@@ -229,8 +229,8 @@ package struct WorldOptions: Equatable, Sendable {
 
 extension WorldOptions {
     /// Generates the options for a seed.
-    package init(seed: UInt64, trial: Trial.Kind? = nil) {
-        if let kind = Trial.drawKindOfLoad(seed: seed, only: trial) {
+    package init(seed: UInt64, scenario: Scenario.Kind? = nil) {
+        if let kind = Scenario.drawKindOfLoad(seed: seed, only: scenario) {
             self = WorldOptions(for: kind, seed: seed)
             return
         }
@@ -258,7 +258,7 @@ extension WorldOptions {
         followerWindowEntries = random.pick([4, 64, 32_768])
         drawBudgets(seed: seed)
         drawStorage(seed: seed)
-        if let kind = Trial.drawKindOfHealing(seed: seed, only: trial) {
+        if let kind = Scenario.drawKindOfHealing(seed: seed, only: scenario) {
             prepareForHealing(kind, seed: seed)
             return
         }
@@ -273,22 +273,22 @@ extension WorldOptions {
         unhealedNode = .draw(seed: seed, nodes: nodes, clusters: count)
         drawLimitOfLog(seed: seed)
         nodeWithoutMachine = .draw(seed: seed, nodes: nodes, clusters: count)
-        drawTrials(seed: seed, only: trial)
+        drawScenarios(seed: seed, only: scenario)
         var watching = Randomness.of("onlooker", seed: seed)
         hasLocalReader = watching.chance(perMille: 500)
         var asking = Randomness.of("inquirer", seed: seed)
         hasRequestFuzzer = asking.chance(perMille: 600)
         hasDoctor = asking.chance(perMille: 250)
         var guarding = Randomness.of("access file", seed: seed)
-        hasAccessFile = guarding.chance(perMille: 200) || trial == .lostRights
-        if hasAccessFile, trial == nil { trials += Trial.drawForRights(seed: seed) }
+        hasAccessFile = guarding.chance(perMille: 200) || scenario == .lostRights
+        if hasAccessFile, scenario == nil { scenarios += Scenario.drawForRights(seed: seed) }
     }
 
     /// Configures the options for a scenario that tests automatic healing. These scenarios create their own clusters
     /// and use no ordinary clients.
-    private mutating func prepareForHealing(_ kind: Trial.Kind, seed: UInt64) {
-        trials = [Trial(kind: kind, seed: seed)]
-        (nodes, namesakes) = kind == .healing ? (8, [7: 2]) : (10, [:])
+    private mutating func prepareForHealing(_ kind: Scenario.Kind, seed: UInt64) {
+        scenarios = [Scenario(kind: kind, seed: seed)]
+        (nodes, duplicateNames) = kind == .healing ? (8, [7: 2]) : (10, [:])
         clusters = []
         clients = 0
         keepsCatalogue = true
@@ -302,10 +302,10 @@ extension WorldOptions {
 
     /// Picks the scripted scenarios, and adjusts the options to suit them. Three simulations in ten mainly run
     /// scenarios, and have only a short fault phase.
-    private mutating func drawTrials(seed: UInt64, only kind: Trial.Kind?) {
+    private mutating func drawScenarios(seed: UInt64, only kind: Scenario.Kind?) {
         var random = Randomness.of("trials", seed: seed)
-        let isForTrials = random.chance(perMille: 300)
-        if isForTrials {
+        let isForScenarios = random.chance(perMille: 300)
+        if isForScenarios {
             activeNanoseconds /= 8
             clients = 2
             unhealedNode = nil
@@ -320,44 +320,45 @@ extension WorldOptions {
             // its newest file, instead of flushing those entries to segments.
             if random.chance(perMille: 500) { (flushBytes, carryBytes) = (16 << 10, 8 << 10) }
         }
-        trials = Trial.draw(seed: seed, nodes: nodes, count: isForTrials ? 9 : 1, only: kind)
+        scenarios = Scenario.draw(seed: seed, nodes: nodes, count: isForScenarios ? 9 : 1, only: kind)
         // The `olderCode` scenario needs upgrades by quorum, because otherwise a cluster waits until all members have
         // the new code.
-        if trials.contains(where: { $0.kind == .olderCode }) { (upgrades, upgradesByQuorum) = (true, true) }
-        if kind == nil { trials += Trial.drawMore(seed: seed) }
+        if scenarios.contains(where: { $0.kind == .olderCode }) { (upgrades, upgradesByQuorum) = (true, true) }
+        if kind == nil { scenarios += Scenario.drawMore(seed: seed) }
         // Effectively disable the exit on a hung disk. A node that exits loses its leaderships anyway, so the
         // `stalledDisk` scenario would not test leadership transfer.
-        if trials.contains(where: { $0.kind == .stalledDisk }) { diskHangMilliseconds = 3_600_000 }
+        if scenarios.contains(where: { $0.kind == .stalledDisk }) { diskHangMilliseconds = 3_600_000 }
         // The `churn` scenario needs small limits, so that a little data is enough to exceed its bounds. Drop that
         // scenario if other scenarios need conflicting settings.
-        if trials.contains(where: { [.lateFlush, .coveredRepair, .secondMember, .carriedValues].contains($0.kind) }) {
-            trials.removeAll { $0.kind == .churn }
-        } else if trials.contains(where: { $0.kind == .churn }) {
+        if scenarios.contains(where: { [.lateFlush, .coveredRepair, .secondMember, .carriedValues].contains($0.kind) })
+        {
+            scenarios.removeAll { $0.kind == .churn }
+        } else if scenarios.contains(where: { $0.kind == .churn }) {
             (walFileBytes, memoryTableBytes, reclaimMilliseconds) = (64 << 10, 256 << 10, 2_000)
             (snapshotBytes, logTailBytes, segmentLimits.maxEntries) = (
                 random.pick([16 << 10, 64 << 10]), 64 << 10, 32_768
             )
         }
         // Prevent automatic snapshots, which must not cover the entries that these scenarios flush.
-        if trials.contains(where: { [.lateFlush, .coveredRepair, .secondMember].contains($0.kind) }) {
+        if scenarios.contains(where: { [.lateFlush, .coveredRepair, .secondMember].contains($0.kind) }) {
             (snapshotBytes, snapshotInterval, memoryTableBytes) = (1 << 30, 4_096, 1 << 30)
         }
         // The `carriedValues` scenario needs its values to stay in the write-ahead log, and to fill a large part of a
         // file.
-        if trials.contains(where: { $0.kind == .carriedValues }) {
+        if scenarios.contains(where: { $0.kind == .carriedValues }) {
             (walFileBytes, flushBytes, carryBytes, memoryTableBytes) = (64 << 10, 16 << 10, 8 << 10, 1 << 30)
             (snapshotBytes, logFilesBehind) = (max(snapshotBytes, 64 << 10), min(logFilesBehind, 1))
         }
         // The `coveredRepair` scenario needs a segment that is large enough to hold entries on both sides of a
         // snapshot's index.
-        if trials.contains(where: { $0.kind == .coveredRepair }) {
+        if scenarios.contains(where: { $0.kind == .coveredRepair }) {
             segmentLimits.maxEntries = max(40, segmentLimits.maxEntries)
         }
         // For the `deletion` scenario, let nodes discard their record of a deleted cluster once all nodes have
         // confirmed the deletion. Nodes still keep each record for minutes, so the rest of the simulation is
         // unaffected.
-        if trials.contains(where: { $0.kind == .deletion }) { deletionsMin = 0 }
-        if trials.contains(where: { $0.kind == .manyDeletions }) { deletionsMax = random.pick([16, 24]) }
+        if scenarios.contains(where: { $0.kind == .deletion }) { deletionsMin = 0 }
+        if scenarios.contains(where: { $0.kind == .manyDeletions }) { deletionsMax = random.pick([16, 24]) }
     }
 
     private mutating func drawLimitOfLog(seed: UInt64) {
@@ -473,7 +474,7 @@ extension WorldOptions: CustomStringConvertible {
             \(hasRequestFuzzer ? "; a request fuzzer" : "")\(hasDoctor ? "; a doctor in the end" : "")\
             \(keepsCatalogue ? "; a catalogue" : "")\(hasAccessFile ? "; an access file and an intruder" : "")\
             \(nodeWithoutMachine.map { "; \($0)" } ?? "")\(unhealedNode.map { "; at the end \($0)" } ?? "")\
-            \(trials.map { "; then \($0)" }.joined())
+            \(scenarios.map { "; then \($0)" }.joined())
             """
     }
 }

@@ -9,13 +9,13 @@ import NIOCore
 final class TreeCaller {
     unowned let world: World
     private let cluster: ClusterID
-    private let client: TrialClient
+    private let client: ScenarioClient
     var random: Randomness
     /// Whether the simulated clients should still start new writes.
     var isWriting = true
     var isRunning = true
 
-    init(_ cluster: ClusterID, _ client: TrialClient, seed: UInt64, world: World) {
+    init(_ cluster: ClusterID, _ client: ScenarioClient, seed: UInt64, world: World) {
         (self.cluster, self.client, self.world) = (cluster, client, world)
         random = Randomness(seed: seed)
     }

@@ -36,7 +36,7 @@ enum Advice {
     static let unknown = "Nothing needs to be done: the node ignores it."
 }
 
-extension Damage.Kind {
+extension Corruption.Kind {
     /// A human-readable explanation of this kind of corruption.
     var explanation: String {
         switch self {

@@ -52,13 +52,14 @@ struct FindingLog {
     /// Reports corruption as a note if no data is lost, and otherwise as a problem.
     ///
     /// - Parameter remark: text to append to the finding's description.
-    mutating func add(_ damage: Damage, advice: String, remark: String? = nil) {
+    mutating func add(_ corruption: Corruption, advice: String, remark: String? = nil) {
         add(
             Finding(
-                damage.isHarmless ? .note : .problem, damage.file, at: damage.offset, length: damage.length,
-                server: damage.server.map(named), entries: damage.entries,
-                damage.kind.explanation + (remark.map { ", \($0)" } ?? ""),
-                advice: damage.isHarmless ? Advice.harmless : advice))
+                corruption.isHarmless ? .note : .problem, corruption.file, at: corruption.offset,
+                length: corruption.length,
+                server: corruption.server.map(named), entries: corruption.entries,
+                corruption.kind.explanation + (remark.map { ", \($0)" } ?? ""),
+                advice: corruption.isHarmless ? Advice.harmless : advice))
     }
 
     /// Reports why a file can't be read.
@@ -68,8 +69,8 @@ struct FindingLog {
     mutating func add(
         _ error: StorageError, file: String, at offset: UInt64 = 0, server: ServerUID? = nil, advice: String
     ) {
-        guard error.damages.isEmpty else {
-            for damage in error.damages { add(damage, advice: advice) }
+        guard error.corruptions.isEmpty else {
+            for corruption in error.corruptions { add(corruption, advice: advice) }
             return
         }
         let needed =

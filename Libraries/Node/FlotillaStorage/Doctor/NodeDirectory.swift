@@ -178,7 +178,7 @@ struct NodeDirectory {
         // Ignore an error here, because reading the file below reports the cause.
         if let size = try? await files.size(file.path) { log.count(bytes: size) }
         do throws(StorageError) {
-            guard try await file.read().damage != nil else { return }
+            guard try await file.read().corruption != nil else { return }
             log.note(file.path, "\(what) can't be read", advice: advice)
         } catch {
             log.add(error, file: file.path, at: 8, advice: advice)

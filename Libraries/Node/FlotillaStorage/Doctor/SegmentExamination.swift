@@ -11,7 +11,7 @@ struct SegmentExamination {
     private var memory = AlignedMemory(capacity: 0)
     /// Corruption that has not been reported yet, because it may extend into the next entry. Adjacent corrupted entries
     /// are reported as one finding.
-    private var pending: Damage?
+    private var pending: Corruption?
     private var verified: UInt64 = 0
     /// The indexes of the entries that the segment should contain but does not.
     private(set) var missing: [LogIndex] = []
@@ -34,7 +34,7 @@ struct SegmentExamination {
                 log.problem(path, server: segmentFiles.uid, "the file no longer exists", advice: Advice.server)
                 return
             }
-            for damage in reader.damages { log.add(damage, advice: Advice.server) }
+            for corruption in reader.corruptions { log.add(corruption, advice: Advice.server) }
             if let header = reader.header, let index = reader.index {
                 missing = needs.filter { index.position(of: $0) == nil }
                 let segment = SegmentFile(path: path, file: file, header: header, index: index)
@@ -98,21 +98,21 @@ struct SegmentExamination {
         _ builder: inout SegmentIndexBuilder, _ log: inout FindingLog
     ) {
         let base = segment.index.record(at: first).offset
-        var damage = segment.damage(at: position, in: bytes, from: base)
-        if damage == nil {
+        var corruption = segment.corruption(at: position, in: bytes, from: base)
+        if corruption == nil {
             let start = segment.index.record(at: position).offset - base
             let entry = UnsafeRawBufferPointer(rebasing: bytes[start..<start + segment.length(at: position)])
-            if !builder.add(entry) { damage = segment.damage(.entryBody, at: position) }
+            if !builder.add(entry) { corruption = segment.corruption(.entryBody, at: position) }
         }
-        guard let damage else {
+        guard let corruption else {
             verified += 1
             return
         }
-        if let joined = pending?.joined(with: damage) {
+        if let joined = pending?.joined(with: corruption) {
             pending = joined
         } else {
             reportPending(&log)
-            pending = damage
+            pending = corruption
         }
     }
 
@@ -139,14 +139,14 @@ extension SegmentIndexBuilder {
     }
 }
 
-extension Damage {
+extension Corruption {
     /// Merges this corruption report with `next`. Returns `nil` unless both reports are of the same kind and cover
     /// adjacent entries in the same file.
-    fileprivate func joined(with next: Damage) -> Damage? {
+    fileprivate func joined(with next: Corruption) -> Corruption? {
         guard kind == next.kind, file == next.file, offset + length == next.offset, let entries,
             let others = next.entries
         else { return nil }
-        return Damage(
+        return Corruption(
             file: file, offset: offset, length: length + next.length, kind: kind, server: server,
             entries: entries.lowerBound...others.upperBound)
     }

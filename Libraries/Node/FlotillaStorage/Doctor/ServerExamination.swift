@@ -36,12 +36,12 @@ struct ServerExamination {
             guard let (file, reader) = try? await segmentFiles.open(number) else { continue }
             // The file was only read, so a failed close loses nothing.
             _ = try? await files.perform(.close(file))
-            if loaded.addFile(number, reader.segment, reader.damages) { replaced.append(number) }
+            if loaded.addFile(number, reader.segment, reader.corruptions) { replaced.append(number) }
         }
         found.segments = loaded.set
         for parts in snapshots {
-            var damages: [Damage] = []
-            try? await found.snapshots.inspect(parts, files, &damages)
+            var corruptions: [Corruption] = []
+            try? await found.snapshots.inspect(parts, files, &corruptions)
         }
         if let newest = found.snapshots.newestSnapshot {
             found.metadata = try? await SnapshotReader.with(newest, files: files) { $0.metadata }
@@ -104,7 +104,7 @@ struct ServerExamination {
         guard orphans.contains(number) else { return }
         log.note(
             file, server: uid, "the segment was received with a snapshot that is missing",
-            advice: found.snapshots.damaged.isEmpty ? Advice.removed : Advice.server)
+            advice: found.snapshots.corrupted.isEmpty ? Advice.removed : Advice.server)
     }
 }
 
@@ -112,8 +112,8 @@ extension RecoveredServer {
     /// Reports data that must exist according to the write-ahead log but is missing from the member's files.
     func reportMissingData(in directory: String, with wal: WALExamination, _ log: inout FindingLog) {
         let uid = creation.uid
-        for damage in missingData(in: directory) where damage.kind != .endMissing || !wal.isDamaged(uid) {
-            log.add(damage, advice: Advice.server, remark: wal.remark(on: damage.kind))
+        for corruption in missingData(in: directory) where corruption.kind != .endMissing || !wal.isCorrupted(uid) {
+            log.add(corruption, advice: Advice.server, remark: wal.remark(on: corruption.kind))
         }
         if wasSuperseded {
             log.note(

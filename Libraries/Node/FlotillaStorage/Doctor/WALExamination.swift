@@ -25,7 +25,7 @@ struct WALExamination {
     func isDeleted(_ uid: ServerUID) -> Bool { reader.replay.nodeState.isDeleted(uid) }
 
     /// Returns whether any of the member's data in the write-ahead log is corrupted.
-    func isDamaged(_ uid: ServerUID) -> Bool { reader.replay.isDamaged(uid) }
+    func isCorrupted(_ uid: ServerUID) -> Bool { reader.replay.isCorrupted(uid) }
 
     /// Examines the files with these names. Pass `nil` if the write-ahead log's directory can't be read.
     mutating func run(_ names: [String]?, _ log: inout FindingLog) async {
@@ -41,8 +41,8 @@ struct WALExamination {
         servers = reader.replay.sortedServers
         log.name(servers.map(\.creation))
         log.count(entries: reader.entryCount)
-        if reader.damages.contains(where: { $0.server == nil }) { isWhole = false }
-        reportDamages(written, &log)
+        if reader.corruptions.contains(where: { $0.server == nil }) { isWhole = false }
+        reportCorruptions(written, &log)
         for summary in summaries { report(summary, last: written.last, &log) }
     }
 
@@ -56,7 +56,7 @@ struct WALExamination {
         let needed = files.filter { $0.sequence >= reader.replay.oldestSequence }
         guard needed.count < files.count, !needed.isEmpty else { return files }
         reader = inspected
-        reader.forgetDamages(of: files.filter { $0.sequence < needed[0].sequence })
+        reader.forgetCorruptions(of: files.filter { $0.sequence < needed[0].sequence })
         await read(needed)
         return needed
     }
@@ -141,23 +141,23 @@ struct WALExamination {
         }
     }
 
-    private func reportDamages(_ written: [WALFileSummary], _ log: inout FindingLog) {
-        let all = reader.report.harmless + reader.damages
-        for damage in all.sorted(by: { ($0.file, $0.offset) < ($1.file, $1.offset) }) {
-            if damage.kind == .batchesMissing, isNextUnreadable(damage.file, written) {
+    private func reportCorruptions(_ written: [WALFileSummary], _ log: inout FindingLog) {
+        let all = reader.report.harmless + reader.corruptions
+        for corruption in all.sorted(by: { ($0.file, $0.offset) < ($1.file, $1.offset) }) {
+            if corruption.kind == .batchesMissing, isNextUnreadable(corruption.file, written) {
                 log.note(
-                    damage.file, at: damage.offset,
+                    corruption.file, at: corruption.offset,
                     "can't determine whether batches are missing here, since the start of the next file is unreadable",
                     advice: "Nothing needs to be done here: the corruption is in the next file.")
                 continue
             }
-            log.add(damage, advice: Advice.log, remark: remark(on: damage.kind))
+            log.add(corruption, advice: Advice.log, remark: remark(on: corruption.kind))
         }
     }
 
     /// Returns a remark to append to a finding if this kind of corruption may only be a consequence of other corruption
     /// in the write-ahead log.
-    func remark(on kind: Damage.Kind) -> String? {
+    func remark(on kind: Corruption.Kind) -> String? {
         let isConsequence = kind == .gap || kind == .unknownServer || kind == .snapshotMissing
         return isConsequence && !isWhole ? "possibly because of other corruption in the write-ahead log" : nil
     }

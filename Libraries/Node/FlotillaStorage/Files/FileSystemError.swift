@@ -32,7 +32,9 @@ package struct FileSystemError: Error, Equatable, CustomStringConvertible {
     package var isOfReading: Bool { ["open", "read", "list", "look up"].contains(operation) }
     /// Whether a read failed because the disk or its file system can't return stored data. Most corruption appears as
     /// such an error.
-    package var isOfDamage: Bool { isOfReading && (errno == EIO || errno == EBADMSG || errno == Self.needsCleaning) }
+    package var isOfCorruption: Bool {
+        isOfReading && (errno == EIO || errno == EBADMSG || errno == Self.needsCleaning)
+    }
     /// The error number (`EUCLEAN`) with which Linux file systems report corruption of their own structures. Other
     /// systems don't define it.
     private static let needsCleaning: Int32 = 117

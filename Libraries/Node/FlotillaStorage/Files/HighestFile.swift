@@ -42,21 +42,21 @@ struct HighestFile {
     }
 
     private func decode(_ bytes: UnsafeRawBufferPointer) throws(StorageError) -> UInt64 {
-        func damaged(_ reason: String) -> StorageError {
+        func corrupted(_ reason: String) -> StorageError {
             StorageError(
                 .corrupt,
                 """
                 \(path) is corrupted: \(reason). It records the newest write-ahead log file; restore a copy that was \
                 made after the node last stopped
                 """,
-                damages: [Damage(file: path, offset: 0, kind: .fileHeader)])
+                corruptions: [Corruption(file: path, offset: 0, kind: .fileHeader)])
         }
         guard bytes.count == Self.byteCount, bytes.little(UInt64.self, at: 0) == Self.magic else {
-            throw damaged("it has the wrong file type or length (\(bytes.count) bytes)")
+            throw corrupted("it has the wrong file type or length (\(bytes.count) bytes)")
         }
         guard Checksum.crc32c(UnsafeRawBufferPointer(rebasing: bytes[16...])) == bytes.little(UInt32.self, at: 12)
         else {
-            throw damaged("its checksum does not match")
+            throw corrupted("its checksum does not match")
         }
         let major = bytes.little(UInt16.self, at: 8)
         guard major == WALFormat.major else {

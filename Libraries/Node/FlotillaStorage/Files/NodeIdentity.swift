@@ -59,23 +59,23 @@ struct NodeIdentity: Equatable {
 
     /// Decodes the contents of the file at `path`.
     init(_ bytes: UnsafeRawBufferPointer, place: Place, path: String) throws(StorageError) {
-        func damaged(_ reason: String, at offset: Int) -> StorageError {
+        func corrupted(_ reason: String, at offset: Int) -> StorageError {
             StorageError(
                 .corrupt,
                 """
                 \(path) is corrupted at offset \(offset): \(reason). It records which node the directory belongs to; \
                 restore a copy that was made after the node last stopped, or start the node with an empty data directory
                 """,
-                damages: [Damage(file: path, offset: UInt64(offset), kind: .fileHeader)])
+                corruptions: [Corruption(file: path, offset: UInt64(offset), kind: .fileHeader)])
         }
-        guard bytes.count >= 20 else { throw damaged("it has only \(bytes.count) bytes", at: bytes.count) }
-        guard bytes.little(UInt64.self, at: 0) == place.rawValue else { throw damaged("wrong magic", at: 0) }
+        guard bytes.count >= 20 else { throw corrupted("it has only \(bytes.count) bytes", at: bytes.count) }
+        guard bytes.little(UInt64.self, at: 0) == place.rawValue else { throw corrupted("wrong magic", at: 0) }
         let length = Int(bytes.little(UInt32.self, at: 12))
-        guard bytes.count == 16 + length + 4 else { throw damaged("its length does not fit", at: 12) }
+        guard bytes.count == 16 + length + 4 else { throw corrupted("its length does not fit", at: 12) }
         guard
             Checksum.crc32c(UnsafeRawBufferPointer(rebasing: bytes[..<(16 + length)]))
                 == bytes.little(UInt32.self, at: 16 + length)
-        else { throw damaged("its checksum does not match", at: 16 + length) }
+        else { throw corrupted("its checksum does not match", at: 16 + length) }
         let major = bytes.little(UInt16.self, at: 8)
         let highest = Self.major + UInt16(FormatLevel.highest.rawValue)
         guard (Self.major...highest).contains(major) else {
@@ -92,7 +92,7 @@ struct NodeIdentity: Equatable {
             if reader.remaining > 0 { start = try reader.integer() }
             if reader.remaining > 0 { pairing = try LogPairing(from: &reader) }
         } catch {
-            throw damaged(error.message, at: 16)
+            throw corrupted(error.message, at: 16)
         }
     }
 

@@ -46,22 +46,22 @@ struct SettingsFile<Contents: Sendable>: Sendable {
 
     /// Reads the file's contents.
     ///
-    /// - Returns: the contents, or `nil` if the file does not exist or is corrupted. For a corrupted file, `damage`
+    /// - Returns: the contents, or `nil` if the file does not exist or is corrupted. For a corrupted file, `corruption`
     ///   describes the corruption, and the node later rewrites the file.
     /// - Throws: `version` for an unsupported format version, and file system errors that don't indicate corruption.
-    func read() async throws(StorageError) -> (contents: Contents?, damage: Damage?) {
-        let damage = Damage(file: path, offset: 0, kind: .fileHeader)
+    func read() async throws(StorageError) -> (contents: Contents?, corruption: Corruption?) {
+        let corruption = Corruption(file: path, offset: 0, kind: .fileHeader)
         let byteCountMax = Self.headBytes + format.contentBytesMax + Self.checksumBytes
         let bytes: ByteBuffer
         do throws(FileSystemError) {
             guard let size = try await files.size(path) else { return (nil, nil) }
-            guard size <= UInt64(byteCountMax) else { return (nil, damage) }
+            guard size <= UInt64(byteCountMax) else { return (nil, corruption) }
             bytes = try await files.contents(of: path, atMost: byteCountMax)
         } catch {
-            guard error.isOfDamage else { throw StorageError(error) }
-            return (nil, damage)
+            guard error.isOfCorruption else { throw StorageError(error) }
+            return (nil, corruption)
         }
-        guard let contents = try decode(bytes) else { return (nil, damage) }
+        guard let contents = try decode(bytes) else { return (nil, corruption) }
         return (contents, nil)
     }
 

@@ -10,7 +10,7 @@ extension ApplyMark {
     ///   can't be opened or read.
     package static func open(
         in directory: String
-    ) throws(StorageError) -> (mark: ApplyMark, file: ApplyMarkFile, damage: Damage?) {
+    ) throws(StorageError) -> (mark: ApplyMark, file: ApplyMarkFile, corruption: Corruption?) {
         let path = "\(directory)/\(fileName)"
         let page = ApplyMarkPage()
         let file: ApplyMarkFile
@@ -22,7 +22,7 @@ extension ApplyMark {
             }
         }
         page.clear()
-        let damage = Damage(file: path, offset: 0, length: UInt64(ApplyMarkPage.byteCount), kind: .fileHeader)
-        return (try ApplyMark(page), file, damage)
+        let corruption = Corruption(file: path, offset: 0, length: UInt64(ApplyMarkPage.byteCount), kind: .fileHeader)
+        return (try ApplyMark(page), file, corruption)
     }
 }

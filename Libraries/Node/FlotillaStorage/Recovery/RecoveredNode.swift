@@ -4,8 +4,8 @@ import FlotillaWire
 package struct RecoveredNode {
     /// The intact members, in the order of their creation.
     package var servers: [RecoveredServer]
-    /// The members whose data is unusable, in ascending order of their UIDs. For each member that has a `damage`, the
-    /// caller must append a `serverLost` record to the write-ahead log, unless `mayComeBack` is true.
+    /// The members whose data is unusable, in ascending order of their UIDs. For each member that has a `corruption`,
+    /// the caller must append a `serverLost` record to the write-ahead log, unless `mayComeBack` is true.
     package var lost: [LostServer]
     /// The other nodes that this node has recorded as peers, in ascending order of their IDs.
     package var peers: [KnownPeer]
@@ -59,7 +59,7 @@ package struct RecoveryReport: Equatable, Sendable {
     /// The number of bytes in torn (partially written) batches. No record in these batches was reported as durable.
     package var tornBytes: UInt64 = 0
     /// The corruption that caused no data loss.
-    package var harmless: [Damage] = []
+    package var harmless: [Corruption] = []
     /// How long the recovery took, in nanoseconds. The caller sets it, because recovery reads no clock.
     package var nanoseconds: UInt64 = 0
 
@@ -75,15 +75,15 @@ package struct LostServer: Sendable {
     package var creation: ServerCreation?
     /// The corruption that made the member unusable; `nil` if the write-ahead log records that the member was already
     /// `lost` at an earlier startup.
-    package var damage: Damage?
+    package var corruption: Corruption?
 
     /// Whether the member is unusable because of a disk read error, so that the next startup may find its data intact.
     /// Until then, the member's entries in the write-ahead log must be kept.
-    package var mayComeBack: Bool { damage?.isRefusal ?? false }
+    package var mayComeBack: Bool { corruption?.isRefusal ?? false }
 
-    package init(uid: ServerUID, creation: ServerCreation?, damage: Damage?) {
+    package init(uid: ServerUID, creation: ServerCreation?, corruption: Corruption?) {
         self.uid = uid
         self.creation = creation
-        self.damage = damage
+        self.corruption = corruption
     }
 }

@@ -79,10 +79,10 @@ package struct Recovery {
                 settings: settings, nodeID: nodeID, bases: contents.servers.mapValues(\.base), filter: filter,
                 files: files)
             recovery.progress = progress
-            for damage in contents.damages { recovery.reader.add(damage) }
+            for corruption in contents.corruptions { recovery.reader.add(corruption) }
             try await recovery.read()
             let servers = recovery.reader.replay.sortedServers.filter {
-                !recovery.reader.replay.isDamaged($0.creation.uid)
+                !recovery.reader.replay.isCorrupted($0.creation.uid)
             }
             if servers.allSatisfy({ $0.table.firstIndex <= contents.firstNeededIndex(of: $0) }) {
                 return recovery.result(with: contents)
@@ -103,8 +103,8 @@ package struct Recovery {
         _ file: SettingsFile<Contents>, _ report: inout RecoveryReport
     ) async throws(StorageError) -> Contents? {
         await file.removeUnfinished()
-        let (contents, damage) = try await file.read()
-        if let damage { report.harmless.append(damage) }
+        let (contents, corruption) = try await file.read()
+        if let corruption { report.harmless.append(corruption) }
         return contents
     }
 
@@ -114,7 +114,7 @@ package struct Recovery {
         for position in servers.indices {
             servers[position].attachFiles(contents.servers[servers[position].creation.uid])
             let directory = servers[position].files?.snapshots.directory.path ?? settings.directory
-            for damage in servers[position].missingData(in: directory) { reader.add(damage) }
+            for corruption in servers[position].missingData(in: directory) { reader.add(corruption) }
         }
         var node = result(servers)
         node.deletedDirectories = node.tombstones.map(\.uid).filter { contents.servers[$0] != nil }
@@ -124,7 +124,7 @@ package struct Recovery {
     private func result(_ servers: [RecoveredServer]) -> RecoveredNode {
         let reader = self.reader
         return RecoveredNode(
-            servers: servers.filter { !reader.replay.isDamaged($0.creation.uid) }, lost: reader.lost,
+            servers: servers.filter { !reader.replay.isCorrupted($0.creation.uid) }, lost: reader.lost,
             peers: reader.replay.nodeState.sortedPeers, tombstones: reader.replay.nodeState.sortedTombstones,
             closedFiles: reader.closedFiles,
             start: WALStart(position: reader.position, nodeState: reader.replay.nodeState), report: reader.report)
@@ -138,10 +138,10 @@ package struct Recovery {
         // Report only the first missing file, which is enough to reject the write-ahead log.
         if let missing = reader.missing(summaries, through: noted).first {
             let path = "\(settings.directory)/\(WALFormat.fileName(missing.lowerBound))"
-            reader.add(Damage(file: path, offset: 0, kind: .fileMissing))
+            reader.add(Corruption(file: path, offset: 0, kind: .fileMissing))
         }
         reader.addGaps()
-        try refuseDamage()
+        try refuseCorruption()
         if let last = written.last { try await makeDurable(last) }
         try await keepPrepared(&summaries, behind: written.last?.sequence ?? 0)
         // Update `highest` if the node stopped after naming a new log file but before recording the file's number.
@@ -168,7 +168,7 @@ package struct Recovery {
         // log again without them.
         guard needed.count < files.count, !needed.isEmpty else { return files }
         reader = inspected
-        reader.forgetDamages(of: files.filter { $0.sequence < needed[0].sequence })
+        reader.forgetCorruptions(of: files.filter { $0.sequence < needed[0].sequence })
         try await read(needed)
         // Check again, because a file that was readable in the first pass may have failed in the second.
         try requireRead(needed)
@@ -196,17 +196,17 @@ package struct Recovery {
         refusals[sequence] = refusals[sequence] ?? refusal
     }
 
-    private func refuseDamage() throws(StorageError) {
-        let damages = reader.damages
-        guard let first = damages.first(where: { $0.server == nil }) else { return }
+    private func refuseCorruption() throws(StorageError) {
+        let corruptions = reader.corruptions
+        guard let first = corruptions.first(where: { $0.server == nil }) else { return }
         throw StorageError(
             .corrupt,
             """
-            the write-ahead log is corrupted in \(damages.count) places, first \(first); the affected members can't be \
+            the write-ahead log is corrupted in \(corruptions.count) places, first \(first); the affected members can't be \
             determined. Keep the files; restore a copy that was made after the node last stopped, or remove this \
             node's members from their clusters and add them again with an empty data directory
             """,
-            damages: damages)
+            corruptions: corruptions)
     }
 }
 

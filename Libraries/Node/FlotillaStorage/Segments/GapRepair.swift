@@ -59,7 +59,7 @@ struct GapRepair {
             _ = try? await files.files.perform(.close(file.file))
             return file.index
         } catch {
-            guard error.cause?.isOfDamage ?? true else { throw error }
+            guard error.cause?.isOfCorruption ?? true else { throw error }
             return nil
         }
     }

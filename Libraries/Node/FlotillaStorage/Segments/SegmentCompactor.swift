@@ -158,9 +158,10 @@ package struct SegmentCompactor: Sendable {
         } catch { throw StorageError(error) }
         let start = file.index.record(at: first).offset
         let bytes = UnsafeRawBufferPointer(rebasing: memory.bytes[..<got])
-        let damages = positions.compactMap { file.damage(at: $0, in: bytes, from: start) }
-        guard damages.isEmpty else {
-            throw StorageError(.corrupt, "\(damages.count) corrupted entries in \(file.path)", damages: damages)
+        let corruptions = positions.compactMap { file.corruption(at: $0, in: bytes, from: start) }
+        guard corruptions.isEmpty else {
+            throw StorageError(
+                .corrupt, "\(corruptions.count) corrupted entries in \(file.path)", corruptions: corruptions)
         }
         var entries = ByteBuffer()
         entries.reserveCapacity(got)

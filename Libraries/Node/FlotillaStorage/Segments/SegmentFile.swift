@@ -37,22 +37,22 @@ struct SegmentFile: Sendable {
     /// - Parameters:
     ///   - bytes: bytes that were read from the file.
     ///   - base: the offset at which these bytes begin, counted from the first entry.
-    func damage(at position: Int, in bytes: UnsafeRawBufferPointer, from base: Int) -> Damage? {
+    func corruption(at position: Int, in bytes: UnsafeRawBufferPointer, from base: Int) -> Corruption? {
         let start = index.record(at: position).offset - base
         let end = index.end(of: position) - base
-        let kind: Damage.Kind?
+        let kind: Corruption.Kind?
         if end > bytes.count {
             kind = .fileLength
         } else {
-            kind = index.damage(UnsafeRawBufferPointer(rebasing: bytes[start..<end]), at: position)
+            kind = index.corruption(UnsafeRawBufferPointer(rebasing: bytes[start..<end]), at: position)
         }
-        return kind.map { damage($0, at: position) }
+        return kind.map { corruption($0, at: position) }
     }
 
     /// A corruption report for the entry at a position.
-    func damage(_ kind: Damage.Kind, at position: Int) -> Damage {
+    func corruption(_ kind: Corruption.Kind, at position: Int) -> Corruption {
         let record = index.record(at: position)
-        return Damage(
+        return Corruption(
             file: path, offset: UInt64(SegmentFormat.entriesOffset + record.offset),
             length: UInt64(length(at: position)),
             kind: kind, server: header.uid, entries: record.index...record.index)
@@ -62,11 +62,11 @@ struct SegmentFile: Sendable {
 extension SegmentFiles {
     /// Opens the file of a segment, and reads its header and its whole index.
     ///
-    /// - Throws: `corrupt` if the file can't be decoded, and errors of the file system. The error's `Damage.Kind` is
-    ///   `fileMissing` if the file does not exist or contains a different segment.
+    /// - Throws: `corrupt` if the file can't be decoded, and errors of the file system. The error's `Corruption.Kind`
+    ///   is `fileMissing` if the file does not exist or contains a different segment.
     func openWhole(_ segment: Segment) async throws(StorageError) -> SegmentFile {
         let path = path(segment.number)
-        var damage = Damage(file: path, offset: 0, kind: .fileMissing, server: uid)
+        var corruption = Corruption(file: path, offset: 0, kind: .fileMissing, server: uid)
         if let (file, reader) = try await open(segment.number) {
             if let header = reader.header, let index = reader.index, header.salt == segment.salt {
                 return SegmentFile(path: path, file: file, header: header, index: index)
@@ -76,8 +76,8 @@ extension SegmentFiles {
             // A different salt means that the file contains another segment with the same number, so report the
             // requested segment as missing.
             let isOther = reader.header.map { $0.salt != segment.salt } ?? false
-            if !isOther, let found = reader.damages.first(where: { !$0.isHarmless }) { damage = found }
+            if !isOther, let found = reader.corruptions.first(where: { !$0.isHarmless }) { corruption = found }
         }
-        throw StorageError(.corrupt, "the segment can't be read: \(damage)", damages: [damage])
+        throw StorageError(.corrupt, "the segment can't be read: \(corruption)", corruptions: [corruption])
     }
 }

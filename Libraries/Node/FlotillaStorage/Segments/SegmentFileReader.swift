@@ -19,7 +19,7 @@ struct SegmentFileReader {
     /// The index; `nil` if it is corrupted and could not be rebuilt.
     private(set) var index: SegmentIndex?
     /// The corruption that was found.
-    private(set) var damages: [Damage] = []
+    private(set) var corruptions: [Corruption] = []
 
     /// Creates a reader for an open file of `size` bytes, which is expected to contain the member's segment with this
     /// number.
@@ -160,9 +160,9 @@ struct SegmentFileReader {
     }
 
     private mutating func note(
-        _ kind: Damage.Kind, at offset: UInt64, length: UInt64 = 0, entries: ClosedRange<LogIndex>? = nil
+        _ kind: Corruption.Kind, at offset: UInt64, length: UInt64 = 0, entries: ClosedRange<LogIndex>? = nil
     ) {
-        damages.append(
-            Damage(file: path, offset: offset, length: length, kind: kind, server: uid, entries: entries))
+        corruptions.append(
+            Corruption(file: path, offset: offset, length: length, kind: kind, server: uid, entries: entries))
     }
 }

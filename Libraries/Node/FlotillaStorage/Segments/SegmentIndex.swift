@@ -216,7 +216,7 @@ extension SegmentIndex {
 
     /// Checks `bytes` against the index record at `position`. Returns the kind of corruption, or `nil` if the bytes are
     /// the expected entry.
-    func damage(_ bytes: UnsafeRawBufferPointer, at position: Int) -> Damage.Kind? {
+    func corruption(_ bytes: UnsafeRawBufferPointer, at position: Int) -> Corruption.Kind? {
         let record = record(at: position)
         guard bytes.count == end(of: position) - record.offset, let base = bytes.baseAddress,
             let header = try? EntryHeader.load(from: bytes), header.index == record.index,

@@ -5,7 +5,7 @@ import Synchronization
 /// Why an entry of a segment can't be read.
 package enum SegmentReadError: Error, Equatable {
     /// The entry or its segment is corrupted. The entry's identity is included if the segment's index is readable.
-    case damaged(Damage, EntryIdentity?)
+    case corrupted(Corruption, EntryIdentity?)
     /// A file operation failed. The entry's identity is included if the segment's index is readable.
     case failed(StorageError, EntryIdentity?)
     /// The segment's file does not exist. This is corruption if the member's `SegmentSet` still contains the segment.
@@ -194,8 +194,8 @@ extension SegmentReader {
         }
         let bytes = UnsafeRawBufferPointer(rebasing: memory.bytes[..<got])
         for position in first...last {
-            guard let damage = segment.damage(at: position, in: bytes, from: start) else { continue }
-            guard position > first else { throw .damaged(damage, segment.identity(at: first)) }
+            guard let corruption = segment.corruption(at: position, in: bytes, from: start) else { continue }
+            guard position > first else { throw .corrupted(corruption, segment.identity(at: first)) }
             let whole = UnsafeRawBufferPointer(rebasing: bytes[..<(segment.index.record(at: position).offset - start)])
             return (ByteBuffer(bytes: whole), position - first)
         }
@@ -267,8 +267,8 @@ extension SegmentReader {
         let segmentFiles = SegmentFiles(directory: directory, uid: segment.uid, files: files)
         let opened: SegmentFile
         do throws(StorageError) { opened = try await segmentFiles.openWhole(segment) } catch {
-            guard let damage = error.damages.first else { throw .failed(error, nil) }
-            throw damage.kind == .fileMissing ? .removed(segment) : .damaged(damage, nil)
+            guard let corruption = error.corruptions.first else { throw .failed(error, nil) }
+            throw corruption.kind == .fileMissing ? .removed(segment) : .corrupted(corruption, nil)
         }
         return opened
     }

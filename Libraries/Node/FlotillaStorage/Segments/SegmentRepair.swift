@@ -60,13 +60,13 @@ struct SegmentRepair {
             case .entry: break
             case .missing: missing.append(index)
             case .unreadable(.failed(let error, let identity)):
-                guard error.cause?.isOfDamage == true else { throw error }
+                guard error.cause?.isOfCorruption == true else { throw error }
                 // An unknown identity means that the segment's index is unreadable, so none of the segment's entries
                 // can be located.
                 if identity == nil { return needed }
                 missing.append(index)
-            case .unreadable(.removed), .unreadable(.damaged(_, nil)): return needed
-            case .unreadable(.damaged): missing.append(index)
+            case .unreadable(.removed), .unreadable(.corrupted(_, nil)): return needed
+            case .unreadable(.corrupted): missing.append(index)
             }
         }
         return missing

@@ -5,7 +5,7 @@ package struct LoadedSegments: Sendable {
     /// All corruption that was found, including harmless corruption. If a report that is not harmless names no entries,
     /// none of the member's segments can be trusted, because it is unknown which older entries the corrupted file would
     /// have hidden.
-    package private(set) var damages: [Damage] = []
+    package private(set) var corruptions: [Corruption] = []
     /// The index and term of each snapshot together with which segments were received. The caller must drop those
     /// segments if the snapshot does not exist.
     package private(set) var installed: [(index: LogIndex, term: Term)] = []
@@ -36,7 +36,7 @@ package struct LoadedSegments: Sendable {
     ///   - found: the corruption in the file.
     /// - Returns: whether a newer segment replaces this segment. A replaced segment is not added and replaces no other
     ///   segments, and its corruption is ignored.
-    mutating func addFile(_ number: UInt64, _ segment: Segment?, _ found: [Damage]) -> Bool {
+    mutating func addFile(_ number: UInt64, _ segment: Segment?, _ found: [Corruption]) -> Bool {
         highestNumber = max(highestNumber, number)
         // Skip a file that a compacted segment has replaced. A compacted segment names the replaced segments by a range
         // of `Segment.order` (rank by age). If a file's header is unreadable, its order is unknown, so skip the file
@@ -45,7 +45,7 @@ package struct LoadedSegments: Sendable {
         guard !(segment.map { replacedOrders.contains($0.order) } ?? replacedBounds.contains(number)) else {
             return true
         }
-        if !found.isEmpty { damages = found + damages }
+        if !found.isEmpty { corruptions = found + corruptions }
         guard var segment else { return false }
         if let orders = replacedByLeftFile(segment) { segment.kind = .compacted(replaces: orders) }
         if case .installed(let index, let term) = segment.kind { installed.insert((index, term), at: 0) }
@@ -100,15 +100,15 @@ extension SegmentSet {
             } catch {
                 // Treat an unreadable file as corrupted, so that the read error affects only this member and not the
                 // whole node.
-                guard error.isOfDamage else { throw error }
-                let damage = Damage(
+                guard error.isOfCorruption else { throw error }
+                let corruption = Corruption(
                     file: segmentFiles.path(number), offset: 0, kind: .fileHeader, server: uid, isRefusal: true)
-                if loaded.addFile(number, nil, [damage]) { replaced.append(number) }
+                if loaded.addFile(number, nil, [corruption]) { replaced.append(number) }
                 continue
             }
             guard let (file, reader) = opened else { continue }
             do throws(FileSystemError) { try await files.perform(.close(file)) } catch { throw StorageError(error) }
-            if loaded.addFile(number, reader.segment, reader.damages) { replaced.append(number) }
+            if loaded.addFile(number, reader.segment, reader.corruptions) { replaced.append(number) }
         }
         try await segmentFiles.remove(replaced)
         return loaded

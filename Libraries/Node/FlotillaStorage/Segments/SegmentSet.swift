@@ -110,17 +110,17 @@ package struct SegmentSet: Sendable, Equatable {
     /// - Parameters:
     ///   - index: the last entry that the newest snapshot covers; zero without a snapshot.
     ///   - term: the term of that entry.
-    ///   - damaged: snapshots that exist but can't be read. Their segments are kept, because the segments may be the
+    ///   - corrupted: snapshots that exist but can't be read. Their segments are kept, because the segments may be the
     ///     only remaining data of those snapshots.
     /// - Returns: the numbers of the removed segments, whose files must be deleted.
     package mutating func dropInstalled(
-        exceptFor index: LogIndex, term: Term, damaged: [SnapshotFile] = []
+        exceptFor index: LogIndex, term: Term, corrupted: [SnapshotFile] = []
     ) -> [UInt64] {
         let dropped = members.compactMap { member -> UInt64? in
             guard case .installed(let own, let ownTerm) = member.segment.kind else { return nil }
             let isKept =
                 own < index || own == index && ownTerm == term
-                || damaged.contains { $0.index == own && $0.term == ownTerm }
+                || corrupted.contains { $0.index == own && $0.term == ownTerm }
             return isKept ? nil : member.segment.number
         }
         remove(numbers: dropped)

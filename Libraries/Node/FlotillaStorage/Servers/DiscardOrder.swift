@@ -82,7 +82,7 @@ struct DiscardHead {
         let bytes = try await asStorageError { () async throws(FileSystemError) in
             try await files.contents(of: path, atMost: Self.byteCountMax)
         }
-        func damaged(_ reason: String) -> StorageError { StorageError(.corrupt, "\(path) is corrupted: \(reason)") }
+        func corrupted(_ reason: String) -> StorageError { StorageError(.corrupt, "\(path) is corrupted: \(reason)") }
         var reader = WireReader(bytes)
         do throws(WireError) {
             guard try reader.integer(as: UInt64.self) == Self.magic else {
@@ -113,7 +113,7 @@ struct DiscardHead {
                 throw StorageError(
                     .version, "\(path) has \(error.message), this program reads format \(Self.major) only")
             }
-            throw damaged(error.message)
+            throw corrupted(error.message)
         }
     }
 }

@@ -49,7 +49,7 @@ package struct DiscardedServer: Sendable {
         var segments = try await SegmentSet.load(directory: directory, uid: uid, files: files).set
         // Ignore segments that were received with a snapshot that does not exist, as recovery would.
         _ = segments.dropInstalled(
-            exceptFor: snapshot?.index ?? .zero, term: snapshot?.term ?? .zero, damaged: snapshots.damaged)
+            exceptFor: snapshot?.index ?? .zero, term: snapshot?.term ?? .zero, corrupted: snapshots.corrupted)
         segments.truncate(from: head.firstInMemory)
         // The reader derives the paths of segments from the member's ID.
         guard segments.segments.isEmpty || directory.hasSuffix("/\(uid)") else {
@@ -61,8 +61,8 @@ package struct DiscardedServer: Sendable {
         let inSegments = segments.lastIndex(behind: floor)
         let hasTail = !tail.entries.isEmpty && tail.first <= inSegments.next
         lastIndex = hasTail ? max(inSegments, tail.first + (tail.entries.count - 1)) : inSegments
-        if let damaged = snapshots.damaged.first(where: { $0.kind == .snapshot && $0.index > floor }) {
-            lack = "its newest snapshot, \(damaged.path), is corrupted"
+        if let corrupted = snapshots.corrupted.first(where: { $0.kind == .snapshot && $0.index > floor }) {
+            lack = "its newest snapshot, \(corrupted.path), is corrupted"
         } else if let last = head.last {
             lack = last.index > lastIndex ? "its log went through entry \(last.index)" : nil
         } else {

@@ -34,7 +34,7 @@ package struct ServersDirectory: Sendable {
         /// The files by member.
         package var servers: [ServerUID: ServerFiles] = [:]
         /// All corruption that was found, including harmless corruption.
-        package var damages: [Damage] = []
+        package var corruptions: [Corruption] = []
     }
 
     /// Loads the segments and snapshots of all members, and deletes unfinished files. Loading can be interrupted at any
@@ -48,17 +48,17 @@ package struct ServersDirectory: Sendable {
             progress(.servers(place, of: all.count))
             let directory = SegmentFormat.directory(of: uid, in: path)
             do throws(StorageError) {
-                let (server, damages) = try await StorageError.retryingReads { () async throws(StorageError) in
+                let (server, corruptions) = try await StorageError.retryingReads { () async throws(StorageError) in
                     try await load(uid, in: directory)
                 }
                 contents.servers[uid] = server
-                contents.damages += damages
+                contents.corruptions += corruptions
             } catch {
                 // Report an unreadable directory as corruption of this member only, as for an unreadable file. The
                 // directory's contents are left unchanged.
-                guard error.isOfDamage else { throw error }
-                contents.damages.append(
-                    Damage(file: directory, offset: 0, kind: .directory, server: uid, isRefusal: true))
+                guard error.isOfCorruption else { throw error }
+                contents.corruptions.append(
+                    Corruption(file: directory, offset: 0, kind: .directory, server: uid, isRefusal: true))
             }
         }
         return contents
@@ -66,7 +66,7 @@ package struct ServersDirectory: Sendable {
 
     private func load(
         _ uid: ServerUID, in directory: String
-    ) async throws(StorageError) -> (server: ServerFiles, damages: [Damage]) {
+    ) async throws(StorageError) -> (server: ServerFiles, corruptions: [Corruption]) {
         let loaded = try await SegmentSet.load(directory: directory, uid: uid, files: files)
         // Pass no cluster ID, because the ID is known only after the write-ahead log has been read.
         var server = ServerFiles(uid: uid, directory: SnapshotDirectory(path: directory, server: uid, cluster: .none))
@@ -74,27 +74,27 @@ package struct ServersDirectory: Sendable {
         let (snapshots, found) = try await SnapshotSet.load(directory: server.snapshots.directory, files: files)
         server.snapshots = snapshots
         try await keepSnapshotWithMetadata(of: &server)
-        var damages = loaded.damages + Self.serious(found, in: server.snapshots)
+        var corruptions = loaded.corruptions + Self.serious(found, in: server.snapshots)
         if server.metadata == nil, let newest = snapshots.newestSnapshot {
             do throws(StorageError) {
                 server.metadata = try await StorageError.retryingReads { () async throws(StorageError) in
                     try await SnapshotSummary.metadata(of: newest, files: files)
                 }
             } catch {
-                guard error.isOfDamage else { throw error }
-                damages.append(
-                    Damage(file: newest.path, offset: 0, kind: .snapshotBlock, server: uid, isRefusal: true))
+                guard error.isOfCorruption else { throw error }
+                corruptions.append(
+                    Corruption(file: newest.path, offset: 0, kind: .snapshotBlock, server: uid, isRefusal: true))
             }
         }
         try await dropOrphans(of: &server, in: directory)
-        return (server, damages)
+        return (server, corruptions)
     }
 
     /// Uses the newest snapshot even though it is corrupted, if its metadata can be read. The member then knows the
     /// cluster configuration and where its Raft log begins, so it can vote until it is replaced. Its state machine will
     /// fail to restore the snapshot.
     private func keepSnapshotWithMetadata(of server: inout ServerFiles) async throws(StorageError) {
-        guard let file = server.snapshots.damaged.last(where: { $0.kind == .snapshot }),
+        guard let file = server.snapshots.corrupted.last(where: { $0.kind == .snapshot }),
             file.index > server.snapshots.newestSnapshot?.index ?? .zero
         else { return }
         do throws(StorageError) {
@@ -102,7 +102,7 @@ package struct ServersDirectory: Sendable {
             guard metadata.index == file.index, metadata.term == file.term else { return }
             server.metadata = metadata
         } catch {
-            guard error.code == .corrupt || error.isOfDamage else { throw error }
+            guard error.code == .corrupt || error.isOfCorruption else { throw error }
             return
         }
         // The number of entries that the snapshot needs is unknown. Assume that it needs all entries, so that no entry
@@ -115,17 +115,17 @@ package struct ServersDirectory: Sendable {
 
     /// Returns only the corruption of snapshots that the member needs. Checkpoints, and snapshots that a newer snapshot
     /// has replaced, are not needed.
-    private static func serious(_ damages: [Damage], in snapshots: SnapshotSet) -> [Damage] {
+    private static func serious(_ corruptions: [Corruption], in snapshots: SnapshotSet) -> [Corruption] {
         let newest = snapshots.newestSnapshot?.index ?? .zero
-        let needed = snapshots.damaged.filter { $0.kind == .snapshot && $0.index > newest }.map(\.path)
-        return damages.filter { needed.contains($0.file) }
+        let needed = snapshots.corrupted.filter { $0.kind == .snapshot && $0.index > newest }.map(\.path)
+        return corruptions.filter { needed.contains($0.file) }
     }
 
     /// Deletes the segments that were received together with a snapshot whose transfer was never completed.
     private func dropOrphans(of server: inout ServerFiles, in directory: String) async throws(StorageError) {
         let newest = server.snapshots.newestSnapshot
         let dropped = server.segments.dropInstalled(
-            exceptFor: newest?.index ?? .zero, term: newest?.term ?? .zero, damaged: server.snapshots.damaged)
+            exceptFor: newest?.index ?? .zero, term: newest?.term ?? .zero, corrupted: server.snapshots.corrupted)
         try await SegmentFiles(directory: directory, uid: server.segments.uid, files: files).remove(dropped)
     }
 
@@ -183,11 +183,11 @@ extension RecoveredServer {
     /// member's files.
     ///
     /// - Parameter directory: the path to name in the reports.
-    func missingData(in directory: String) -> [Damage] {
-        var damages: [Damage] = []
+    func missingData(in directory: String) -> [Corruption] {
+        var corruptions: [Corruption] = []
         let uid = creation.uid
         if let floor = snapshotFloor, floor.index > files?.metadata?.index ?? .zero {
-            damages.append(Damage(file: directory, offset: 0, kind: .snapshotMissing, server: uid))
+            corruptions.append(Corruption(file: directory, offset: 0, kind: .snapshotMissing, server: uid))
         }
         for gap in files?.segments.gaps(behind: snapshot.index) ?? [] {
             // Exclude the part of the gap between segments whose entries the write-ahead log contains. Such a gap
@@ -196,16 +196,16 @@ extension RecoveredServer {
             let isInLog = gap.upperBound <= entries.lastIndex
             let end = isInLog ? min(gap.upperBound, entries.firstIndex.previous) : gap.upperBound
             guard gap.lowerBound <= end else { continue }
-            damages.append(
-                Damage(file: directory, offset: 0, kind: .gap, server: uid, entries: gap.lowerBound...end))
+            corruptions.append(
+                Corruption(file: directory, offset: 0, kind: .gap, server: uid, entries: gap.lowerBound...end))
         }
         let last = max(entries.lastIndex, snapshot.index)
         // Don't report a missing end if a snapshot has replaced the Raft log, because the replaced log may have been
         // longer.
         if knownEnd > last, !wasSuperseded {
-            damages.append(
-                Damage(file: directory, offset: 0, kind: .endMissing, server: uid, entries: last.next...knownEnd))
+            corruptions.append(
+                Corruption(file: directory, offset: 0, kind: .endMissing, server: uid, entries: last.next...knownEnd))
         }
-        return damages
+        return corruptions
     }
 }

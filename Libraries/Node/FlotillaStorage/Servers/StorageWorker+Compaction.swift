@@ -41,7 +41,9 @@ extension StorageWorker {
                 guard outcome.goesOn(after: error) else { break }
                 set.reserve(through: number)
                 // Plan the groups again without the corrupted segment, because that segment may never be repaired.
-                guard let damaged = error.damagedSegment, measured.removeValue(forKey: damaged) != nil else { continue }
+                guard let corrupted = error.corruptedSegment, measured.removeValue(forKey: corrupted) != nil else {
+                    continue
+                }
                 groups = set.compactionGroups(live: measured, limits: limits, isThorough: order.isThorough)[...]
             }
         }
@@ -70,16 +72,16 @@ extension CompactionOutcome {
     /// the disk space that the rewrite needs. Such an error replaces an earlier corruption error in `failure`, because
     /// the node must learn about it.
     fileprivate mutating func goesOn(after error: StorageError) -> Bool {
-        let isDamage = error.code == .corrupt || error.isOfDamage
-        failure = isDamage ? failure ?? error : error
-        return isDamage
+        let isCorruption = error.code == .corrupt || error.isOfCorruption
+        failure = isCorruption ? failure ?? error : error
+        return isCorruption
     }
 }
 
 extension StorageError {
     /// The number of the segment that is corrupted or can't be read; `nil` if the error does not refer to a segment.
-    package var damagedSegment: UInt64? {
-        (damages.first?.file ?? cause?.path)?.split(separator: "/").last
+    package var corruptedSegment: UInt64? {
+        (corruptions.first?.file ?? cause?.path)?.split(separator: "/").last
             .flatMap { SegmentFormat.number(ofFile: String($0)) }
     }
 }

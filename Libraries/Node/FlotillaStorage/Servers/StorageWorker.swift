@@ -310,8 +310,8 @@ extension StorageError {
     /// The error for an entry that can't be read.
     init(_ error: SegmentReadError) {
         switch error {
-        case .damaged(let damage, _):
-            self.init(.corrupt, "an entry in a segment is corrupted: \(damage)", damages: [damage])
+        case .corrupted(let corruption, _):
+            self.init(.corrupt, "an entry in a segment is corrupted: \(corruption)", corruptions: [corruption])
         case .failed(let failure, _): self = failure
         case .removed(let segment): self.init(.gone, "segment \(segment.number) of member \(segment.uid) is gone")
         }

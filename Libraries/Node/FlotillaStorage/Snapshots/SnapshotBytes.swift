@@ -23,7 +23,7 @@ struct SnapshotBytes: Sendable {
         do throws(StorageError) {
             let size = try await asStorageError { () async throws(FileSystemError) in try await files.size(path) ?? 0 }
             guard SnapshotFormat.fileBytesMin...SnapshotFormat.fileBytesMax ~= size else {
-                throw directory.damaged(name, at: 0, kind: .fileLength, "\(size) bytes are not a valid snapshot")
+                throw directory.corrupted(name, at: 0, kind: .fileLength, "\(size) bytes are not a valid snapshot")
             }
             return SnapshotBytes(size: size, directory: directory, name: name, file: file, files: files)
         } catch {
@@ -75,7 +75,7 @@ struct SnapshotBytes: Sendable {
             try await files.read(file, at: offset, count: count, into: target)
         }
         guard got > 0 else {
-            throw directory.damaged(name, at: offset, kind: .fileLength, "it has become shorter than \(size) bytes")
+            throw directory.corrupted(name, at: offset, kind: .fileLength, "it has become shorter than \(size) bytes")
         }
         window = offset..<offset + UInt64(got)
     }

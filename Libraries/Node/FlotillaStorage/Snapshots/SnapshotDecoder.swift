@@ -60,7 +60,7 @@ package struct SnapshotDecoder: Sendable {
         }
     }
 
-    private func damaged(_ reason: String) -> StorageError {
+    private func corrupted(_ reason: String) -> StorageError {
         StorageError(.corrupt, "the snapshot is corrupted at offset \(offset): \(reason)")
     }
 
@@ -72,11 +72,11 @@ package struct SnapshotDecoder: Sendable {
 
     private mutating func decodeHeader() throws(StorageError) -> Step {
         guard length >= SnapshotFormat.fileBytesMin, length <= SnapshotFormat.fileBytesMax else {
-            throw damaged("invalid snapshot size of \(length) bytes")
+            throw corrupted("invalid snapshot size of \(length) bytes")
         }
         guard unread.readableBytes >= SnapshotHeader.byteCount else { return .needsBytes }
         guard let (header, seed) = unread.withUnsafeReadableBytes({ SnapshotHeader.load(from: $0) }) else {
-            throw damaged("its magic or the header's checksum is wrong")
+            throw corrupted("its magic or the header's checksum is wrong")
         }
         guard header.major == SnapshotFormat.major else {
             throw StorageError(
@@ -84,7 +84,7 @@ package struct SnapshotDecoder: Sendable {
         }
         guard header.metadataLength <= SnapshotFormat.metadataBytesMax,
             UInt64(header.metadataLength) <= length - SnapshotFormat.fileBytesMin
-        else { throw damaged("metadata of \(header.metadataLength) bytes does not fit") }
+        else { throw corrupted("metadata of \(header.metadataLength) bytes does not fit") }
         _ = readBytes(SnapshotHeader.byteCount)
         self.seed = seed
         stage = .metadata(header)
@@ -98,40 +98,42 @@ package struct SnapshotDecoder: Sendable {
             encoded.withUnsafeReadableBytes({ Checksum.crc32c($0) }) == header.metadataChecksum
         else {
             offset = start
-            throw damaged("the checksum of its metadata does not match")
+            throw corrupted("the checksum of its metadata does not match")
         }
         var reader = WireReader(encoded)
-        do { metadata = try SnapshotMetadata(from: &reader) } catch { throw damaged("its metadata: \(error.message)") }
+        do { metadata = try SnapshotMetadata(from: &reader) } catch {
+            throw corrupted("its metadata: \(error.message)")
+        }
         blocksStart = offset
         stage = .blocks
         return try next()
     }
 
     private mutating func decodeBlock() throws(StorageError) -> Step {
-        guard offset < length else { throw damaged("its end block is missing, or is followed by more data") }
+        guard offset < length else { throw corrupted("its end block is missing, or is followed by more data") }
         guard let head = unread.getSlice(at: unread.readerIndex, length: SnapshotBlock.byteCount) else {
             return .needsBytes
         }
         guard let (block, checksum) = SnapshotBlock.load(from: head, seed: seed, offset: offset) else {
-            throw damaged("the checksum of a block's head does not match")
+            throw corrupted("the checksum of a block's head does not match")
         }
         guard let kind = SnapshotBlockKind(rawValue: block.kind) else {
             throw StorageError(
                 .version, "a snapshot with a block of kind \(block.kind), which this program does not know")
         }
         guard kind.rawValue >= self.kind.rawValue else {
-            throw damaged("a block of kind \(kind) after one of kind \(self.kind)")
+            throw corrupted("a block of kind \(kind) after one of kind \(self.kind)")
         }
         let span = SnapshotBlock.byteCount + Int(block.length)
         guard Int(block.length) <= SnapshotFormat.pieceBytesMax, UInt64(span) <= length - offset else {
-            throw damaged("a block of \(block.length) bytes does not fit")
+            throw corrupted("a block of \(block.length) bytes does not fit")
         }
         guard unread.readableBytes >= span else { return .needsBytes }
         if kind == .end { return try decodeEnd() }
         guard
             let payload = unread.getSlice(at: unread.readerIndex + SnapshotBlock.byteCount, length: Int(block.length)),
             block.matches(payload)
-        else { throw damaged("the checksum of a block's payload does not match") }
+        else { throw corrupted("the checksum of a block's payload does not match") }
         let piece = try piece(kind, payload)
         _ = readBytes(span)
         self.kind = kind
@@ -147,14 +149,14 @@ package struct SnapshotDecoder: Sendable {
         case .session: return .session(payload)
         case .live:
             var indexes = LiveIndexes()
-            do { try indexes.append(encoded: payload) } catch { throw damaged(error.message) }
+            do { try indexes.append(encoded: payload) } catch { throw corrupted(error.message) }
             guard let first = indexes.ascending.first, first > live.last, let last = indexes.last,
                 last <= metadata?.index ?? .zero
-            else { throw damaged("live indexes that do not ascend, or that are above the snapshot") }
+            else { throw corrupted("live indexes that do not ascend, or that are above the snapshot") }
             for index in indexes.ascending { live.append(index) }
             tally.liveIndexes += UInt64(indexes.count)
             return .live(payload)
-        case .end: throw damaged("an end block before the end")
+        case .end: throw corrupted("an end block before the end")
         }
     }
 
@@ -163,9 +165,9 @@ package struct SnapshotDecoder: Sendable {
             let bytes = unread.getSlice(at: unread.readerIndex, length: SnapshotEnd.byteCount),
             let end = SnapshotEnd.load(from: bytes, seed: seed, offset: offset), end.length == length,
             end.tally == tally
-        else { throw damaged("its end block is invalid, or does not match the blocks received") }
+        else { throw corrupted("its end block is invalid, or does not match the blocks received") }
         _ = readBytes(SnapshotEnd.byteCount)
-        guard unread.readableBytes == 0 else { throw damaged("more data follows its end block") }
+        guard unread.readableBytes == 0 else { throw corrupted("more data follows its end block") }
         stage = .ended
         return .end
     }

@@ -18,13 +18,13 @@ package struct SnapshotDirectory: Sendable, Hashable {
     func path(of name: String) -> String { "\(path)/\(name)" }
 
     /// The error for corruption in one of the directory's files.
-    func damaged(
-        _ name: String, at offset: UInt64, length: UInt64 = 0, kind: Damage.Kind, _ reason: String
+    func corrupted(
+        _ name: String, at offset: UInt64, length: UInt64 = 0, kind: Corruption.Kind, _ reason: String
     ) -> StorageError {
         let path = path(of: name)
         return StorageError(
             .corrupt, "\(path) is corrupted at offset \(offset): \(reason)",
-            damages: [Damage(file: path, offset: offset, length: length, kind: kind, server: server)])
+            corruptions: [Corruption(file: path, offset: offset, length: length, kind: kind, server: server)])
     }
 }
 

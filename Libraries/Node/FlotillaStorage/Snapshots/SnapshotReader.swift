@@ -121,7 +121,7 @@ extension SnapshotReader {
         let offset = progress.offset
         guard offset < byteCount - UInt64(SnapshotEnd.byteCount) else {
             guard progress.tally == end.tally else {
-                throw damaged(at: offset, kind: .snapshotEnd, "the blocks are not those that its end block counts")
+                throw corrupted(at: offset, kind: .snapshotEnd, "the blocks are not those that its end block counts")
             }
             return nil
         }
@@ -129,7 +129,7 @@ extension SnapshotReader {
         let span = SnapshotBlock.byteCount + Int(block.length)
         let payload = try await bytes.read(at: offset + UInt64(SnapshotBlock.byteCount), count: Int(block.length))
         guard block.matches(payload) else {
-            throw damaged(at: offset, length: span, "the checksum of a block's payload does not match")
+            throw corrupted(at: offset, length: span, "the checksum of a block's payload does not match")
         }
         var next = progress
         next.offset += UInt64(span)
@@ -145,10 +145,10 @@ extension SnapshotReader {
         at offset: UInt64
     ) async throws(StorageError) -> (kind: SnapshotBlockKind, block: SnapshotBlock, checksum: UInt32) {
         let room = byteCount - UInt64(SnapshotEnd.byteCount) - offset
-        guard room >= SnapshotBlock.byteCount else { throw damaged(at: offset, "too few bytes remain for a block") }
+        guard room >= SnapshotBlock.byteCount else { throw corrupted(at: offset, "too few bytes remain for a block") }
         let head = try await bytes.read(at: offset, count: SnapshotBlock.byteCount)
         guard let (block, checksum) = SnapshotBlock.load(from: head, seed: seed, offset: offset) else {
-            throw damaged(at: offset, "the checksum of a block's head does not match")
+            throw corrupted(at: offset, "the checksum of a block's head does not match")
         }
         guard let kind = SnapshotBlockKind(rawValue: block.kind) else {
             throw StorageError(
@@ -156,11 +156,11 @@ extension SnapshotReader {
                 "\(directory.path(of: name)) has a block of kind \(block.kind), which this program does not know")
         }
         guard kind != .end, kind.rawValue >= progress.kind.rawValue else {
-            throw damaged(at: offset, "a block of kind \(kind) after one of kind \(progress.kind)")
+            throw corrupted(at: offset, "a block of kind \(kind) after one of kind \(progress.kind)")
         }
         guard Int(block.length) <= SnapshotFormat.pieceBytesMax,
             UInt64(block.length) <= room - UInt64(SnapshotBlock.byteCount)
-        else { throw damaged(at: offset, "a block of \(block.length) bytes does not fit") }
+        else { throw corrupted(at: offset, "a block of \(block.length) bytes does not fit") }
         return (kind, block, checksum)
     }
 
@@ -173,7 +173,7 @@ extension SnapshotReader {
         case .live:
             try count(payload, at: offset, &next)
             return .live(payload)
-        case .end: throw damaged(at: offset, "an end block before the end")
+        case .end: throw corrupted(at: offset, "an end block before the end")
         }
     }
 
@@ -183,17 +183,17 @@ extension SnapshotReader {
         _ payload: ByteBuffer, at offset: UInt64, _ next: inout Progress
     ) throws(StorageError) {
         var live = LiveIndexes()
-        do { try live.append(encoded: payload) } catch { throw damaged(at: offset, error.message) }
+        do { try live.append(encoded: payload) } catch { throw corrupted(at: offset, error.message) }
         guard let first = live.ascending.first, first > next.lastLive, let last = live.last, last <= metadata.index
-        else { throw damaged(at: offset, "live indexes that do not ascend, or that are above the snapshot") }
+        else { throw corrupted(at: offset, "live indexes that do not ascend, or that are above the snapshot") }
         next.lastLive = last
         next.tally.liveIndexes += UInt64(live.count)
     }
 
-    private func damaged(
-        at offset: UInt64, length: Int = 0, kind: Damage.Kind = .snapshotBlock, _ reason: String
+    private func corrupted(
+        at offset: UInt64, length: Int = 0, kind: Corruption.Kind = .snapshotBlock, _ reason: String
     ) -> StorageError {
-        directory.damaged(name, at: offset, length: UInt64(length), kind: kind, reason)
+        directory.corrupted(name, at: offset, length: UInt64(length), kind: kind, reason)
     }
 }
 
@@ -213,10 +213,11 @@ extension SnapshotReader {
         rewind()
         var live = LiveIndexes()
         while progress.tally.livePieces < end.tally.livePieces, case .live(let piece)? = try await nextPiece() {
-            do { try live.append(encoded: piece) } catch { throw damaged(at: progress.offset, error.message) }
+            do { try live.append(encoded: piece) } catch { throw corrupted(at: progress.offset, error.message) }
         }
         guard live.count == liveCount, progress.tally.livePieces == end.tally.livePieces else {
-            throw damaged(at: progress.offset, kind: .snapshotEnd, "\(live.count) live indexes instead of \(liveCount)")
+            throw corrupted(
+                at: progress.offset, kind: .snapshotEnd, "\(live.count) live indexes instead of \(liveCount)")
         }
         rewind()
         return live

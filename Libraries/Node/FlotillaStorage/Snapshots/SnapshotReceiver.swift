@@ -49,7 +49,7 @@ package struct SnapshotReceiver: Sendable {
             throw StorageError(.tooLarge, "a snapshot of \(length) bytes, the limit is \(limit)")
         }
         guard length >= SnapshotFormat.fileBytesMin, index > .zero else {
-            throw directory.damaged(
+            throw directory.corrupted(
                 name, at: 0, kind: .fileLength, "\(length) bytes at index \(index) are not a valid snapshot")
         }
         let path = directory.path(of: name)
@@ -129,7 +129,7 @@ package struct SnapshotReceiver: Sendable {
         switch stage {
         case .receiving(let file, _):
             guard received == length else {
-                throw directory.damaged(
+                throw directory.corrupted(
                     name, at: received, kind: .fileLength, "\(received) of \(length) bytes have come")
             }
             do throws(StorageError) {

@@ -12,19 +12,19 @@ extension SnapshotSet {
     ///   snapshots.
     package static func load(
         directory: SnapshotDirectory, files: AsyncFiles
-    ) async throws(StorageError) -> (set: SnapshotSet, damages: [Damage]) {
+    ) async throws(StorageError) -> (set: SnapshotSet, corruptions: [Corruption]) {
         var set = SnapshotSet(directory: directory)
-        var damages: [Damage] = []
+        var corruptions: [Corruption] = []
         for name in try await names(in: directory, files) {
             if SnapshotFormat.isUnfinished(name) {
                 try await asStorageError { () async throws(FileSystemError) in
                     try await files.removeIfThere(directory.path(of: name))
                 }
             } else if let parts = SnapshotFile.parts(of: name) {
-                try await set.inspect(parts, files, &damages)
+                try await set.inspect(parts, files, &corruptions)
             }
         }
-        return (set, damages)
+        return (set, corruptions)
     }
 
     private static func names(
@@ -43,7 +43,8 @@ extension SnapshotSet {
 
     /// Verifies one file and adds it to the set.
     mutating func inspect(
-        _ parts: (kind: SnapshotKind, index: LogIndex, term: Term), _ files: AsyncFiles, _ damages: inout [Damage]
+        _ parts: (kind: SnapshotKind, index: LogIndex, term: Term), _ files: AsyncFiles,
+        _ corruptions: inout [Corruption]
     ) async throws(StorageError) {
         func file(bytes: UInt64, liveCount: Int) -> SnapshotFile {
             SnapshotFile(
@@ -61,15 +62,15 @@ extension SnapshotSet {
             insert(file(bytes: reader.byteCount, liveCount: reader.liveCount))
         } catch {
             // Treat a file that the disk can't read as corrupted. Throw any other error.
-            guard error.code == .corrupt || error.isOfDamage else { throw error }
+            guard error.code == .corrupt || error.isOfCorruption else { throw error }
             let path = directory.path(of: name)
-            damages +=
-                error.isOfDamage
-                ? [Damage(file: path, offset: 0, kind: .snapshotBlock, server: directory.server, isRefusal: true)]
-                : error.damages
+            corruptions +=
+                error.isOfCorruption
+                ? [Corruption(file: path, offset: 0, kind: .snapshotBlock, server: directory.server, isRefusal: true)]
+                : error.corruptions
             // The size lookup may fail too. Use 0 in that case, because the size of a corrupted file is not important.
             let size = try? await files.size(path)
-            insertDamaged(file(bytes: size ?? 0, liveCount: 0))
+            insertCorrupted(file(bytes: size ?? 0, liveCount: 0))
         }
     }
 

@@ -33,7 +33,7 @@ package struct SnapshotSet: Sendable, Equatable {
     package private(set) var checkpoints: [SnapshotFile] = []
     /// The corrupted snapshots and checkpoints, in ascending order of index and term. It is unknown which log entries
     /// these files need.
-    package private(set) var damaged: [SnapshotFile] = []
+    package private(set) var corrupted: [SnapshotFile] = []
 
     package init(directory: SnapshotDirectory) { self.directory = directory }
 
@@ -44,7 +44,7 @@ package struct SnapshotSet: Sendable, Equatable {
         var set = SnapshotSet(directory: owner)
         set.snapshots = snapshots.map { $0.moved(to: owner) }
         set.checkpoints = checkpoints.map { $0.moved(to: owner) }
-        set.damaged = damaged.map { $0.moved(to: owner) }
+        set.corrupted = corrupted.map { $0.moved(to: owner) }
         return set
     }
 
@@ -67,9 +67,9 @@ package struct SnapshotSet: Sendable, Equatable {
     }
 
     /// Adds a corrupted file.
-    mutating func insertDamaged(_ file: SnapshotFile) {
+    mutating func insertCorrupted(_ file: SnapshotFile) {
         remove([file])
-        Self.insert(file, into: &damaged)
+        Self.insert(file, into: &corrupted)
     }
 
     /// Removes files from the set after they were deleted, or were renamed by a promotion.
@@ -77,7 +77,7 @@ package struct SnapshotSet: Sendable, Equatable {
         for file in files {
             snapshots.removeAll { $0.name == file.name }
             checkpoints.removeAll { $0.name == file.name }
-            damaged.removeAll { $0.name == file.name }
+            corrupted.removeAll { $0.name == file.name }
         }
     }
 
@@ -97,7 +97,7 @@ extension SnapshotSet {
     package func obsolete(keeping inUse: [SnapshotFile] = []) -> [SnapshotFile] {
         guard let newest = newestSnapshot else { return surplus(of: checkpoints, above: .zero, keeping: inUse) }
         let superseded =
-            Array(snapshots.dropLast()) + damaged.filter { $0.index <= newest.index }
+            Array(snapshots.dropLast()) + corrupted.filter { $0.index <= newest.index }
             + checkpoints.filter { $0.index <= newest.index }
         let above = checkpoints.filter { $0.index > newest.index }
         return superseded.filter { !inUse.contains($0) } + surplus(of: above, above: newest.index, keeping: inUse)

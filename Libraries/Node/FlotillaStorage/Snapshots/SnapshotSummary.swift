@@ -27,7 +27,7 @@ struct SnapshotSummary {
         (metadata, seed, blocksStart) = try await Self.head(name, in: directory, &bytes)
         end = try await Self.end(seed, name, in: directory, &bytes)
         guard end.tally.liveIndexes <= metadata.index.rawValue else {
-            throw directory.damaged(
+            throw directory.corrupted(
                 name, at: bytes.size - UInt64(SnapshotEnd.byteCount), kind: .snapshotEnd,
                 "\(end.tally.liveIndexes) live indexes in a snapshot at \(metadata.index)")
         }
@@ -54,7 +54,7 @@ struct SnapshotSummary {
         let (header, seed) = try await header(name, in: directory, &bytes)
         let length = UInt64(header.metadataLength)
         guard length <= SnapshotFormat.metadataBytesMax, length <= bytes.size - SnapshotFormat.fileBytesMin else {
-            throw directory.damaged(name, at: 12, kind: .fileHeader, "metadata of \(length) bytes does not fit")
+            throw directory.corrupted(name, at: 12, kind: .fileHeader, "metadata of \(length) bytes does not fit")
         }
         return (
             try await metadata(header, name, in: directory, &bytes), seed, UInt64(SnapshotHeader.byteCount) + length
@@ -65,7 +65,7 @@ struct SnapshotSummary {
     /// and name.
     func check(cluster: ClusterID, index: LogIndex, term: Term) throws(StorageError) {
         guard metadata.cluster == cluster || cluster == .none, metadata.index == index, metadata.term == term else {
-            throw directory.damaged(
+            throw directory.corrupted(
                 name, at: UInt64(SnapshotHeader.byteCount), kind: .fileHeader,
                 "it is a snapshot of cluster \(metadata.cluster) at \(metadata.index) of term \(metadata.term) instead "
                     + "of one of cluster \(cluster) at \(index) of term \(term)")
@@ -77,7 +77,7 @@ struct SnapshotSummary {
     ) async throws(StorageError) -> (header: SnapshotHeader, seed: UInt32) {
         let start = try await bytes.read(at: 0, count: SnapshotHeader.byteCount, ahead: AlignedMemory.alignment)
         guard let found = start.withUnsafeReadableBytes({ SnapshotHeader.load(from: $0) }) else {
-            throw directory.damaged(name, at: 0, kind: .fileHeader, "its magic or the header's checksum is wrong")
+            throw directory.corrupted(name, at: 0, kind: .fileHeader, "its magic or the header's checksum is wrong")
         }
         guard found.header.major == SnapshotFormat.major else {
             throw StorageError(
@@ -92,17 +92,17 @@ struct SnapshotSummary {
         _ header: SnapshotHeader, _ name: String, in directory: SnapshotDirectory, _ bytes: inout SnapshotBytes
     ) async throws(StorageError) -> SnapshotMetadata {
         let start = UInt64(SnapshotHeader.byteCount)
-        func damaged(_ reason: String) -> StorageError {
-            directory.damaged(
+        func corrupted(_ reason: String) -> StorageError {
+            directory.corrupted(
                 name, at: start, length: UInt64(header.metadataLength), kind: .fileHeader, "its metadata: \(reason)")
         }
         let encoded = try await bytes.read(
             at: start, count: Int(header.metadataLength), ahead: AlignedMemory.alignment)
         guard encoded.withUnsafeReadableBytes({ Checksum.crc32c($0) }) == header.metadataChecksum else {
-            throw damaged("the checksum does not match")
+            throw corrupted("the checksum does not match")
         }
         var reader = WireReader(encoded)
-        do { return try SnapshotMetadata(from: &reader) } catch { throw damaged(error.message) }
+        do { return try SnapshotMetadata(from: &reader) } catch { throw corrupted(error.message) }
     }
 
     private static func end(
@@ -111,7 +111,7 @@ struct SnapshotSummary {
         let offset = bytes.size - UInt64(SnapshotEnd.byteCount)
         let encoded = try await bytes.read(at: offset, count: SnapshotEnd.byteCount, ahead: AlignedMemory.alignment)
         guard let end = SnapshotEnd.load(from: encoded, seed: seed, offset: offset), end.length == bytes.size else {
-            throw directory.damaged(
+            throw directory.corrupted(
                 name, at: offset, length: UInt64(SnapshotEnd.byteCount), kind: .snapshotEnd,
                 "it has no end block, so it is incomplete")
         }

@@ -9,11 +9,11 @@ struct WALBatchImage {
     let bytes: UnsafeRawBufferPointer
 
     /// Returns a report of corruption at an offset within the batch.
-    func damage(
-        _ kind: Damage.Kind, at offset: Int, length: Int = 0, server: ServerUID? = nil,
+    func corruption(
+        _ kind: Corruption.Kind, at offset: Int, length: Int = 0, server: ServerUID? = nil,
         entries: ClosedRange<LogIndex>? = nil
-    ) -> Damage {
-        Damage(
+    ) -> Corruption {
+        Corruption(
             file: path, offset: UInt64(origin + offset), length: UInt64(length), kind: kind, server: server,
             entries: entries)
     }

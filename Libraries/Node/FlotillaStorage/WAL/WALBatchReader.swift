@@ -27,7 +27,7 @@ struct WALBatchReader {
     /// at all.
     private(set) var records: [WALReadRecord] = []
     /// The corruption that was found.
-    private(set) var damages: [Damage] = []
+    private(set) var corruptions: [Corruption] = []
 
     init(_ image: WALBatchImage, header: WALBatchHeader) {
         self.image = image
@@ -36,7 +36,7 @@ struct WALBatchReader {
     }
 
     /// Whether the batch is intact, apart from harmless corruption.
-    var isWhole: Bool { damages.allSatisfy(\.isHarmless) }
+    var isWhole: Bool { corruptions.allSatisfy(\.isHarmless) }
 
     private var end: Int { Int(header.length) }
 
@@ -45,7 +45,7 @@ struct WALBatchReader {
         var rolling: UInt32 = 0
         for _ in 0..<header.recordCount {
             guard let (envelope, checksum) = envelope(at: next) else {
-                damages.append(image.damage(.recordEnvelope, at: next, length: max(0, end - next)))
+                corruptions.append(image.corruption(.recordEnvelope, at: next, length: max(0, end - next)))
                 return
             }
             rolling = withUnsafeBytes(of: checksum.littleEndian) { Checksum.crc32c($0, continuing: rolling) }
@@ -55,7 +55,7 @@ struct WALBatchReader {
             checkPadding(payloadEnd..<next)
         }
         if rolling != header.recordsChecksum || next != end {
-            damages.append(image.damage(.recordEnvelope, at: 0, length: Int(header.length)))
+            corruptions.append(image.corruption(.recordEnvelope, at: 0, length: Int(header.length)))
         }
         checkPadding(end..<header.paddedLength)
     }
@@ -70,7 +70,7 @@ struct WALBatchReader {
 
     private mutating func checkPadding(_ range: Range<Int>) {
         guard !UnsafeRawBufferPointer(rebasing: image.bytes[range]).isZero else { return }
-        damages.append(image.damage(.padding, at: range.lowerBound, length: range.count))
+        corruptions.append(image.corruption(.padding, at: range.lowerBound, length: range.count))
     }
 
     private mutating func readRecord(_ envelope: WALRecordEnvelope, checksum: UInt32, at place: Int) {
@@ -96,7 +96,7 @@ struct WALBatchReader {
     }
 
     private mutating func addUnreadable(_ payload: Range<Int>, of server: ServerUID?, checksum: UInt32, at place: Int) {
-        damages.append(image.damage(.recordPayload, at: place, length: payload.count, server: server))
+        corruptions.append(image.corruption(.recordPayload, at: place, length: payload.count, server: server))
         records.append(WALReadRecord(content: .unreadable, offset: place, checksum: checksum))
     }
 
@@ -105,11 +105,11 @@ struct WALBatchReader {
     ) {
         var run = WALEntriesReader(image, uid: envelope.uid, payload: payload)
         run.read()
-        damages.append(contentsOf: run.damages)
-        guard run.damages.isEmpty else { return }
+        corruptions.append(contentsOf: run.corruptions)
+        guard run.corruptions.isEmpty else { return }
         guard run.checksum == envelope.payloadChecksum, let record = run.record else {
-            damages.append(
-                image.damage(.recordPayload, at: place, length: payload.count, server: envelope.uid))
+            corruptions.append(
+                image.corruption(.recordPayload, at: place, length: payload.count, server: envelope.uid))
             return
         }
         let content = WALReadRecord.Content.entries(

@@ -12,7 +12,7 @@ struct WALEntriesReader {
     /// The cluster configurations among the entries.
     private(set) var configurations: [(index: LogIndex, configuration: ClusterConfiguration)] = []
     /// The corruption that was found.
-    private(set) var damages: [Damage] = []
+    private(set) var corruptions: [Corruption] = []
     /// The checksum over all entries, which must match the payload checksum in the record's envelope.
     private(set) var checksum: UInt32 = 0
     /// The decoded record; `nil` if any entry is corrupted.
@@ -32,12 +32,12 @@ struct WALEntriesReader {
             head.first.rawValue.addingReportingOverflow(UInt64(head.count)).overflow == false,
             Int(head.count) <= payload.count / EntryHeader.byteCount
         else {
-            damages.append(damage(.recordPayload, at: payload.lowerBound, entries: nil))
+            corruptions.append(corruption(.recordPayload, at: payload.lowerBound, entries: nil))
             return
         }
-        guard let end = readEntries(head, from: start), damages.isEmpty else { return }
+        guard let end = readEntries(head, from: start), corruptions.isEmpty else { return }
         guard end == payload.upperBound, runs.last?.term == head.lastTerm else {
-            damages.append(damage(.recordPayload, at: payload.lowerBound, entries: nil))
+            corruptions.append(corruption(.recordPayload, at: payload.lowerBound, entries: nil))
             return
         }
         record = EntriesRecord(
@@ -56,12 +56,12 @@ struct WALEntriesReader {
             guard let header = try? EntryHeader.load(from: bytes), header.index == index,
                 header.entryLength <= bytes.count
             else {
-                damages.append(damage(.entryHeader, at: place, entries: index...last))
+                corruptions.append(corruption(.entryHeader, at: place, entries: index...last))
                 return nil
             }
             let body = UnsafeRawBufferPointer(rebasing: bytes[EntryHeader.byteCount..<header.entryLength])
             if Checksum.crc32c(body) != header.bodyChecksum {
-                damages.append(damage(.entryBody, at: place, entries: index...index))
+                corruptions.append(corruption(.entryBody, at: place, entries: index...index))
             } else {
                 note(header, body: body, at: place)
             }
@@ -79,11 +79,11 @@ struct WALEntriesReader {
         do {
             configurations.append((header.index, try ClusterConfiguration(whole: &reader)))
         } catch {
-            damages.append(damage(.entryBody, at: place, entries: header.index...header.index))
+            corruptions.append(corruption(.entryBody, at: place, entries: header.index...header.index))
         }
     }
 
-    private func damage(_ kind: Damage.Kind, at place: Int, entries: ClosedRange<LogIndex>?) -> Damage {
-        image.damage(kind, at: place, length: payload.upperBound - place, server: uid, entries: entries)
+    private func corruption(_ kind: Corruption.Kind, at place: Int, entries: ClosedRange<LogIndex>?) -> Corruption {
+        image.corruption(kind, at: place, length: payload.upperBound - place, server: uid, entries: entries)
     }
 }

@@ -20,7 +20,7 @@ struct WALFileSummary {
     /// The header; `nil` if both copies are corrupted.
     private(set) var header: WALFileHeader?
     private(set) var content = Content.empty
-    private(set) var damages: [Damage] = []
+    private(set) var corruptions: [Corruption] = []
 
     init(path: String, sequence: UInt64, size: UInt64) {
         self.path = path
@@ -112,9 +112,9 @@ struct WALFileSummary {
         if header.length != size { note(.fileLength, at: min(size, header.length)) }
     }
 
-    private mutating func note(_ kind: Damage.Kind, at offset: UInt64) {
-        damages.append(Damage(file: path, offset: offset, kind: kind))
+    private mutating func note(_ kind: Corruption.Kind, at offset: UInt64) {
+        corruptions.append(Corruption(file: path, offset: offset, kind: kind))
     }
 
-    private mutating func note(_ kind: Damage.Kind, at offset: Int) { note(kind, at: UInt64(offset)) }
+    private mutating func note(_ kind: Corruption.Kind, at offset: Int) { note(kind, at: UInt64(offset)) }
 }

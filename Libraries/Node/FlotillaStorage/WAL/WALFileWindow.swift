@@ -97,7 +97,7 @@ final class WALFileWindow {
     private func read(_ count: Int, at offset: Int, _ options: OpenOptions) async throws(FileSystemError) -> Int {
         for _ in 0..<2 {
             do throws(FileSystemError) { return try await readOnce(count, at: offset, options) } catch {
-                guard error.isOfDamage else { throw error }
+                guard error.isOfCorruption else { throw error }
             }
         }
         return try await readOnce(count, at: offset, options)

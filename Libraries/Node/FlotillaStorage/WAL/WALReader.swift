@@ -30,9 +30,9 @@ struct WALReader {
     private(set) var report = RecoveryReport()
     /// A pending corruption report for each member whose Raft log has had a gap during the replay. The report is
     /// deferred, because a later record may fill the gap.
-    private var gaps: [ServerUID: Damage] = [:]
+    private var gaps: [ServerUID: Corruption] = [:]
     /// The corruption that was found, excluding harmless corruption.
-    private(set) var damages: [Damage] = []
+    private(set) var corruptions: [Corruption] = []
     /// The position at which the write-ahead log can resume writing.
     var position: WALPosition
     /// For each file that was read, the members that have entries in the file.
@@ -63,47 +63,47 @@ struct WALReader {
     }
 
     /// Records a corruption report. Unless the corruption is harmless, marks the affected member as corrupted.
-    mutating func add(_ damage: Damage) {
-        guard !damage.isHarmless else {
-            report.harmless.append(damage)
+    mutating func add(_ corruption: Corruption) {
+        guard !corruption.isHarmless else {
+            report.harmless.append(corruption)
             return
         }
-        damages.append(damage)
-        if let server = damage.server { replay.markDamaged(server) }
+        corruptions.append(corruption)
+        if let server = corruption.server { replay.markCorrupted(server) }
     }
 
     /// Discards the corruption reports for these files, which the write-ahead log no longer needs.
-    mutating func forgetDamages(of summaries: [WALFileSummary]) {
+    mutating func forgetCorruptions(of summaries: [WALFileSummary]) {
         let paths = Set(summaries.map(\.path))
-        damages.removeAll { paths.contains($0.file) }
+        corruptions.removeAll { paths.contains($0.file) }
     }
 
     /// The members whose data is unusable: the members that the log recorded as `lost` at an earlier startup, and the
     /// members in which this reader found corruption.
     var lost: [LostServer] {
         let nodeState = replay.nodeState
-        let found = damages.compactMap(\.server).filter { !nodeState.isDeleted($0) && !nodeState.isLost($0) }
+        let found = corruptions.compactMap(\.server).filter { !nodeState.isDeleted($0) && !nodeState.isLost($0) }
         let recorded = nodeState.sortedLost.map {
-            LostServer(uid: $0, creation: nodeState.creation(of: $0), damage: nil)
+            LostServer(uid: $0, creation: nodeState.creation(of: $0), corruption: nil)
         }
         let new = Set(found).map { uid in
             // Choose the report that decides whether the member can recover. Prefer definite corruption in the
             // write-ahead log. Next, prefer a disk read error, because missing data may only be a consequence of that
             // error, and the next startup may find the member intact.
-            let own = damages.filter { $0.server == uid }
+            let own = corruptions.filter { $0.server == uid }
             let decisive = own.first { !$0.isRefusal && !$0.isAbsence && isInLog($0) } ?? own.first { $0.isRefusal }
-            return LostServer(uid: uid, creation: nodeState.creation(of: uid), damage: decisive ?? own.first)
+            return LostServer(uid: uid, creation: nodeState.creation(of: uid), corruption: decisive ?? own.first)
         }
         return (recorded + new).sorted { $0.uid < $1.uid }
     }
 
     /// Whether corruption is in a file of the write-ahead log, and not in a file of a member.
-    private func isInLog(_ damage: Damage) -> Bool { AsyncFiles.parent(of: damage.file) == directory }
+    private func isInLog(_ corruption: Corruption) -> Bool { AsyncFiles.parent(of: corruption.file) == directory }
 
     /// Reports the gaps in members' Raft logs that no later record has filled. Call this method after all files have
     /// been read.
     mutating func addGaps() {
-        for server in replay.sortedServers where server.missing != nil && !replay.isDamaged(server.creation.uid) {
+        for server in replay.sortedServers where server.missing != nil && !replay.isCorrupted(server.creation.uid) {
             if let gap = gaps[server.creation.uid] { add(gap) }
         }
     }
@@ -154,7 +154,7 @@ extension WALReader {
         var summary = WALFileSummary(path: path, sequence: sequence, size: size)
         try summary.readHeader(heads, nodeID: nodeID)
         if !summary.findFirstBatch(heads) { try await summary.search(window) }
-        for damage in summary.damages { add(damage) }
+        for corruption in summary.corruptions { add(corruption) }
         return summary
     }
 
@@ -221,8 +221,8 @@ extension WALReader {
         /// The distance from an offset to the file's trailing zero blocks, if a search has already found it.
         var tail: (offset: Int, usedBytes: Int)?
 
-        func damage(_ kind: Damage.Kind, at offset: Int, length: Int = 0) -> Damage {
-            Damage(file: path, offset: UInt64(offset), length: UInt64(length), kind: kind)
+        func corruption(_ kind: Corruption.Kind, at offset: Int, length: Int = 0) -> Corruption {
+            Corruption(file: path, offset: UInt64(offset), length: UInt64(length), kind: kind)
         }
     }
 
@@ -281,12 +281,12 @@ extension WALReader {
     private mutating func skipBadBatch(_ file: inout File, at offset: Int) async throws(StorageError) -> Int? {
         guard let later = try await nextBatch(after: offset, atLeast: position.nextBatch, in: &file) else {
             if let next = file.next, next.firstBatch.map({ position.nextBatch < $0 }) ?? true {
-                add(file.damage(.batchesMissing, at: offset))
+                add(file.corruption(.batchesMissing, at: offset))
                 chained = false
             }
             return nil
         }
-        add(file.damage(.batchHeader, at: offset, length: later - offset))
+        add(file.corruption(.batchHeader, at: offset, length: later - offset))
         chained = false
         return later
     }
@@ -295,16 +295,18 @@ extension WALReader {
         _ batch: WALBatchReader, _ found: (header: WALBatchHeader, checksum: UInt32), _ image: WALBatchImage,
         in file: File
     ) {
-        if chained, found.header.previousChecksum != position.previousChecksum { add(image.damage(.batchChain, at: 0)) }
-        for damage in batch.damages { add(damage) }
+        if chained, found.header.previousChecksum != position.previousChecksum {
+            add(image.corruption(.batchChain, at: 0))
+        }
+        for corruption in batch.corruptions { add(corruption) }
         for record in batch.records {
             if case .entries(let run, _, _) = record.content { entryCount += UInt64(run.count) }
             let wrong = replay.apply(record)
             if let (server, missing) = replay.consumeGap() {
-                gaps[server] = image.damage(.gap, at: record.offset, server: server, entries: missing)
+                gaps[server] = image.corruption(.gap, at: record.offset, server: server, entries: missing)
             }
             guard let wrong else { continue }
-            add(image.damage(wrong.kind, at: record.offset, server: wrong.server, entries: wrong.entries))
+            add(image.corruption(wrong.kind, at: record.offset, server: wrong.server, entries: wrong.entries))
         }
         report.batches += 1
         report.records += UInt64(found.header.recordCount)

@@ -6,7 +6,7 @@ struct WALReplay {
     private var servers: [ServerUID: RecoveredServer] = [:]
     /// The members whose data is corrupted. Further inconsistencies in these members' records are not reported, because
     /// they may be consequences of the first corruption.
-    private var damaged: Set<ServerUID> = []
+    private var corrupted: Set<ServerUID> = []
     /// The count and running checksum of the records since the current checkpoint began; `nil` outside a checkpoint.
     private var checkpoint: (records: UInt32, checksum: UInt32)?
     /// The state in each member's snapshots and segments, on top of which the records are applied.
@@ -54,10 +54,10 @@ struct WALReplay {
     }
 
     /// Marks a member as corrupted.
-    mutating func markDamaged(_ uid: ServerUID) { damaged.insert(uid) }
+    mutating func markCorrupted(_ uid: ServerUID) { corrupted.insert(uid) }
 
     /// Whether a member is corrupted.
-    func isDamaged(_ uid: ServerUID) -> Bool { damaged.contains(uid) }
+    func isCorrupted(_ uid: ServerUID) -> Bool { corrupted.contains(uid) }
 
     /// Applies a record.
     ///
@@ -151,15 +151,15 @@ struct WALReplay {
     }
 
     private mutating func report(
-        _ kind: Damage.Kind, _ uid: ServerUID, _ entries: ClosedRange<LogIndex>? = nil
+        _ kind: Corruption.Kind, _ uid: ServerUID, _ entries: ClosedRange<LogIndex>? = nil
     ) -> Inconsistency? {
-        damaged.insert(uid).inserted ? Inconsistency(kind: kind, server: uid, entries: entries) : nil
+        corrupted.insert(uid).inserted ? Inconsistency(kind: kind, server: uid, entries: entries) : nil
     }
 }
 
 /// Describes how a write-ahead log record contradicts earlier records.
 struct Inconsistency {
-    var kind: Damage.Kind
+    var kind: Corruption.Kind
     var server: ServerUID?
     /// The affected entries.
     var entries: ClosedRange<LogIndex>?

@@ -59,12 +59,12 @@ package enum ClientRequest: Equatable, Sendable {
     case meetNode(NodeName, NodeAddress, timeoutMilliseconds: UInt32)
     /// Marks the given IDs of a permanently removed node as forgotten, for `flotilla node forget`. The response is
     /// `done` once the marks are durable. The request fails with `refused` if a node with one of the IDs is up, or
-    /// hosts a member of a cluster that the receiver knows. `isTrial` requests a dry run, which has the same response
+    /// hosts a member of a cluster that the receiver knows. `isDryRun` requests a dry run, which has the same response
     /// but changes nothing.
     ///
     /// If the list is empty, the response is `identities`, with the IDs that the receiver knows under the name and that
     /// are down. The request fails with `invalidArgument` if there is no such ID.
-    case forgetNode(NodeName, [NodeID], isTrial: Bool, timeoutMilliseconds: UInt32)
+    case forgetNode(NodeName, [NodeID], isDryRun: Bool, timeoutMilliseconds: UInt32)
     /// Asks which versions of the state machines the node can run, and which are approved. The response is `versions`.
     case listVersions
     /// Asks the node to approve state machine versions, and to forward the approvals to the other nodes. The response
@@ -175,10 +175,10 @@ package enum ClientRequest: Equatable, Sendable {
             buffer.writeText(name.description)
             buffer.writeAddress(address)
             buffer.writeLittle(timeout)
-        case .forgetNode(let name, let nodes, let isTrial, let timeout):
+        case .forgetNode(let name, let nodes, let isDryRun, let timeout):
             buffer.writeText(name.description)
             buffer.writeList(nodes) { $0.writeIdentifier($1) }
-            buffer.writeBool(isTrial)
+            buffer.writeBool(isDryRun)
             buffer.writeLittle(timeout)
         case .rebuildNode(let name): buffer.writeText(name.description)
         case .transferLeadership(let server, let node, let timeout):
@@ -251,7 +251,7 @@ package enum ClientRequest: Equatable, Sendable {
                 try reader.nodeName(), try reader.address(), timeoutMilliseconds: try reader.integer())
         case .forgetNode:
             return .forgetNode(
-                try reader.nodeName(), try reader.nodeIdentities(), isTrial: try reader.bool(),
+                try reader.nodeName(), try reader.nodeIdentities(), isDryRun: try reader.bool(),
                 timeoutMilliseconds: try reader.integer())
         case .listVersions: return .listVersions
         case .approveVersions: return .approveVersions(try reader.approvals(limit: Limits.machinesPerNode))

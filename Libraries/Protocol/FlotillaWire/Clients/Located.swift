@@ -57,10 +57,10 @@ public struct Located: Equatable, Sendable, WireCodable {
         configuration.encode(into: &buffer)
         guard !namesakes.isEmpty else { return }
         buffer.writeBool(true)
-        buffer.writeList(namesakes) { buffer, namesake in
-            buffer.writeIdentifier(namesake.cluster)
-            buffer.writeText(namesake.node.description)
-            buffer.writeBool(namesake.isSingle)
+        buffer.writeList(namesakes) { buffer, duplicate in
+            buffer.writeIdentifier(duplicate.cluster)
+            buffer.writeText(duplicate.node.description)
+            buffer.writeBool(duplicate.isSingle)
         }
     }
 

@@ -112,10 +112,10 @@ extension Roster {
         return nodes.filter { $0.name == name && $0.mark <= .empty && $0.id == connected ?? $0.id }
     }
 
-    private static func currentDisk(among namesakes: [Node]) -> Node? {
+    private static func currentDisk(among duplicates: [Node]) -> Node? {
         func rank(_ row: Node) -> (Int, UInt64, NodeID) {
             (row.mark.mayHaveServers ? 1 : 0, row.facts.generation, row.id)
         }
-        return namesakes.lazy.filter { $0.mark <= .empty }.max { rank($0) < rank($1) }
+        return duplicates.lazy.filter { $0.mark <= .empty }.max { rank($0) < rank($1) }
     }
 }

@@ -32,7 +32,7 @@ public enum FrameType: UInt8, Sendable, CaseIterable {
     case serverStopped = 19
     case goodbye = 20
     case serversLost = 21
-    case leftBehind = 22
+    case excluded = 22
     case emptyNodes = 23
     case startServer = 24
     case startServerReply = 25

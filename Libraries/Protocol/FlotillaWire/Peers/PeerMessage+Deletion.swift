@@ -45,7 +45,7 @@ extension PeerMessage.DeletedCluster: WireCodable {
 extension PeerMessage {
     /// A member that was excluded when `ServerControl.shrink` made another member, the survivor, the cluster's only
     /// member.
-    package struct LeftBehind: Equatable, Sendable, WireCodable {
+    package struct Exclusion: Equatable, Sendable, WireCodable {
         package var cluster: ClusterID
         package var server: ServerUID
         /// The lowest 61 bits of the survivor's member ID.
@@ -69,9 +69,9 @@ extension PeerMessage {
         }
     }
 
-    static func leftBehind(from reader: inout WireReader) throws(WireError) -> [LeftBehind] {
-        try reader.list(limit: Limits.clustersPerPage) { (reader) throws(WireError) -> LeftBehind in
-            try LeftBehind(from: &reader)
+    static func excluded(from reader: inout WireReader) throws(WireError) -> [Exclusion] {
+        try reader.list(limit: Limits.clustersPerPage) { (reader) throws(WireError) -> Exclusion in
+            try Exclusion(from: &reader)
         }
     }
 }

@@ -36,7 +36,7 @@ package enum PeerMessage: Equatable, Sendable {
     case serversLost([ServerUID])
     /// These members were excluded when `server shrink` made another member the only member of their cluster. They must
     /// never vote or become leader again.
-    case leftBehind([LeftBehind])
+    case excluded([Exclusion])
     /// The addresses of the nodes to which the sender is connected. The receiver may connect to an address, but trusts
     /// the address only after a handshake confirms the node's ID.
     case addresses([Place])
@@ -83,7 +83,7 @@ package enum PeerMessage: Equatable, Sendable {
         case .machines: .machines
         case .forwardedCommand: .forwardedCommand
         case .serversLost: .serversLost
-        case .leftBehind: .leftBehind
+        case .excluded: .excluded
         case .addresses: .addresses
         case .emptyNodes: .emptyNodes
         case .snapshotRequest: .snapshotRequest
@@ -139,7 +139,7 @@ package enum PeerMessage: Equatable, Sendable {
             buffer.writeList(clusters) { $1.encode(into: &$0) }
             buffer.writeHistories(clusters.map(\.history))
         case .deletionsHeard(let clusters): buffer.writeList(clusters) { $0.writeIdentifier($1) }
-        case .leftBehind(let servers): buffer.writeList(servers) { $1.encode(into: &$0) }
+        case .excluded(let servers): buffer.writeList(servers) { $1.encode(into: &$0) }
         case .addresses(let places): buffer.writeList(places) { $1.encode(into: &$0) }
         case .emptyNodes(let names): buffer.writeList(names) { $0.writeText($1.description) }
         case .snapshotRequest(let request): request.encode(into: &buffer)
@@ -184,7 +184,7 @@ package enum PeerMessage: Equatable, Sendable {
                 try reader.list(limit: Limits.clustersPerPage) { (reader) throws(WireError) -> ClusterID in
                     try reader.identifier()
                 })
-        case .leftBehind: return .leftBehind(try leftBehind(from: &reader))
+        case .excluded: return .excluded(try excluded(from: &reader))
         case .addresses: return .addresses(try places(from: &reader))
         case .emptyNodes:
             return .emptyNodes(

@@ -35,7 +35,7 @@ extension FlotillaClient {
         for address in addresses {
             do throws(FlotillaError) {
                 let response = try await send(
-                    .forgetNode(name, [], isTrial: true, timeoutMilliseconds: 0), to: address, deadline)
+                    .forgetNode(name, [], isDryRun: true, timeoutMilliseconds: 0), to: address, deadline)
                 guard case .identities(let known) = response else { throw response.unexpected }
                 nodes.formUnion(known)
             } catch {
@@ -45,11 +45,11 @@ extension FlotillaClient {
         }
         if nodes.isEmpty, let refusal { throw refusal }
         let roster = try await roster(deadline)
-        for isTrial in [true, false] {
-            if !isTrial, !force { try checkIsEmpty(name, nodes, roster, connected: connected.map(\.node)) }
+        for isDryRun in [true, false] {
+            if !isDryRun, !force { try checkIsEmpty(name, nodes, roster, connected: connected.map(\.node)) }
             for address in addresses {
                 let request = ClientRequest.forgetNode(
-                    name, nodes.sorted(), isTrial: isTrial, timeoutMilliseconds: deadline.millisecondsLeft)
+                    name, nodes.sorted(), isDryRun: isDryRun, timeoutMilliseconds: deadline.millisecondsLeft)
                 let response = try await send(request, to: address, deadline)
                 guard case .done = response else { throw response.unexpected }
             }

@@ -194,17 +194,17 @@ extension Store {
         guard there.configuration.members.count - (listed == nil ? 0 : 1) < Limits.members else {
             throw FlotillaError(.invalidArgument, "the store has \(Limits.members) members, which is the limit")
         }
-        var namesake = other.node.name == node.name
+        var duplicate = other.node.name == node.name
         if let listed, listed.nodeID != node.id {
             var configuration = client.configuration
             configuration.timeout = .seconds(1)
             // The other store lists a member with this node's name but another node ID. If the node with that ID still
             // responds, reject the join instead of removing its member.
             let found = try? await Store.connect(to: listed.address, id: id, configuration: configuration)
-            namesake = namesake || found?.node.id == listed.nodeID
+            duplicate = duplicate || found?.node.id == listed.nodeID
             await found?.shutdown()
         }
-        guard !namesake else {
+        guard !duplicate else {
             throw FlotillaError(.invalidArgument, "another node of the store is named \(node.name) too")
         }
     }

@@ -202,9 +202,9 @@ extension ClientCore {
     ///   also count as unreachable nodes.
     func mayBeOnSilentNodes(_ cluster: ClusterRoute, roster: Roster? = nil) -> Bool {
         let earlierDisks = roster?.nodes.filter { row in
-            let namesakes = connectedNodes.map(\.node).filter { $0.name == row.name }
-            return row.isUsed && row.mark.mayHaveServers && !namesakes.isEmpty
-                && !namesakes.contains { $0.id == row.id }
+            let duplicates = connectedNodes.map(\.node).filter { $0.name == row.name }
+            return row.isUsed && row.mark.mayHaveServers && !duplicates.isEmpty
+                && !duplicates.contains { $0.id == row.id }
         }
         let names = silentNodes.compactMap(\.name) + (earlierDisks ?? []).map(\.name)
         return !isOwnStore(cluster) && Set(names).count > 1

@@ -55,7 +55,7 @@ package enum ArchiverCommandLine {
         case let error as ArchiveError:
             switch error.code {
             case .notFound: .notFound
-            case .damaged, .badSource, .different: .corrupted
+            case .corrupted, .badSource, .different: .corrupted
             case .invalid: .usage
             case .full: FailureCode(.noRoom)
             case .file, .notAnArchive: .fileError

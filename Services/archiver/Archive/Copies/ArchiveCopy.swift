@@ -19,7 +19,7 @@ struct ArchiveCopy: Sendable {
     let snapshot: ArchivedSnapshot
     let logs: [ArchivedLog]
     /// Whether another cluster in the archive has the same name.
-    let hasNamesake: Bool
+    let hasDuplicateName: Bool
 
     var lastIndex: Int64 { logs.last?.lastIndex ?? snapshot.logIndex }
 
@@ -34,7 +34,7 @@ struct ArchiveCopy: Sendable {
         let moment = date.formatted(
             Date.ISO8601FormatStyle(dateSeparator: .omitted, dateTimeSeparator: .standard, timeSeparator: .omitted))
         var parts = [moment, "\(lastIndex)"]
-        if hasNamesake { parts.append(snapshot.clusterID) }
+        if hasDuplicateName { parts.append(snapshot.clusterID) }
         if case .deletion = kind { parts.append("deleted") }
         return "\(snapshot.cluster)\(suffix)/\(parts.joined(separator: "-")).sqlite"
     }
@@ -64,7 +64,7 @@ struct ArchiveCopy: Sendable {
             let mode = try file.inDatabase { try String.fetchOne($0, sql: "PRAGMA journal_mode = DELETE") }
             try file.close()
             guard mode == "delete" else {
-                throw ArchiveError(.damaged, "a part of the copy \(name) is in another file")
+                throw ArchiveError(.corrupted, "a part of the copy \(name) is in another file")
             }
         }
     }

@@ -42,7 +42,7 @@ struct CopyFolder: Backups {
         }
         guard unreadable.isEmpty else {
             throw ArchiveError(
-                .damaged,
+                .corrupted,
                 "\(unreadable.count) copies can't be read. Fetch them again, or move them away to restore without them: "
                     + unreadable.prefix(10).joined(separator: ", "))
         }
@@ -104,7 +104,7 @@ struct CopyFolder: Backups {
     private func read<Value>(number: Int64, _ body: (ArchiveDatabase, _ row: Int64?) throws -> Value) throws -> Value {
         let place = places[Int(number) - 1]
         do { return try Self.read(place.path) { try body($0, place.row) } } catch {
-            throw ArchiveError((error as? ArchiveError)?.code ?? .damaged, "\(place.path): \(error)")
+            throw ArchiveError((error as? ArchiveError)?.code ?? .corrupted, "\(place.path): \(error)")
         }
     }
 

@@ -51,27 +51,28 @@ extension ArchiveDatabase {
     ///   copied.
     /// - Throws: `ArchiveError` with `notFound` if the cluster has no snapshot.
     func nextCopy(of cluster: String, isOfLog: Bool) throws -> ArchiveCopy {
-        let (snapshot, hasNamesake, copiedIndex) = try reader.read { db in
+        let (snapshot, hasDuplicateName, copiedIndex) = try reader.read { db in
             let sql = "SELECT * FROM snapshot WHERE id = (SELECT max(id) FROM snapshot WHERE clusterID = ?)"
             guard let snapshot = try ArchivedSnapshot.fetchOne(db, sql: sql, arguments: [cluster]) else {
                 throw ArchiveError(.notFound, "the archive has no snapshot of the cluster \(cluster)")
             }
-            let namesake = try Int.fetchOne(
+            let duplicate = try Int.fetchOne(
                 db, sql: "SELECT 1 FROM snapshot WHERE cluster = ? AND clusterID <> ? LIMIT 1",
                 arguments: [snapshot.cluster, cluster])
             let copied = try Int64.fetchOne(
                 db, sql: "SELECT logIndex FROM copiedLog WHERE clusterID = ?", arguments: [cluster])
-            return (snapshot, namesake != nil, copied ?? 0)
+            return (snapshot, duplicate != nil, copied ?? 0)
         }
         if let time = try recordedDeletion(of: cluster) {
             let logs = try logs(of: cluster, after: snapshot)
-            return ArchiveCopy(kind: .deletion(at: time), snapshot: snapshot, logs: logs, hasNamesake: hasNamesake)
+            return ArchiveCopy(
+                kind: .deletion(at: time), snapshot: snapshot, logs: logs, hasDuplicateName: hasDuplicateName)
         }
         // A snapshot that was archived a moment ago may already include all new entries. In that case, copy the
         // snapshot instead of the log.
         let logs = isOfLog ? try logs(of: cluster, after: snapshot).filter { $0.lastIndex > copiedIndex } : []
         return ArchiveCopy(
-            kind: logs.isEmpty ? .snapshot : .log, snapshot: snapshot, logs: logs, hasNamesake: hasNamesake)
+            kind: logs.isEmpty ? .snapshot : .log, snapshot: snapshot, logs: logs, hasDuplicateName: hasDuplicateName)
     }
 
     /// Records that the copy command has uploaded `copy` successfully.

@@ -49,7 +49,8 @@ extension ArchiveDatabase {
                     UInt64(clamping: $0)
                 }
                 guard numbers.count == 3 else {
-                    throw ArchiveError(.damaged, "a row of cluster \(cluster) can't be read; run `verify` for details")
+                    throw ArchiveError(
+                        .corrupted, "a row of cluster \(cluster) can't be read; run `verify` for details")
                 }
                 let entry = AppliedEntry(index: LogIndex(numbers[0]), term: Term(numbers[1]))
                 return (entry, Date(timeIntervalSince1970: Double(numbers[2]) / 1e9))

@@ -12,7 +12,7 @@ extension ArchiveDatabase {
             try Row.fetchAll(db, sql: "SELECT clusterID, cluster, nodes FROM expected").map { row in
                 let texts: [String] = row.databaseValues.compactMap(String.fromDatabaseValue)
                 guard texts.count == 3, let id = ClusterID(texts[0]) else {
-                    throw ArchiveError(.damaged, "a row of the table `expected` can't be read")
+                    throw ArchiveError(.corrupted, "a row of the table `expected` can't be read")
                 }
                 let name = try ClusterName(texts[1])
                 let members = try texts[2].unicodeScalars.split(separator: "\n").map {

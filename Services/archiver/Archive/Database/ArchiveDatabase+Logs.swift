@@ -155,7 +155,7 @@ extension ArchiveDatabase {
 
     /// Reads and decompresses a log chunk, and verifies every entry in the chunk.
     ///
-    /// - Throws: `ArchiveError` with `damaged`, or with `notFound` if the chunk has been pruned in the meantime.
+    /// - Throws: `ArchiveError` with `corrupted`, or with `notFound` if the chunk has been pruned in the meantime.
     func entries(of log: ArchivedLog) throws -> ByteBuffer {
         let chunk = try reader.read { db -> Chunk in
             let row = try Row.fetchOne(
@@ -164,12 +164,12 @@ extension ArchiveDatabase {
             guard let rawBytes = Int.fromDatabaseValue(row["rawBytes"]),
                 let number = Int64.fromDatabaseValue(row["checksum"]), let checksum = UInt32(exactly: number),
                 let data = Data.fromDatabaseValue(row["data"])
-            else { throw ArchiveError(.damaged, "\(log.label): columns that can't be read") }
+            else { throw ArchiveError(.corrupted, "\(log.label): columns that can't be read") }
             return Chunk(stored: .entries, rawBytes: rawBytes, checksum: checksum, data: Array(data))
         }
         let bytes = try chunk.bytes(log.label)
         guard let stretch = try EntryRange.verify(bytes, log.label), stretch == EntryRange(log) else {
-            throw ArchiveError(.damaged, "\(log.label): the stored data contains different entries")
+            throw ArchiveError(.corrupted, "\(log.label): the stored data contains different entries")
         }
         return bytes
     }

@@ -143,7 +143,8 @@ extension ArchiveDatabase {
                     let archivedAt = Int64.fromDatabaseValue(row["archivedAt"]),
                     let beginsLog = Bool.fromDatabaseValue(row["beginsLog"])
                 else {
-                    throw ArchiveError(.damaged, "a snapshot has columns that can't be read; run `verify` for details")
+                    throw ArchiveError(
+                        .corrupted, "a snapshot has columns that can't be read; run `verify` for details")
                 }
                 return Retention.Candidate(id: id, archivedAt: archivedAt, beginsLog: beginsLog)
             }

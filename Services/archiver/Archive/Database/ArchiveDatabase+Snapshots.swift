@@ -75,7 +75,9 @@ extension ArchiveDatabase {
                 let rawBytes = Int.fromDatabaseValue(row["rawBytes"]),
                 let number = Int64.fromDatabaseValue(row["checksum"]), let checksum = UInt32(exactly: number),
                 let data = Data.fromDatabaseValue(row["data"])
-            else { throw ArchiveError(.damaged, "\(snapshot.label): chunk \(position) has columns that can't be read") }
+            else {
+                throw ArchiveError(.corrupted, "\(snapshot.label): chunk \(position) has columns that can't be read")
+            }
             return Chunk(stored: kind, rawBytes: rawBytes, checksum: checksum, data: Array(data))
         }
     }

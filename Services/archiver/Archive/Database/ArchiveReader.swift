@@ -9,7 +9,7 @@ struct ArchiveReader {
 
     /// Verifies each chunk of the snapshot and passes it to `body`, in order. Finally verifies the snapshot as a whole.
     ///
-    /// - Throws: `ArchiveError` with `damaged`, and any error from `body`.
+    /// - Throws: `ArchiveError` with `corrupted`, and any error from `body`.
     /// - Returns: the snapshot's metadata, and a digest of its state.
     @discardableResult
     func read(
@@ -32,10 +32,10 @@ struct ArchiveReader {
         guard position == snapshot.chunks, Int64(check.checksum) == snapshot.checksum,
             Int64(check.entryBytes) == snapshot.entryBytes, Int64(check.entryCount) == snapshot.entryCount
         else {
-            throw ArchiveError(.damaged, "\(snapshot.label): its chunks do not match those that were archived")
+            throw ArchiveError(.corrupted, "\(snapshot.label): its chunks do not match those that were archived")
         }
         guard try snapshot.computedRowChecksum() == snapshot.rowChecksum else {
-            throw ArchiveError(.damaged, "\(snapshot.label): the checksum of its row does not match")
+            throw ArchiveError(.corrupted, "\(snapshot.label): the checksum of its row does not match")
         }
         try compare(metadata)
         return (metadata, check.state)
@@ -50,7 +50,7 @@ struct ArchiveReader {
             own.machineVersion == snapshot.machineVersion, own.name == snapshot.name, own.time == snapshot.time,
             own.members == snapshot.members, own.configurationIndex == snapshot.configurationIndex
         else {
-            throw ArchiveError(.damaged, "\(snapshot.label): its metadata does not match its database row")
+            throw ArchiveError(.corrupted, "\(snapshot.label): its metadata does not match its database row")
         }
     }
 }

@@ -39,17 +39,17 @@ struct Chunk: Sendable {
 
     /// Decompresses the chunk, and verifies its length and checksum.
     ///
-    /// - Throws: `ArchiveError` with `damaged`.
+    /// - Throws: `ArchiveError` with `corrupted`.
     func bytes(_ place: @autoclosure () -> String) throws(ArchiveError) -> ByteBuffer {
         guard rawBytes >= 0, rawBytes <= Self.rawBytesMax else {
-            throw ArchiveError(.damaged, "\(place()): invalid chunk size of \(rawBytes) bytes")
+            throw ArchiveError(.corrupted, "\(place()): invalid chunk size of \(rawBytes) bytes")
         }
         let bytes: ByteBuffer
         do { bytes = try Zlib.decompress(data, count: rawBytes) } catch {
-            throw ArchiveError(.damaged, "\(place()): \(error)")
+            throw ArchiveError(.corrupted, "\(place()): \(error)")
         }
         guard Zlib.checksum(bytes) == checksum else {
-            throw ArchiveError(.damaged, "\(place()): the checksum of its bytes does not match")
+            throw ArchiveError(.corrupted, "\(place()): the checksum of its bytes does not match")
         }
         return bytes
     }

@@ -78,11 +78,11 @@ struct ArchiverPages: Sendable {
         // If the archive is unreadable, omit the metric for each cluster's oldest restorable time. The other metrics
         // report the failure.
         guard let times = try? await database.reading({ try $0.oldestRestorableTimes() }) else { return }
-        let namesakes = Dictionary(grouping: clusters, by: \.name)
+        let duplicates = Dictionary(grouping: clusters, by: \.name)
         for cluster in clusters {
             guard let time = times[cluster.id.description] else { continue }
             var labels: [MetricsText.Label] = [("cluster", cluster.name.description)]
-            if namesakes[cluster.name]?.count != 1 { labels.append(("cluster_id", cluster.id.description)) }
+            if duplicates[cluster.name]?.count != 1 { labels.append(("cluster_id", cluster.id.description)) }
             text.add(
                 "flotilla_archiver_oldest_restorable_timestamp_seconds", .gauge,
                 "The earliest time to which the cluster can be restored.", labels, Double(time) / 1e9)

@@ -200,6 +200,6 @@ extension Error {
     /// Whether trying another member may help. An error of the archive itself would recur with every member.
     var isFaultOfMember: Bool {
         guard let error = self as? ArchiveError else { return self is FlotillaError }
-        return [.damaged, .badSource, .different].contains(error.code)
+        return [.corrupted, .badSource, .different].contains(error.code)
     }
 }

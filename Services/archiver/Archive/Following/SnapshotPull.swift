@@ -21,7 +21,7 @@ struct SnapshotPull {
     ///
     /// - Parameter goal: an entry that the snapshot must include.
     /// - Throws: `FlotillaError` if a request fails or the member has no such snapshot, and `ArchiveError` with
-    ///   `damaged` if the data is invalid.
+    ///   `corrupted` if the data is invalid.
     func run(including goal: AppliedEntry) async throws -> (ArchivedSnapshot, ChunkSpool) {
         let began = ContinuousClock.now
         let first = try await part(nil, at: .file(offset: 0))

@@ -48,7 +48,7 @@ struct EtcdImport {
             return try convert(file, progress)
         } catch let error as EtcdFileError {
             throw ArchiveError(
-                error.errorNumber == nil ? .damaged : .file, "nothing was imported from \(path): \(error)")
+                error.errorNumber == nil ? .corrupted : .file, "nothing was imported from \(path): \(error)")
         }
     }
 

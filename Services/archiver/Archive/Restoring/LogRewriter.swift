@@ -31,7 +31,7 @@ struct LogRewriter {
 
     /// Returns the entries after `last` and up to the target, rewritten for the new cluster.
     ///
-    /// - Throws: `ArchiveError` with `damaged`.
+    /// - Throws: `ArchiveError` with `corrupted`.
     mutating func rewrite(_ entries: ByteBuffer) throws(ArchiveError) -> ByteBuffer {
         var rest = entries
         var written = ByteBuffer()
@@ -48,7 +48,7 @@ struct LogRewriter {
             }
             if header.index <= last.index { continue }
             guard header.index == last.index.next, header.term >= last.term else {
-                throw ArchiveError(.damaged, "the archived log has entry \(header.index) after entry \(last.index)")
+                throw ArchiveError(.corrupted, "the archived log has entry \(header.index) after entry \(last.index)")
             }
             guard target.includes(header), header.kind != .endOfLife else {
                 isAtEnd = true

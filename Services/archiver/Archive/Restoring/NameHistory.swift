@@ -63,7 +63,7 @@ extension Backups {
     func clusters(of snapshots: [ArchivedSnapshot]) throws -> [RestoreChoice.Archived] {
         try Dictionary(grouping: snapshots, by: \.clusterID).sorted { $0.key < $1.key }.map { text, own in
             guard let id = ClusterID(text), let newest = own.max(by: { $1.isLater(than: $0) }) else {
-                throw ArchiveError(.damaged, "'\(text)' is not a cluster ID; run `verify` for details")
+                throw ArchiveError(.corrupted, "'\(text)' is not a cluster ID; run `verify` for details")
             }
             return RestoreChoice.Archived(
                 id: id, begins: own.map(\.time).min() ?? newest.time,

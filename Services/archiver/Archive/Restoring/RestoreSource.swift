@@ -22,7 +22,7 @@ protocol RestoreSource {
 
     /// Verifies each part of the snapshot and passes it to `body`. Finally verifies the snapshot as a whole.
     ///
-    /// - Throws: `ArchiveError` with `damaged`, and any error from `body`.
+    /// - Throws: `ArchiveError` with `corrupted`, and any error from `body`.
     func readSnapshot(
         _ body: (SnapshotPart.Content, inout SnapshotVerifier) async throws -> Void
     ) async throws -> (metadata: SnapshotMetadata, state: SnapshotVerifier.State)
@@ -93,7 +93,7 @@ struct DiscardedSource: RestoreSource {
         }
         if let lack = server.lack, target == nil {
             throw ArchiveError(
-                .damaged,
+                .corrupted,
                 """
                 the data of \(server.creation.id) is incomplete: \(lack). Entries through \(server.lastIndex) are \
                 available; restore them with --to-index \(server.lastIndex)
@@ -127,7 +127,7 @@ struct DiscardedSource: RestoreSource {
         var offset: UInt64 = 0
         while offset < file.bytes {
             let bytes = try await server.bytes(of: file, at: offset)
-            guard bytes.readableBytes > 0 else { throw ArchiveError(.damaged, "\(file.path) is truncated") }
+            guard bytes.readableBytes > 0 else { throw ArchiveError(.corrupted, "\(file.path) is truncated") }
             offset += UInt64(bytes.readableBytes)
             try check.verify(file: bytes)
             try await body(.file(bytes: bytes, length: file.bytes), &check)

@@ -51,7 +51,7 @@ struct RestoreTimeCheck {
     /// Scans the next entries of the log for a timestamp that was reused across terms.
     ///
     /// - Returns: whether the following entries must be scanned too.
-    /// - Throws: `ArchiveError` with `damaged`.
+    /// - Throws: `ArchiveError` with `corrupted`.
     mutating func look(at entries: ByteBuffer) throws(ArchiveError) -> Bool {
         var rest = entries
         while let (header, _) = try EntryReading.next(&rest, "the log") {

@@ -14,14 +14,14 @@ struct EntryRange: Equatable, Sendable {
     /// nor timestamps decrease.
     ///
     /// - Returns: the bounds of the entries; `nil` if `entries` is empty.
-    /// - Throws: `ArchiveError` with `damaged`.
+    /// - Throws: `ArchiveError` with `corrupted`.
     static func verify(_ entries: ByteBuffer, _ place: @autoclosure () -> String) throws(ArchiveError) -> EntryRange? {
         var stretch: EntryRange?
         var rest = entries
         while let (header, _) = try EntryReading.next(&rest, place()) {
             guard header.index.rawValue <= Limits.position, header.term.rawValue <= Limits.position,
                 header.time <= Int64.max
-            else { throw ArchiveError(.damaged, "\(place()): entry \(header.index) has an invalid header") }
+            else { throw ArchiveError(.corrupted, "\(place()): entry \(header.index) has an invalid header") }
             guard var now = stretch else {
                 stretch = EntryRange(
                     first: header.index, firstTerm: header.term, firstTime: header.time, last: header.index,
@@ -30,7 +30,7 @@ struct EntryRange: Equatable, Sendable {
             }
             guard header.index == now.last.next, header.term >= now.lastTerm, header.time >= now.lastTime else {
                 throw ArchiveError(
-                    .damaged,
+                    .corrupted,
                     "\(place()): entry \(header.index) of term \(header.term) after entry \(now.last) of term \(now.lastTerm)"
                 )
             }
@@ -46,7 +46,7 @@ enum EntryReading {
     /// Removes the next encoded entry from `rest` and verifies it.
     ///
     /// - Returns: its header and all of its bytes; `nil` if nothing is left.
-    /// - Throws: `ArchiveError` with `damaged`.
+    /// - Throws: `ArchiveError` with `corrupted`.
     static func next(
         _ rest: inout ByteBuffer, _ place: @autoclosure () -> String
     ) throws(ArchiveError) -> (header: EntryHeader, bytes: ByteBuffer)? {
@@ -56,9 +56,9 @@ enum EntryReading {
             header = try rest.withUnsafeReadableBytes { bytes throws(EntryHeader.Damage) in
                 try EntryHeader.verify(bytes)
             }
-        } catch { throw ArchiveError(.damaged, "\(place()): an entry is corrupted: \(error)") }
+        } catch { throw ArchiveError(.corrupted, "\(place()): an entry is corrupted: \(error)") }
         guard let bytes = rest.readSlice(length: header.entryLength) else {
-            throw ArchiveError(.damaged, "\(place()): entry \(header.index) is truncated")
+            throw ArchiveError(.corrupted, "\(place()): entry \(header.index) is truncated")
         }
         return (header, bytes)
     }

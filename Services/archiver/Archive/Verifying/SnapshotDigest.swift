@@ -10,7 +10,7 @@ struct SnapshotDigest {
 
     /// Downloads and verifies the snapshot, and returns the digest of its state.
     ///
-    /// - Throws: `FlotillaError`, and `ArchiveError` with `damaged`.
+    /// - Throws: `FlotillaError`, and `ArchiveError` with `corrupted`.
     func run() async throws -> SnapshotVerifier.State {
         var part = try await part(nil, at: .file(offset: 0))
         guard case .file(_, let length) = part.content else {

@@ -58,7 +58,7 @@ struct SnapshotVerifier {
 
     /// Verifies the next bytes of the file.
     ///
-    /// - Throws: `ArchiveError` with `damaged`.
+    /// - Throws: `ArchiveError` with `corrupted`.
     mutating func verify(file bytes: ByteBuffer) throws(ArchiveError) {
         checksum = Zlib.checksum(bytes, continuing: checksum)
         decoder.append(bytes)
@@ -77,21 +77,21 @@ struct SnapshotVerifier {
                     if keepsPieces { pieces.append(piece) }
                 }
             }
-        } catch { throw ArchiveError(.damaged, "\(label): \(error.message)") }
+        } catch { throw ArchiveError(.corrupted, "\(label): \(error.message)") }
     }
 
     /// Verifies the next log entries of the snapshot. `bytes` must not end in the middle of an entry.
     ///
-    /// - Throws: `ArchiveError` with `damaged`.
+    /// - Throws: `ArchiveError` with `corrupted`.
     mutating func verify(entries bytes: ByteBuffer) throws(ArchiveError) {
-        guard isFileWhole else { throw ArchiveError(.damaged, "\(label): entries before the end of its file") }
+        guard isFileWhole else { throw ArchiveError(.corrupted, "\(label): entries before the end of its file") }
         checksum = Zlib.checksum(bytes, continuing: checksum)
         state.entriesChecksum = Zlib.checksum(bytes, continuing: state.entriesChecksum)
         entryBytes += UInt64(bytes.readableBytes)
         var rest = bytes
         while let (header, _) = try EntryReading.next(&rest, label) {
             guard header.index > entries.last || entries.count == 0 else {
-                throw ArchiveError(.damaged, "\(label): entry \(header.index) after entry \(entries.last)")
+                throw ArchiveError(.corrupted, "\(label): entry \(header.index) after entry \(entries.last)")
             }
             entries.append(header.index)
         }
@@ -105,12 +105,12 @@ struct SnapshotVerifier {
 
     /// Checks, at the end of the stream, that the snapshot is complete, and returns its metadata.
     ///
-    /// - Throws: `ArchiveError` with `damaged` when something is missing.
+    /// - Throws: `ArchiveError` with `corrupted` when something is missing.
     mutating func finish() throws(ArchiveError) -> SnapshotMetadata {
-        guard isFileWhole, let metadata else { throw ArchiveError(.damaged, "\(label): its file is incomplete") }
+        guard isFileWhole, let metadata else { throw ArchiveError(.corrupted, "\(label): its file is incomplete") }
         guard entries == decoder.live else {
             throw ArchiveError(
-                .damaged,
+                .corrupted,
                 """
                 \(label): the \(entries.count) stored entries do not match the \(decoder.live.count) that the snapshot \
                 refers to
