@@ -8,15 +8,17 @@ import NIOCore
 /// Replicates and applies the commands of a node's members. The engine holds the members with their state machines, and
 /// the connections to peers and clients. It does not decide which members exist, or where: its `EngineDelegate` does.
 ///
-/// The engine never blocks, reads a clock or performs I/O, so the same code runs in a node, in the simulator and in
-/// tests. The engine is not thread-safe, and must be owned by a single thread.
+/// The engine performs no I/O, so the same code runs in a node, in the simulator and in tests. It reads a clock or
+/// blocks only through `stopwatch` and `survives`, which its owner supplies. The engine is not thread-safe, and must be
+/// owned by a single thread.
 ///
 /// ## The main loop
 ///
 /// The engine's owner runs an event loop. Each iteration is called a *turn*, and has three steps:
 ///
 /// 1. The owner calls `setTime` and reports all events: received bytes (`receive`), durable records (`note` and
-///    `recordsAreDurable`), finished background jobs (`jobEnded`) and expired deadlines (`advance`).
+///    `recordsAreDurable`), finished background jobs (`jobEnded`) and expired deadlines (`advance`). Several times a
+///    second, the owner also runs the checks in `Engine+Housekeeping.swift`, which expire requests and sessions.
 /// 2. The owner ends the turn (`Engine+Turn.swift`). Each member that was affected by an event writes and sends its new
 ///    entries, applies committed entries to its state machine, and responds to clients.
 /// 3. The owner processes `output`: it writes records to the write-ahead log, sends frames, starts jobs and connects to

@@ -3,7 +3,8 @@ import FlotillaWire
 import NIOCore
 
 /// Everything that the engine reports to the layer above it, or asks of that layer. A delegate may call the engine from
-/// any of these methods. No method is called for a command or Raft message of a member that is on the fast path.
+/// any of these methods. No method is called for a command or Raft message of a member that is on the fast path,
+/// unless the delegate has asked for that with `reportEveryTurn`.
 package protocol EngineDelegate: AnyObject {
     // MARK: Frames that the engine does not handle
 

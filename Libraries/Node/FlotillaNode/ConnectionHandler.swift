@@ -4,8 +4,8 @@ import FlotillaSecurity
 import FlotillaWire
 import NIOCore
 
-/// The channel handler of one connection to a client or another node. It passes incoming frames to the kernel, and
-/// sends the frames that the kernel has queued on the connection's `Link`. All methods run on the node's event loop.
+/// The channel handler of one connection to a client or another node. It passes received bytes to the engine, and
+/// sends the frames that the engine has queued on the connection's `Link`. All methods run on the node's event loop.
 final class ConnectionHandler: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer

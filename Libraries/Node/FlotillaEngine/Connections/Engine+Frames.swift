@@ -72,8 +72,6 @@ extension Engine {
         respond(.error(FlotillaError(.unsupported, reason)), to: link, correlation: header.correlation)
     }
 
-    // MARK: Frames from clients
-
     // MARK: Frames from other nodes
 
     private func receive(
