@@ -22,6 +22,13 @@ package enum EscapedText {
         var position = 0
         while position < bytes.count {
             let byte = bytes[position]
+            if !beginsCell, position != converted, byte.needsNoEscape {
+                let limit = converted.flatMap { $0 > position ? $0 : nil } ?? bytes.count
+                let end = bytes[position..<limit].firstIndex { !$0.needsNoEscape } ?? limit
+                text += bytes[position..<end]
+                position = end
+                continue
+            }
             guard case .whole(let count) = UTF8Text.character(at: position, in: bytes),
                 !isHidden(at: position, in: bytes)
             else {
@@ -104,6 +111,10 @@ extension UInt8 {
         default: nil
         }
     }
+
+    /// Whether the byte is an ASCII character that is copied unchanged in the middle of a cell, and does not affect
+    /// the next character.
+    fileprivate var needsNoEscape: Bool { self > .space && self < 0x7F && self != .backslash && self != .semicolon }
 
     fileprivate var isLetter: Bool { (UInt8(ascii: "a")...UInt8(ascii: "z")).contains(self | 0x20) }
 }

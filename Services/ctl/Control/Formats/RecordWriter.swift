@@ -28,7 +28,8 @@ struct RecordWriter: Sendable {
             return !hasControl && UTF8Text.isValid(bytes) && !UTF8Text.hasMark(bytes)
         }
         // A row with both "key" and "value" would be read as a header row.
-        return fits(key) && fits(value) && Set([key.columnName, value.columnName]) != ["key", "value"]
+        let namesColumns = key.isName("key") && value.isName("value") || key.isName("value") && value.isName("key")
+        return fits(key) && fits(value) && !namesColumns
     }
 
     private func appendRow(_ key: [UInt8], _ value: [UInt8], to text: inout [UInt8]) {
