@@ -1,3 +1,4 @@
+import DequeModule
 import FlotillaMachine
 import FlotillaWire
 import NIOCore
@@ -65,7 +66,7 @@ extension Locks.Lock {
         let waiting = try reader.list(limit: Locks.claimsMax) { (reader) throws(WireError) -> SessionID in
             try SessionID(from: &reader)
         }
-        claims = ([holder] + waiting).map { Locks.Claim(session: $0) }
+        claims = Deque(([holder] + waiting).map { Locks.Claim(session: $0) })
     }
 
     fileprivate mutating func readTickets(from reader: inout WireReader) throws(WireError) {

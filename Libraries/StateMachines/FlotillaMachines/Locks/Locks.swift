@@ -1,3 +1,4 @@
+import DequeModule
 import FlotillaMachine
 import FlotillaWire
 import NIOCore
@@ -32,7 +33,7 @@ public struct Locks: StateMachine {
     /// A lock that is currently held. Free locks are not stored.
     struct Lock: Sendable, Equatable {
         /// The holder's claim, followed by the waiting claims in order of arrival. Never empty.
-        var claims: [Claim]
+        var claims: Deque<Claim>
         var token: LogIndex
         /// The log index at which the current holder acquired the lock.
         var since: LogIndex
@@ -102,7 +103,7 @@ public struct Locks: StateMachine {
     }
 
     /// Issues a fencing token and returns a lock that is held by the first of `claims`.
-    private mutating func grant(_ claims: [Claim], at context: ApplyContext) -> Lock {
+    private mutating func grant(_ claims: Deque<Claim>, at context: ApplyContext) -> Lock {
         let token = context.machineVersion > 0 ? max(context.index, raisedToken.next, tokenFloor) : context.index
         if token > context.index { raisedToken = token }
         return Lock(claims: claims, token: token, since: context.index)
@@ -124,18 +125,17 @@ public struct Locks: StateMachine {
         _ name: String, _ session: SessionID, at context: ApplyContext, _ effects: inout Effects,
         tickets isMeant: (UInt64) -> Bool
     ) -> Bool {
-        guard let lock = locks[name], let own = claimed[session]?[name] else { return false }
-        let rest = lock.claims.filter { $0.session != session || !isMeant($0.ticket) }
-        let removed = lock.claims.count - rest.count
+        // Take the lock out of the dictionary, so that its claims are changed in place.
+        guard let own = claimed[session]?[name], var lock = locks.removeValue(forKey: name) else { return false }
+        let holder = lock.claims.first
+        let removed = lock.removeClaims(of: session, among: own, tickets: isMeant)
         claimCount -= removed
         claimed[session]?[name] = own > removed ? own - removed : nil
         if claimed[session]?.isEmpty == true { claimed[session] = nil }
-        if rest.isEmpty {
-            locks[name] = nil
-        } else if rest.first == lock.claims.first {
-            locks[name]?.claims = rest
-        } else {
-            let next = grant(rest, at: context)
+        if lock.claims.first == holder {
+            locks[name] = lock
+        } else if !lock.claims.isEmpty {
+            let next = grant(lock.claims, at: context)
             locks[name] = next
             tellHolder(of: name, next, &effects)
         }
@@ -212,6 +212,24 @@ public struct Locks: StateMachine {
 }
 
 extension Locks.Lock {
+    /// Removes the claims of `session` whose tickets satisfy `isMeant`, and returns their number.
+    ///
+    /// - Parameter count: how many claims the session has. The search ends after the last of them, so a holder's
+    ///   release does not depend on the number of waiters.
+    fileprivate mutating func removeClaims(
+        of session: SessionID, among count: Int, tickets isMeant: (UInt64) -> Bool
+    ) -> Int {
+        var (end, unseen) = (0, count)
+        while unseen > 0, end < claims.count {
+            if claims[end].session == session { unseen -= 1 }
+            end += 1
+        }
+        let kept: [Locks.Claim] = claims[..<end].filter { $0.session != session || !isMeant($0.ticket) }
+        claims.removeFirst(end)
+        claims.prepend(contentsOf: kept)
+        return end - kept.count
+    }
+
     /// Returns `granted` or `waiting` for an existing claim on this lock, or `nil` if the claim does not exist.
     fileprivate func standing(of claim: Locks.Claim) -> Locks.Reply? {
         claims.firstIndex { $0.session == claim.session && $0.ticket == claim.ticket }
