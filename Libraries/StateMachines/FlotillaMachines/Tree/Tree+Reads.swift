@@ -5,19 +5,11 @@ extension Tree {
     func page(of read: Read, _ budget: inout TreeBudget) throws(Refusal) -> Page {
         if read.content == .count { return count(read.range, at: read.lastRevision, &budget) }
         let (found, next) = scan(read, &budget)
-        var page = Page(items: found.map { $0.item(withValue: read.hasValues) }, next: next)
-        if let order = read.order {
-            guard page.next == nil else { throw TreeBudget.refusal }
-            page.items.sort(by: order.areInOrder)
-        }
-        if read.limit > 0, page.items.count > read.limit {
-            page.items.removeSubrange(read.limit...)
-            page.isCut = true
-        }
-        if read.content == .keys, read.order?.field == .value {
-            for position in page.items.indices { page.items[position].value.clear() }
-        }
-        page.count = page.items.count
+        guard read.order == nil || next == nil else { throw TreeBudget.refusal }
+        // Sort before building items, because a lock or an election reads one key out of thousands.
+        let kept = (read.order?.positions(of: found) ?? Array(found.indices)).prefix(read.limit > 0 ? read.limit : .max)
+        var page = Page(items: kept.map { found[$0].item(withValue: read.content == .values) }, next: next)
+        (page.count, page.isCut) = (kept.count, kept.count < found.count)
         return page
     }
 
@@ -130,4 +122,23 @@ extension Tree {
 extension Tree.Read {
     fileprivate var hasValues: Bool { content == .values || order?.field == .value }
     fileprivate var lastRevision: Int64 { revision > 0 ? revision : .max }
+}
+
+extension Tree.Order {
+    /// Returns the positions of `records` in this order. The records must be in key order, which equal records keep.
+    fileprivate func positions(of records: [TreeRecord]) -> [Int] {
+        func sorted(by isLess: (Int, Int) -> Bool) -> [Int] {
+            records.indices.sorted { isDescending ? isLess($1, $0) : isLess($0, $1) }
+        }
+        func sorted(byNumbers numbers: [Int64]) -> [Int] { sorted { numbers[$0] < numbers[$1] } }
+        switch field {
+        case .key: return sorted(by: <)
+        case .version: return sorted(byNumbers: records.map(\.header.version))
+        case .createRevision: return sorted(byNumbers: records.map(\.header.createRevision))
+        case .revision: return sorted(byNumbers: records.map(\.header.revision))
+        case .value:
+            let values = records.map(\.value)
+            return sorted { records[$0].compareValue(to: values[$1]) < 0 }
+        }
+    }
 }
