@@ -1,5 +1,4 @@
 import Foundation
-import GRDB
 
 /// The contents of one off-site copy: a part of the archive that is written to a separate archive file, which the
 /// operator's copy command then uploads.
@@ -43,10 +42,10 @@ struct ArchiveCopy: Sendable {
     ///
     /// - Parameters:
     ///   - path: the file to create, which must not exist yet.
-    ///   - source: the archive to copy from. It must be open for `.reading`, so that concurrent pruning cannot remove
+    ///   - source: the archive to copy from. It must be `frozen`, so that concurrent pruning cannot remove
     ///     the data.
     func write(to path: String, from source: ArchiveDatabase) async throws {
-        let copy = try await source.reading { _ in try ArchiveDatabase(path: path, for: .archiving) }
+        let copy = try await source.reading { _ in try ArchiveDatabase(path: path, for: .copying) }
         do {
             try await copy.writing { try fill($0, at: path, from: source) }
             if kind != .log { try await ArchiveReader(database: copy, snapshot: snapshot).read() }
@@ -56,17 +55,7 @@ struct ArchiveCopy: Sendable {
             try? await copy.writing { try $0.close() }
             throw error
         }
-        try await copy.writing { copy in
-            try copy.close()
-            // Turn off WAL mode. To read a database in WAL mode, SQLite must create files next to it, but backups are
-            // often stored in read-only directories.
-            let file = try DatabaseQueue(path: path)
-            let mode = try file.inDatabase { try String.fetchOne($0, sql: "PRAGMA journal_mode = DELETE") }
-            try file.close()
-            guard mode == "delete" else {
-                throw ArchiveError(.corrupted, "a part of the copy \(name) is in another file")
-            }
-        }
+        try await copy.writing { try $0.close() }
     }
 
     private func fill(_ copy: ArchiveDatabase, at path: String, from source: ArchiveDatabase) throws {

@@ -60,7 +60,8 @@ extension ArchiveDatabase {
             }
             return number
         }
-        try emptyWriteAheadLog()
+        // SQLite's automatic checkpoints keep the write-ahead log short after small snapshots.
+        if spool.byteCount > SnapshotDeferral.smallBytes { try emptyWriteAheadLog() }
         return number
     }
 

@@ -17,18 +17,21 @@ package struct ArchiveDatabase: Sendable {
         case changing
         /// Read and write access for adding backups. The archive is created if it does not exist.
         case archiving
+        /// Read and write access to a new off-site copy, which no other connection uses. The file has no write-ahead
+        /// log: SQLite would need to create files beside it to read it, and backups are often in read-only directories.
+        case copying
     }
 
     /// The SQLite `application_id` that marks a database as an archive: "FLTA" in ASCII.
     static let applicationID = 0x464c_5441
     static let busyTimeout = Duration.seconds(60)
-    let pool: DatabasePool
+    let pool: any DatabaseWriter
     let threads = ArchiveThreads()
     let reserve: DiskReserve
     private let keepsReserve: Bool
-    private let view: DatabaseSnapshot?
-    /// Detects that the database files were deleted or replaced while open. `nil` if the archive is open only for
-    /// reading.
+    private var view: DatabaseSnapshot?
+    /// Detects that the database files were deleted or replaced while open. `nil` if the archive is open for
+    /// reading or copying.
     private let files: OpenFiles?
     /// The connection for all reads.
     var reader: any DatabaseReader { view ?? pool }
@@ -46,8 +49,10 @@ package struct ArchiveDatabase: Sendable {
         self.reserve = reserve
         self.keepsReserve = keepsReserve
         if purpose == .reading {
-            pool = try Self.openWithoutWriting(path)
-            (view, files) = (try pool.makeSnapshot(), nil)
+            let opened = try Self.openWithoutWriting(path)
+            (pool, view, files) = (opened, try opened.makeSnapshot(), nil)
+        } else if purpose == .copying {
+            (pool, view, files) = (try Self.createCopy(path), nil, nil)
         } else {
             // Lock the directory, because GRDB's migrator fails if another process creates the same tables
             // concurrently.
@@ -62,6 +67,15 @@ package struct ArchiveDatabase: Sendable {
             }
             (view, files) = (nil, OpenFiles(of: path))
         }
+    }
+
+    /// Returns the archive as it is now, for reading. As with `Purpose.reading`, later changes are invisible. The
+    /// result must not be closed.
+    func frozen() throws -> ArchiveDatabase {
+        try checkFiles()
+        var frozen = self
+        frozen.view = try view ?? (pool as? DatabasePool)?.makeSnapshot()
+        return frozen
     }
 
     /// Returns the directory that contains a file.
@@ -103,6 +117,16 @@ package struct ArchiveDatabase: Sendable {
         try migrator.migrate(pool)
         if creating { try pool.write { try $0.execute(sql: additions) } }
         return pool
+    }
+
+    private static func createCopy(_ path: String) throws -> DatabaseQueue {
+        try PrivateFiles.create(path)
+        let queue = try DatabaseQueue(path: path, configuration: configuration)
+        // An unfinished copy is discarded, so its journal need not survive a crash.
+        try queue.writeWithoutTransaction { try $0.execute(sql: "PRAGMA journal_mode = MEMORY") }
+        try migrator.migrate(queue)
+        try queue.write { try $0.execute(sql: additions) }
+        return queue
     }
 
     /// Removes other users' access to the files of an existing archive.
@@ -349,7 +373,7 @@ package struct ArchiveDatabase: Sendable {
     /// of that file is complete. The exception is a long read by another process, which keeps the newest data in
     /// SQLite's write-ahead log.
     package func close() throws {
-        if !pool.configuration.readonly {
+        if files != nil {
             // Deletions may have released the reserve file, so refill it. If that fails, the next
             // `DiskReserve.claim(for:)` reports the cause.
             defer { try? alone(timeout: .seconds(1)) { try reserve.refill() } }

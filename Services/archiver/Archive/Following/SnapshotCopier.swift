@@ -140,8 +140,7 @@ actor SnapshotCopier: Service {
 
     private func makeCopy(_ need: Need, to file: String) async throws -> ArchiveCopy {
         // Open a read-only view of the archive, so that pruning can't remove data while the data is being copied.
-        let source = try await database.reading { [path] _ in try ArchiveDatabase(path: path, for: .reading) }
-        defer { try? source.close() }
+        let source = try await database.reading { try $0.frozen() }
         let copy = try await source.reading { try $0.nextCopy(of: need.cluster, isOfLog: need.isOfLog) }
         try await copy.write(to: file, from: source)
         return copy
