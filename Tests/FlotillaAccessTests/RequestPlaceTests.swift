@@ -26,7 +26,8 @@ import Testing
             (.fleet(.findCluster(name, size: 3)), .cluster(name)),
             (.fleet(.inspectCluster(name, cluster)), .cluster(name)),
             (.fleet(.controlServer(name, server, .delete, timeoutMilliseconds: 1)), .cluster(name)),
-            (.fleet(.listServers(after: name)), .node), (.fleet(.readRoster), .node), (.fleet(.drainNode(true)), .node),
+            (.fleet(.listServers(after: name)), .node), (.fleet(.listChanges(after: 0)), .node),
+            (.fleet(.readRoster), .node), (.fleet(.drainNode(true)), .node),
             (.fleet(.markNode(NodeID(high: 5, low: 6), .leaving, count: 0)), .node),
             (.fleet(.approveFormatLevel(.moves)), .node),
         ]

@@ -1,5 +1,6 @@
 import FlotillaWire
 import Foundation
+import GRDB
 import TestSupport
 import Testing
 
@@ -65,6 +66,21 @@ import Testing
         #expect(freshness == [100, 100] && counters.now.failures == 0)
         try await survey(at: 161, 10, answering: 1)
         #expect(freshness == [100, 100] && counters.now.failures == 1)
+    }
+
+    @Test mutating func `an unchanged cluster needs a snapshot after another process has deleted its backup`()
+        async throws
+    {
+        try shelf.add(10)
+        let cluster = try #require(try await survey(at: 100, 10).first)
+        let unchanged = FleetSurvey(clusters: [cluster.view], answered: [], silent: [], unchanged: [cluster.id])
+        for _ in 1...2 { _ = try await fleet.update(with: unchanged) }
+        #expect(cluster.neededSnapshot == nil)
+        let other = try ArchiveDatabase(path: shelf.path, for: .changing)
+        try await other.writing { try $0.writeAlone(adding: 0) { try $0.execute(sql: "DELETE FROM snapshot") } }
+        try other.close()
+        _ = try await fleet.update(with: unchanged)
+        #expect(cluster.neededSnapshot == .zero)
     }
 
     private mutating func restart() async throws {

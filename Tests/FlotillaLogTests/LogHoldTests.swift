@@ -25,6 +25,20 @@ import Testing
         #expect(server.base == 8 && log.table.firstIndex == 9)
     }
 
+    @Test func `a renewal keeps a reader's position for two more minutes, and creates no position`() throws {
+        hold(from: 3)
+        hold(from: 6, for: 2)
+        try takeSnapshot(appending: 10)
+        advance(seconds: 100)
+        for client: UInt64 in [2, 3] { store.renewLogHold(of: server, for: client) }
+        advance(seconds: 119)
+        store.checkLogHolds()
+        #expect(server.base == 5)
+        advance(seconds: 1)
+        store.checkLogHolds()
+        #expect(server.base == 8)
+    }
+
     @Test func `no log is retained for a reader whose next entry is already compacted`() throws {
         try takeSnapshot(appending: 10)
         hold(from: 3)

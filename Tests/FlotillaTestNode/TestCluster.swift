@@ -66,6 +66,7 @@ package struct TestCluster: Sendable {
         case .inspectCluster: return .fleet(.servers(ServerPage(servers: [])))
         case .readRoster, .markNode, .approveFormatLevel:
             return .fleet(.roster(Roster(nodes.map { Roster.Node(id: $0.id, name: $0.name, address: $0.address) })))
+        case .listChanges: return .fleet(.changes(ChangeList(number: 0, clusters: nil)))
         case .drainNode, .controlServer: return .done
         }
     }

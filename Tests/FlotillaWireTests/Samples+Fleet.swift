@@ -67,6 +67,7 @@ extension Sample {
         request("list-servers-after", "the servers after kv", .listServers(after: clusterName)),
         request("inspect-cluster", "the servers named kv", .inspectCluster(clusterName, nil)),
         request("inspect-cluster-id", "the same, and was this one deleted?", .inspectCluster(clusterName, cluster)),
+        request("list-changes", "which members have changed after change 7?", .listChanges(after: 7)),
         request("read-roster", "show the roster", .readRoster),
         request("mark-node", "n2 is leaving, by its third mark", .markNode(node(2).id, .leaving, count: 3)),
         request("drain-node", "the node wants no leaders", .drainNode(true)),
@@ -90,6 +91,10 @@ extension Sample {
             "server-page", "a leader and a lost server, more follow",
             .servers(ServerPage(servers: [leading, summary(of: 4, .lost)], more: true))),
         response("server-page-deleted", "the cluster was deleted", .servers(ServerPage(servers: [], isDeleted: true))),
+        response(
+            "change-list", "the member of kv has changed",
+            .changes(ChangeList(number: 8, clusters: [ChangeList.Cluster(id: cluster, name: clusterName)]))),
+        response("change-list-unknown", "any member may have changed", .changes(ChangeList(number: 8, clusters: nil))),
         response("roster-read", "a used node with a zone, and a replaced one", .roster(roster)),
         Sample(
             "located-namesakes", "a cluster of one member on n4 has the name too", correlation: 1,

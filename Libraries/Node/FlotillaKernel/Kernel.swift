@@ -64,6 +64,7 @@ package final class Kernel {
     /// The time until which this node is drained and avoids hosting leaders, or `nil` if the node is not drained.
     var drainedUntil: Instant?
     var inquiries = NameInquiries()
+    var changeJournal = ChangeJournal()
     /// The time until which client connections are refused, because another node with this node's name is running on a
     /// different data directory.
     var shutOutUntil: Instant?

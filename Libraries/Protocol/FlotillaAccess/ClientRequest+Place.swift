@@ -49,7 +49,7 @@ extension FleetRequest {
     fileprivate var place: RequestPlace {
         switch self {
         case .findCluster(let name, _), .inspectCluster(let name, _), .controlServer(let name, _, _, _): .cluster(name)
-        case .listServers, .readRoster, .markNode, .drainNode, .approveFormatLevel: .node
+        case .listServers, .listChanges, .readRoster, .markNode, .drainNode, .approveFormatLevel: .node
         }
     }
 }

@@ -30,7 +30,7 @@ extension FrameType {
             .nodes
 
         case .locate, .members, .listClusters, .overview, .listVersions, .findCluster, .listServers, .inspectCluster,
-            .readRoster:
+            .listChanges, .readRoster:
             .clients(.observe)
         case .queries, .awaitApplied: .clients(.read)
         case .commands, .openSession, .keepSessions, .endSessions, .auxCommand: .clients(.write)
@@ -45,7 +45,7 @@ extension FrameType {
 
         case .results, .rejections, .answers, .located, .clusterStarted, .clusters, .memberList, .nodeOverview, .done,
             .memberChanged, .sessionOpened, .sessionEvents, .auxReply, .entryRead, .snapshotsAnnounced, .snapshotRead,
-            .logRead, .restored, .nodes, .identities, .versions, .clusterSearch, .serverPage, .rosterRead:
+            .logRead, .restored, .nodes, .identities, .versions, .clusterSearch, .serverPage, .changeList, .rosterRead:
             .answer
         }
     }

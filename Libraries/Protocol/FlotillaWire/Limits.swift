@@ -66,6 +66,8 @@ public enum Limits {
     public static let rosterNodes = 4_096
     /// The number of recent snapshots that a node remembers for archivers that poll for new snapshots: 4,096.
     public static let announcedSnapshots = 4_096
+    /// The number of recently changed clusters that a node remembers for archivers.
+    package static let listedChanges = 4_096
     /// The session leases that a client can request, in milliseconds: 1 second to 1 hour.
     public static let chosenLeases: ClosedRange<UInt32> = 1_000...3_600_000
     /// The maximum size of a file that contains certificates, a private key or permissions: 1 MiB.

@@ -8,6 +8,7 @@ import NIOCore
 extension Engine {
     /// The maximum size of the entries in one response. A single entry that is larger is still sent.
     private static let logBytes = 1 << 20
+    private static let holdRenewalInterval = Duration.seconds(15)
 
     // MARK: Announcements
 
@@ -122,6 +123,13 @@ extension Engine {
     package func holdLog(from index: LogIndex, of server: HostedServer, _ ticket: RequestTicket) {
         logs.holdLog(of: server, from: index, for: ticket.link.rawValue, isConnected: isConnected(client:))
         answer(ByteBuffer(), from: server, to: ticket)
+    }
+
+    /// Renews all holds that a client has on Raft logs, unless they were renewed recently.
+    package func renewLogHolds(of link: Link) {
+        if let last = link.holdsRenewedAt, now < last + Self.holdRenewalInterval { return }
+        link.holdsRenewedAt = now
+        for server in servers { logs.renewLogHold(of: server, for: link.id.rawValue) }
     }
 
     package func serveLog(from index: LogIndex, of server: HostedServer, _ ticket: RequestTicket) {

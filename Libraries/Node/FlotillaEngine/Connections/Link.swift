@@ -73,6 +73,8 @@ package final class Link {
     fileprivate(set) var isOpen = true
     /// The features that the remote process announced in its hello.
     var features = RemoteCapabilities()
+    /// When the client's holds on Raft logs were last renewed together; `nil` if they never were.
+    package internal(set) var holdsRenewedAt: Instant?
 
     /// Whether so much output is unsent that the engine pauses the connection's queries. An owner of the engine that
     /// does not call `Engine.socketHolds` may set this property to apply backpressure.

@@ -13,6 +13,11 @@ extension Kernel {
             var page = ServerPage(servers: servers(named: name), isDeleted: isDeleted)
             page.isFromCandidate = isCandidate(identity.id)
             engine.respond(.fleet(.servers(page)), to: ticket)
+        case .listChanges(let number):
+            // Numbers from another connection may belong to an earlier run of this node.
+            let known = link.holdsRenewedAt == nil ? nil : number
+            engine.renewLogHolds(of: link)
+            list(for: ticket) { .fleet(.changes($0.changes(after: known))) }
         case .readRoster: list(for: ticket) { .fleet(.roster($0.roster)) }
         case .markNode(let node, let mark, let count): markNode(node, mark, count: count, ticket)
         case .drainNode(let isDrained):

@@ -17,6 +17,21 @@ extension Kernel {
             servers: summaries(of: names.prefix(Limits.clustersPerPage)), more: names.count > Limits.clustersPerPage)
     }
 
+    /// Returns the clusters whose members have changed since the change with the given number.
+    func changes(after number: UInt64?) -> ChangeList {
+        let listed = servers.filter { !$0.isCatalogue && !$0.isHidden && !$0.isStopped } + servers.stopped
+        changeJournal.compare(
+            with: listed.map { server in
+                ChangeJournal.Status(
+                    cluster: ChangeList.Cluster(id: server.clusterID, name: server.creation.clusterName),
+                    uid: server.uid, state: state(ofHolder: server), term: server.core.term,
+                    leader: engine.knownLeader(of: server), configurationIndex: server.core.configurationIndex,
+                    last: AppliedEntry(index: server.core.lastIndex, term: server.core.lastTerm),
+                    applied: server.applied)
+            })
+        return changeJournal.list(after: number)
+    }
+
     /// For each question, returns a local member that uses the question's name for a different cluster, if there is
     /// such a member.
     func holders(for questions: [PeerMessage.NameQuestion]) -> [ServerSummary] {

@@ -46,6 +46,11 @@ package struct ClientReaders {
         if cursors.count > Self.cursorsMax { cursors.removeFirst() }
     }
 
+    /// Restarts the timeout of a client's read position, if the client has one.
+    mutating func renewCursor(of client: Client, at now: Instant) {
+        if let position = cursors.firstIndex(where: { $0.client == client }) { cursors[position].requestedAt = now }
+    }
+
     mutating func removeCursors(through index: LogIndex) { cursors.removeAll { $0.next <= index } }
 
     // MARK: Snapshots

@@ -14,6 +14,11 @@ extension LogStore {
         server.log.clients.moveCursor(of: client, to: index, at: now, isConnected: isConnected)
     }
 
+    /// Keeps the entries that a client holds as if the client had asked for them again.
+    package func renewLogHold(of server: Server, for client: ClientReaders.Client) {
+        server.log.clients.renewCursor(of: client, at: now)
+    }
+
     /// Compacts the retained entries that readers no longer need. If all members together retain too much log, the
     /// members that retain the most stop waiting for their slowest readers. Called once a second.
     package func checkLogHolds() {

@@ -12,6 +12,11 @@ package enum FleetRequest: Equatable, Sendable {
     /// Lists the node's members for one cluster name, and asks whether the node knows that the cluster with the given
     /// ID was deleted. The response is `servers`.
     case inspectCluster(ClusterName, ClusterID?)
+    /// Asks which of the node's members have changed. `after` is the number from the previous response. The response is
+    /// `changes`.
+    ///
+    /// The request also renews the connection's holds on Raft logs (see `ArchiveRequest.readLog`).
+    case listChanges(after: UInt64)
     /// Asks for the node's copy of the `Roster`, the fleet's table of nodes. The response is `roster`.
     case readRoster
     /// Sets a node's administrative state (its mark) to `active`, `leaving` or `empty`. The response is `roster` once
@@ -35,6 +40,7 @@ package enum FleetRequest: Equatable, Sendable {
         case .findCluster: .findCluster
         case .listServers: .listServers
         case .inspectCluster: .inspectCluster
+        case .listChanges: .listChanges
         case .readRoster: .readRoster
         case .markNode: .markNode
         case .drainNode: .drainNode
@@ -54,6 +60,7 @@ package enum FleetRequest: Equatable, Sendable {
         case .inspectCluster(let name, let cluster):
             buffer.writeText(name.description)
             buffer.writeIdentifier(optional: cluster)
+        case .listChanges(let number): buffer.writeLittle(number)
         case .readRoster: break
         case .markNode(let node, let mark, let count):
             buffer.writeIdentifier(node)
@@ -76,6 +83,7 @@ package enum FleetRequest: Equatable, Sendable {
         case .findCluster: return .findCluster(try reader.clusterName(), size: try reader.integer())
         case .listServers: return .listServers(after: try reader.bool() ? try reader.clusterName() : nil)
         case .inspectCluster: return .inspectCluster(try reader.clusterName(), try reader.optionalIdentifier())
+        case .listChanges: return .listChanges(after: try reader.integer())
         case .readRoster: return .readRoster
         case .markNode:
             return .markNode(

@@ -4,12 +4,14 @@ import NIOCore
 package enum FleetResponse: Equatable, Sendable {
     case search(ClusterSearch)
     case servers(ServerPage)
+    case changes(ChangeList)
     case roster(Roster)
 
     package var frameType: FrameType {
         switch self {
         case .search: .clusterSearch
         case .servers: .serverPage
+        case .changes: .changeList
         case .roster: .rosterRead
         }
     }
@@ -18,6 +20,7 @@ package enum FleetResponse: Equatable, Sendable {
         switch self {
         case .search(let value): value.encode(into: &buffer)
         case .servers(let value): value.encode(into: &buffer)
+        case .changes(let value): value.encode(into: &buffer)
         case .roster(let value): value.encode(into: &buffer)
         }
     }
@@ -28,6 +31,7 @@ package enum FleetResponse: Equatable, Sendable {
         switch type {
         case .clusterSearch: return .search(try ClusterSearch(from: &reader))
         case .serverPage: return .servers(try ServerPage(from: &reader))
+        case .changeList: return .changes(try ChangeList(from: &reader))
         case .rosterRead: return .roster(try Roster(from: &reader))
         default: return nil
         }

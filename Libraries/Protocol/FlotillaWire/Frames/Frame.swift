@@ -141,6 +141,8 @@ public enum FrameType: UInt8, Sendable, CaseIterable {
     case restoreServer = 142
     case decideRestore = 143
     case unfreeze = 144
+    case listChanges = 145
+    case changeList = 146
 }
 
 extension FrameType {

@@ -35,7 +35,7 @@ public struct Hello: Equatable, Sendable {
     }
 
     /// The ID, name and address of a running node.
-    public struct Node: Equatable, Sendable {
+    public struct Node: Hashable, Sendable {
         /// The ID of the node's data directory.
         public var id: NodeID
         /// The node's name.

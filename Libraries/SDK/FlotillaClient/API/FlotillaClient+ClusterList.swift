@@ -88,8 +88,36 @@ extension FlotillaClient {
     /// - Throws: `FlotillaError` if no node responds.
     public func clusterList(timeout: Duration? = nil) async throws -> ClusterList {
         let deadline = deadline(timeout)
+        return try await clusterList(deadline) { try await self.servers(at: $0, deadline) }
+    }
+
+    /// Like `clusterList(timeout:)`, but lists only the clusters that have the given names.
+    package func clusterList(of names: Set<ClusterName>, timeout: Duration) async throws -> ClusterList {
+        let deadline = deadline(timeout)
+        return try await clusterList(deadline) { address in
+            try await withThrowingTaskGroup { group in
+                for name in names { group.addTask { try await self.inspect(name, at: address, deadline).servers } }
+                return try await group.reduce(into: [ServerSummary]()) { $0 += $1 }
+            }
+        }
+    }
+
+    /// Returns the clusters whose member on a node has changed.
+    ///
+    /// - Parameter number: The `ChangeList.number` that the previous call returned.
+    /// - Throws: `FlotillaError`. The code is `unsupported` if the node's release cannot list changes.
+    package func changes(at address: NodeAddress, after number: UInt64, timeout: Duration) async throws -> ChangeList {
+        let response = try await ask(.listChanges(after: number), at: address, deadline(timeout))
+        guard case .fleet(.changes(let list)) = response else { throw response.unexpected }
+        return list
+    }
+
+    /// Builds a cluster list from the members that `servers` returns for each node.
+    private func clusterList(
+        _ deadline: NIODeadline, servers: @escaping @Sendable (NodeAddress) async throws -> [ServerSummary]
+    ) async throws -> ClusterList {
         let (connected, missing) = try await wholeFleet(deadline)
-        let answers = await askEach(connected) { try await self.servers(at: $0, deadline) }
+        let answers = await askEach(connected, servers)
         var list = ClusterList(
             clusters: [], nodes: Set(answers.filter { $0.silence == nil }.map(\.node.name)),
             silent: missing + answers.compactMap(\.silence))

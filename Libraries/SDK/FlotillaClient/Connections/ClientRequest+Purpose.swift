@@ -56,6 +56,7 @@ extension FleetRequest {
         case .findCluster(let name, _): "whether there is a cluster \(name)"
         case .listServers: "for its clusters"
         case .inspectCluster(let name, _): "for its members of cluster \(name)"
+        case .listChanges: "which of its members have changed"
         case .readRoster: "for the roster"
         case .markNode(_, let mark, _): "to mark a node as \(mark)"
         case .drainNode(let isDrained): isDrained ? "to take no leaders" : "to take leaders again"

@@ -67,6 +67,11 @@ extension ArchiveDatabase {
         }
     }
 
+    /// Returns a number that changes whenever another process has written to the archive.
+    func foreignWrites() throws -> Int? {
+        try pool.writeWithoutTransaction { try Int.fetchOne($0, sql: "PRAGMA data_version") }
+    }
+
     /// Records, for each cluster, that its backup contained all committed entries at the time in the given `LogMark`.
     /// The archive must already contain the log entry that each `LogMark` names.
     func cover(_ marks: [(ClusterID, LogMark)]) throws {

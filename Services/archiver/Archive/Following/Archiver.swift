@@ -121,15 +121,21 @@ struct Archiver: Service {
         let limiters = (
             snapshots: KeyedSemaphores<NodeName>(Self.pullsAtOnce), logs: KeyedSemaphores<NodeName>(Self.logReadsAtOnce)
         )
+        let changes = FleetChanges(wanted: configuration.clusters)
         try await withThrowingDiscardingTaskGroup { group in
             group.addTask { try await sweep() }
             group.addTask { try await limitSize() }
             while true {
                 do {
                     let survey = try await FleetSurvey.conduct(
-                        with: client, of: configuration.clusters, known: fleet.undeleted, previous: fleet.mark)
-                    for cluster in try await fleet.update(with: survey) {
-                        let follower = follower(of: cluster, client, limiters)
+                        with: client, of: configuration.clusters, known: fleet.undeleted, changes: changes,
+                        previous: fleet.mark)
+                    let new = try await fleet.update(with: survey)
+                    for node in changes.finish(survey, of: fleet.clusters) {
+                        group.addTask { try await changes.poll(node, with: client) }
+                    }
+                    for cluster in new {
+                        let follower = follower(of: cluster, client, changes, limiters)
                         group.addTask { try await follower.run() }
                     }
                 } catch {
@@ -185,7 +191,7 @@ struct Archiver: Service {
     }
 
     private func follower(
-        of cluster: FollowedCluster, _ client: FlotillaClient,
+        of cluster: FollowedCluster, _ client: FlotillaClient, _ changes: FleetChanges,
         _ limiters: (snapshots: KeyedSemaphores<NodeName>, logs: KeyedSemaphores<NodeName>)
     ) -> ClusterFollower {
         var logger = logger
@@ -194,6 +200,6 @@ struct Archiver: Service {
         return ClusterFollower(
             cluster: cluster, client: client, database: database, configuration: configuration, counters: counters,
             limiters: limiters.snapshots, logLimiters: limiters.logs, newSnapshots: newSnapshots, logger: logger,
-            stateSizes: stateSizes)
+            stateSizes: stateSizes, changes: changes)
     }
 }

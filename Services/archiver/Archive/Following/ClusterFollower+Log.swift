@@ -23,14 +23,13 @@ extension ClusterFollower {
                 logger.warning("the log can't be archived: \(error)")
                 pause = min(pause * 2, Self.pauseMax)
             }
-            // Back off before the next attempt. There is no event to wait for, because a member reports new entries
-            // only in response to a pending read.
+            // Back off before the next attempt, in case the cause of this attempt's end still holds.
             try await Task.sleep(for: pause)
         }
     }
 
     /// Periodically asks all members to retain the entries that have not been read yet, because the member from which
-    /// the log is being read may fail at any time.
+    /// the log is being read may fail at any time. The nodes renew the requests themselves while nothing changes.
     func holdLogs() async throws {
         // The first pause is random, so that the clusters' requests are spread out.
         var pause = Self.holdInterval * Double.random(in: 0.1...1)
@@ -38,24 +37,45 @@ extension ClusterFollower {
             let view = cluster.view
             let archived = try? await database.reading { try $0.logEnd(of: view.id) }
             let last = cluster.reading.last ?? archived ?? view.goal.index
-            await withDiscardingTaskGroup { group in
-                for server in view.sources {
-                    // Ignore the response and any error, because `keepLog` reports problems with members.
-                    group.addTask { try? await client.holdLog(from: last.next, of: server) }
-                }
-            }
+            let connections = changes.connections(to: view.sources)
+            let isRenewed = await hold(after: last, at: view.sources) && connections != nil
             try await Task.sleep(for: pause)
             pause = Self.holdInterval
+            while isRenewed, cluster.reading.last == last, cluster.view.sources == view.sources,
+                changes.connections(to: view.sources) == connections
+            {
+                guard await cluster.holdSignal.wait() else { throw CancellationError() }
+            }
         }
+    }
+
+    /// Asks members to retain the entries after `last`, and returns whether all of them have agreed.
+    private func hold(after last: LogIndex, at members: [ServerPlace]) async -> Bool {
+        await withTaskGroup { group in
+            for server in members {
+                // The error needs no report, because `keepLog` reports problems with members.
+                group.addTask { (try? await client.holdLog(from: last.next, of: server)) != nil }
+            }
+            return await group.reduce(true) { $0 && $1 }
+        }
+    }
+
+    /// Returns whether the cluster is known to have no entry after `last`.
+    private func isIdle(after last: LogIndex) -> Bool {
+        let view = cluster.view
+        return view.goal.index <= last && changes.isUnchanged(view)
     }
 
     /// Reads the log after the last archived entry from each member in turn, until one has supplied new entries.
     private func followLog(_ progress: inout LogProgress) async throws {
-        let view = cluster.view
         // Wait for the first snapshot, because log entries cannot be restored without a preceding snapshot.
-        guard let end = try await database.reading({ try $0.logEnd(of: view.id) }) else { return }
+        guard let end = try await database.reading({ try $0.logEnd(of: cluster.id) }) else { return }
         let last = progress.start(after: end)
         cluster.noteRead(through: last)
+        while isIdle(after: last) {
+            guard await cluster.readSignal.wait() else { throw CancellationError() }
+        }
+        let view = cluster.view
         var firsts: [LogIndex] = []
         var failure: (any Error)?
         for server in view.sources {

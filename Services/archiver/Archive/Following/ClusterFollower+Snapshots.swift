@@ -53,7 +53,8 @@ extension ClusterFollower {
     ) async throws -> Duration {
         let newest = try await database.reading { try $0.end(of: view.id).snapshot }
         guard newest?.includes(view.goal) != true, view.goal.index > .zero, !cluster.view.sources.isEmpty else {
-            return Self.pauseMax
+            // A survey raises the signal when the cluster has entries that the snapshot lacks.
+            return .seconds(3_600)
         }
         // Without a confirmed leader, the archiver cannot tell whether a snapshot is up to date, so wait for the
         // election to finish.

@@ -20,6 +20,7 @@ struct ClusterFollower: Sendable {
     let newSnapshots: Signal
     let logger: Logger
     var stateSizes = StateSizes()
+    var changes = FleetChanges()
 
     /// Archives the cluster's snapshots and log until the task is cancelled or the cluster no longer exists.
     func run() async throws {

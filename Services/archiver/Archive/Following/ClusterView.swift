@@ -31,13 +31,18 @@ struct ClusterView: Sendable {
     /// The nodes of all members, including nodes that have not responded.
     let nodes: [NodeName]
     /// The end of the leader's log at the time of the poll; `nil` if no leader is confirmed by a majority.
-    let mark: LogMark?
+    private(set) var mark: LogMark?
     /// The members that have responded, in order of preference as a source of backups: up-to-date followers, then the
     /// leader (which has the most load), then the other members.
     let sources: [ServerPlace]
     /// The entry that a new snapshot must include: the leader's last entry or, without a leader, the last entry that
     /// any member has applied.
     let goal: AppliedEntry
+    /// When the survey that asked the members began.
+    let moment: FleetChanges.Moment
+    /// Whether another survey would give the same view unless a member changes: a leader is confirmed, and every
+    /// follower that counts as up to date has applied the leader's last entry.
+    let isSettled: Bool
     /// The leader and the followers that are up to date.
     private let current: Set<ServerUID>
 
@@ -47,7 +52,10 @@ struct ClusterView: Sendable {
     ///   - time: a time before any member was queried.
     ///   - previous: the end of the leader's log in the previous poll. A follower is up to date if it has applied that
     ///     entry.
-    init(_ cluster: ClusterPage.Cluster, reports: [MemberReport], at time: Date, previous: LogMark?) {
+    init(
+        _ cluster: ClusterPage.Cluster, reports: [MemberReport], at time: Date, moment: FleetChanges.Moment = 0,
+        previous: LogMark?
+    ) {
         (id, name, nodes) = (cluster.id, cluster.name, cluster.members.map(\.node))
         let leader = Self.confirmedLeader(among: reports)
         let followers = reports.filter {
@@ -60,6 +68,15 @@ struct ClusterView: Sendable {
         sources = first + rest.map(\.place)
         goal = leader?.last ?? AppliedEntry(index: rest.first?.applied ?? .zero, term: .zero)
         current = Set(first.map(\.uid))
+        isSettled = leader.map { leader in followers.allSatisfy { $0.applied >= leader.last.index } } ?? false
+        self.moment = moment
+    }
+
+    /// Returns the view of the same cluster, which is known to have been unchanged at `time`.
+    func confirmed(at time: Date) -> ClusterView {
+        var view = self
+        view.mark = mark.map { LogMark(entry: $0.entry, time: max($0.time, time)) }
+        return view
     }
 
     /// A view of the same cluster in which no member has responded.

@@ -41,6 +41,9 @@ final class FollowedCluster: Sendable {
     let name: ClusterName
     /// Wakes the snapshot task when a snapshot may be due, or when the cluster no longer exists.
     let wakeSignal = Signal()
+    /// Wake the tasks that read and hold the log of an idle cluster.
+    let readSignal = Signal()
+    let holdSignal = Signal()
     private let state: Mutex<State>
     private let retired = Atomic(false)
 
@@ -64,6 +67,7 @@ final class FollowedCluster: Sendable {
     /// - Returns: an observed end of the leader's log that the archive has now reached, if there is one.
     func update(_ view: ClusterView, archived: ArchivedEnd) -> LogMark? {
         if archived.snapshot == nil { needSnapshot(from: .zero) }
+        let isNew = self.view.moment != view.moment
         let (reached, givenUp) = state.withLock { state in
             state.view = view
             let reached = [view.mark, state.unreached].compactMap { $0 }.first { archived.includes($0.entry) }
@@ -75,6 +79,7 @@ final class FollowedCluster: Sendable {
             return (reached, state.uses.values.filter { $0.isGivenUp(view) })
         }
         for use in givenUp { use.cancel() }
+        if isNew { wakeLogTasks() }
         if archived.snapshot?.includes(view.goal) != true {
             wakeSignal.raise()
         } else if let mark = view.mark {
@@ -85,7 +90,10 @@ final class FollowedCluster: Sendable {
 
     /// Records that no node listed the cluster in the latest poll. No member is contacted until a node lists the
     /// cluster again.
-    func noteAbsence() { state.withLock { $0.view = $0.view.withoutReports } }
+    func noteAbsence() {
+        state.withLock { $0.view = $0.view.withoutReports }
+        wakeLogTasks()
+    }
 
     // MARK: Snapshots
 
@@ -115,11 +123,17 @@ final class FollowedCluster: Sendable {
 
     var reading: LogReading { state.withLock { $0.reading } }
 
+    /// Makes the log tasks check whether the cluster is still idle.
+    func wakeLogTasks() {
+        readSignal.raise()
+        holdSignal.raise()
+    }
+
     /// Notes that the log has been read through `index`.
     func noteRead(through index: LogIndex) {
-        state.withLock { state in
-            if state.reading.last != index { state.reading = LogReading(last: index) }
-        }
+        guard reading.last != index else { return }
+        state.withLock { $0.reading = LogReading(last: index) }
+        holdSignal.raise()
     }
 
     /// Records that the cluster's next log entries can't be archived now. `noteRead(through:)` clears this state when

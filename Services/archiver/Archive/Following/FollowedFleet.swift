@@ -14,7 +14,12 @@ struct FollowedFleet {
     private let database: ArchiveDatabase
     private let counters: ArchiverCounters
     private let logger: Logger
-    private var clusters: [ClusterID: FollowedCluster] = [:]
+    private(set) var clusters: [ClusterID: FollowedCluster] = [:]
+    /// The ends of the backups whose snapshots were up to date in the last survey. This process does not move such an
+    /// end while its cluster is unchanged.
+    private var restingEnds: [ClusterID: ArchivedEnd] = [:]
+    /// The value of `ArchiveDatabase.foreignWrites` before `restingEnds` was read.
+    private var foreignWrites: Int?
     /// The clusters that the archive expects, but that no node has listed since this process started.
     private var unseen: Set<ClusterID> = []
     /// The nodes of each cluster that the archive expects.
@@ -76,7 +81,7 @@ struct FollowedFleet {
     ///   in that case.
     mutating func update(with survey: FleetSurvey, now: Date = .now) async throws -> [FollowedCluster] {
         try database.checkFiles()
-        let ends = try await database.reading { database in try survey.clusters.map { try database.end(of: $0.id) } }
+        let ends = try await ends(of: survey)
         var new: [FollowedCluster] = []
         var reached: [(ClusterID, LogMark)] = []
         var troubles: [String] = []
@@ -113,6 +118,23 @@ struct FollowedFleet {
         for trouble in troubles where !self.troubles.contains(trouble) { logger.warning("\(trouble)") }
         self.troubles = Set(troubles)
         return new
+    }
+
+    /// Returns the end of each surveyed cluster's backup, and reads only those that may have moved.
+    private mutating func ends(of survey: FleetSurvey) async throws -> [ArchivedEnd] {
+        let writes = survey.unchanged.isEmpty ? nil : try await database.writing { try $0.foreignWrites() }
+        let resting = writes == foreignWrites ? restingEnds : [:]
+        let ends = try await database.reading { database in
+            try survey.clusters.map { view in
+                try (survey.unchanged.contains(view.id) ? resting[view.id] : nil) ?? database.end(of: view.id)
+            }
+        }
+        restingEnds.removeAll(keepingCapacity: true)
+        for (view, end) in zip(survey.clusters, ends) where end.snapshot?.includes(view.goal) == true {
+            restingEnds[view.id] = end
+        }
+        foreignWrites = writes
+        return ends
     }
 
     private mutating func recordDeletion(of gone: [ClusterID], at now: Date) async throws {

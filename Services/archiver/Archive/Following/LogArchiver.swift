@@ -7,6 +7,8 @@ import NIOCore
 struct LogArchiver {
     /// The maximum time for which entries are buffered before they are written to the archive.
     private static let gathering = Duration.seconds(2)
+    /// The pause after a read that has caught up, so that a steady trickle of writes is read in batches.
+    private static let readPause = Duration.milliseconds(250)
     private static let timeout = Duration.seconds(20)
     /// The maximum number of bytes of log entries that are buffered for all clusters together.
     private static let gatheredBytes = 32 << 20
@@ -81,6 +83,10 @@ struct LogArchiver {
             let last = gathered.last
             gathered.isChecked = try await checkHistory(at: server) { if $0 == last { readAlready = $1 } }
         }
+        if stage == .level, gathered.bytes.readableBytes > 0 {
+            // After a cancellation, the read below ends the run, so that the buffered entries are still archived.
+            try? await Task.sleep(for: min(Self.readPause, gathered.timeout))
+        }
         let timeout = stage == .level ? gathered.timeout : .zero
         let read =
             if let readAlready { readAlready } else {
@@ -103,7 +109,8 @@ struct LogArchiver {
             if gathered.bytes.readableBytes + read.entries.readableBytes > Zlib.pieceBytes {
                 guard try await flush(&gathered, after: start, archived) else { return .behind }
             }
-            gathered.add(read.entries, through: stretch.last)
+            // The first entries may have waited for the node's next report of changes.
+            gathered.add(read.entries, through: stretch.last, age: stage == .starting ? FleetChanges.interval : .zero)
         } else if stage == .level, gathered.bytes.readableBytes == 0 {
             return .ended(.quiet)
         }
@@ -158,8 +165,8 @@ struct LogArchiver {
             self.isChecked = isChecked
         }
 
-        mutating func add(_ entries: ByteBuffer, through last: LogIndex) {
-            if bytes.readableBytes == 0 { began = .now }
+        mutating func add(_ entries: ByteBuffer, through last: LogIndex, age: Duration) {
+            if bytes.readableBytes == 0 { began = .now - age }
             bytes.writeImmutableBuffer(entries)
             self.last = last
         }
