@@ -16,6 +16,7 @@ builder:
         - FlotillaClient
         - FlotillaTesting
         - FlotillaNode
+        - FlotillaKernel
         - FlotillaEngine
         - FlotillaFoundation
         - FlotillaResult
