@@ -14,6 +14,7 @@ import Testing
 @Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct ClusterFollowerTests {
     private let shelf: Shelf
     private let counters = ArchiverCounters()
+    private let changes = FleetChanges()
     private let limiters = KeyedSemaphores<NodeName>(1)
     /// The cluster's three nodes. The last node hosts the leader.
     private let nodes: [TestNode]
@@ -36,7 +37,7 @@ import Testing
         }
         let row = ClusterPage.Cluster(
             id: cluster.id, name: cluster.name, machine: "kv", leader: nil, members: nodes.map(cluster.server))
-        return ClusterView(row, reports: reports, at: .now, previous: nil)
+        return ClusterView(row, reports: reports, at: .now, moment: changes.beginSurvey(), previous: nil)
     }
 
     /// Returns the script of a member whose newest snapshot always ends at `index`, even after a request for a new
@@ -62,7 +63,7 @@ import Testing
         let follower = ClusterFollower(
             cluster: followed, client: client, database: shelf.database, configuration: configuration,
             counters: counters, limiters: limiters, logLimiters: KeyedSemaphores<NodeName>(1), newSnapshots: Signal(),
-            logger: .silent)
+            logger: .silent, changes: changes)
         let running = Task { try await follower.run() }
         defer { running.cancel() }
         try await body(followed)
@@ -148,6 +149,28 @@ import Testing
             try await until { followed.freshness.snapshot.timeIntervalSince1970 > 10 }
             #expect(followed.freshness.snapshot.timeIntervalSince1970 == 500)
             #expect(nodes.allSatisfy { $0.received.takings == 0 })
+        }
+    }
+
+    @Test func `the log of an idle cluster is read only after a node has reported a change`() async throws {
+        try shelf.add(10)
+        let entries = Shelf.entries([(11, EntryKind.command, ByteBuffer())])
+        let script = cluster.archiveScript(
+            reading: { _ in .done },
+            log: { .archive(.log(LogRead(first: 1, committed: 11, entries: $0 == 11 ? entries : ByteBuffer()))) })
+        for node in nodes {
+            node.follow(script)
+            changes.receive(nil, from: node.address)
+        }
+        let view = view(through: 10)
+        try await following(view, archivesLogs: true) { followed in
+            let survey = FleetSurvey(clusters: [view], answered: [], silent: [], moment: view.moment)
+            _ = changes.finish(survey, of: [cluster.id: followed])
+            try await until { followed.reading.last != nil && nodes.allSatisfy { $0.received.logReadings > 0 } }
+            #expect(followed.reading.last == 10)
+            #expect(nodes.map(\.received.logReadings) == [1, 1, 1], "each member was only asked to retain its log")
+            changes.receive([ChangeList.Cluster(id: cluster.id, name: cluster.name)], from: nodes[2].address)
+            try await until { try shelf.database.lastEntry(of: cluster.id) == 11 }
         }
     }
 

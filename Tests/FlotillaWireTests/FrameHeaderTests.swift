@@ -70,7 +70,7 @@ struct FrameHeaderTests {
 
     @Test("The raw values of the frame types are stable")
     func types() {
-        let ranges: [ClosedRange<UInt8>] = [1...3, 16...55, 64...68, 80...98, 100...116, 118...139, 142...144]
+        let ranges: [ClosedRange<UInt8>] = [1...3, 16...55, 64...68, 80...98, 100...116, 118...139, 142...146]
         let expected = Array(ranges.joined())
         #expect(FrameType.allCases.map(\.rawValue) == expected)
     }

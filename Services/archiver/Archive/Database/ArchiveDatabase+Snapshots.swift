@@ -60,8 +60,7 @@ extension ArchiveDatabase {
             }
             return number
         }
-        // SQLite's automatic checkpoints keep the write-ahead log short after small snapshots.
-        if spool.byteCount > SnapshotDeferral.smallBytes { try emptyWriteAheadLog() }
+        try emptyWriteAheadLog()
         return number
     }
 
