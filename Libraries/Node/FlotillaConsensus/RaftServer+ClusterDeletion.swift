@@ -15,7 +15,7 @@ extension RaftServer {
     }
 
     /// The index of the entry that deletes the cluster, or `nil` if no such entry is known to be committed.
-    package var committedEnd: LogIndex? { endIndex.flatMap { $0 <= commitIndex ? $0 : nil } }
+    @inlinable package var committedEnd: LogIndex? { endIndex.flatMap { $0 <= commitIndex ? $0 : nil } }
 
     /// Handles a trusted report that the cluster was deleted by the committed entry with this index and term.
     ///

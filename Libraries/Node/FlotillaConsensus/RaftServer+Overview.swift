@@ -49,7 +49,7 @@ extension RaftServer {
 
     /// Whether this member is the leader and has committed the no-op entry of its term, so that its commit index is up
     /// to date.
-    package var readyToServe: Bool { role == .leader && commitIndex >= noopIndex }
+    @inlinable package var readyToServe: Bool { role == .leader && commitIndex >= noopIndex }
 
     /// The target of the leadership transfer, or `nil` if this member is not currently rejecting proposals because of a
     /// transfer.

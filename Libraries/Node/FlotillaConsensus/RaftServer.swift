@@ -59,7 +59,7 @@ package struct RaftServer: Sendable {
     /// The leader of the current term, or `nil` if no leader is known or contact with the leader has been lost.
     package internal(set) var leader: ServerUID?
     /// The highest log index that is known to be committed. Never decreases.
-    package internal(set) var commitIndex: LogIndex
+    @usableFromInline package internal(set) var commitIndex: LogIndex
     /// Whether the caller must call `flush` after the current batch of events.
     package internal(set) var needsFlush = false
     /// The time at which the caller must report `Event.tick`, or `nil` if no timer is running, as in an idle cluster.
@@ -70,7 +70,7 @@ package struct RaftServer: Sendable {
     @usableFromInline package internal(set) var logTerms: LogTerms
     /// The index of the entry that deletes the cluster, whether or not it is committed, or `nil` if the log has no such
     /// entry.
-    package internal(set) var endIndex: LogIndex?
+    @usableFromInline package internal(set) var endIndex: LogIndex?
 
     /// The latest term and vote that are known to be on disk.
     var durableHardState: HardState
@@ -125,7 +125,7 @@ package struct RaftServer: Sendable {
     var isReplyOwed = false
 
     /// On a leader: the index of the no-op entry that it appended at the start of its term.
-    var noopIndex: LogIndex = .zero
+    @usableFromInline var noopIndex: LogIndex = .zero
     /// On a leader: the time at which it steps down for lack of a quorum, or `nil` while it is in contact with a
     /// majority.
     var quorumDeadline: Instant?

@@ -138,14 +138,15 @@ struct ComparedRange {
     func has(_ member: ServerUID) -> Bool { found.contains(member) || results.contains { $0.member == member } }
 
     /// Groups the members by checksum. The group with a majority of `voters` comes first, or else the group of `leader`.
-    func judge(voters: [ServerUID], leader: ServerUID?) -> (groups: [[ServerUID]], verdict: MemberDifference.Verdict) {
+    func judge(
+        voters: some Collection<ServerUID>, leader: ServerUID?
+    ) -> (groups: [[ServerUID]], verdict: MemberDifference.Verdict) {
         var groups: [(checksum: UInt32, members: [ServerUID])] = []
         for result in results {
-            if let position = groups.firstIndex(where: { $0.checksum == result.checksum }) {
-                groups[position].members.append(result.member)
-            } else {
-                groups.append((result.checksum, [result.member]))
-            }
+            let position = groups.firstIndex { $0.checksum == result.checksum } ?? groups.count
+            if position == groups.count { groups.append((result.checksum, [])) }
+            groups[position].members.reserveCapacity(results.count)
+            groups[position].members.append(result.member)
         }
         let majority = groups.firstIndex { 2 * $0.members.count(where: voters.contains) > voters.count }
         let leading = groups.firstIndex { $0.members.contains { $0 == leader } }

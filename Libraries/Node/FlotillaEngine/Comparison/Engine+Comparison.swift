@@ -232,11 +232,13 @@ extension Engine {
     private func judge(_ position: Int, of server: HostedServer, isOver: Bool = false) {
         // Ignore the checksums of removed members. A diverging member may have been replaced in the meantime, and its
         // checksum must not count against the remaining members.
-        let removed = server.comparison.open[position].results.map(\.member).filter { server.name(of: $0) == nil }
+        let removed = server.comparison.open[position].results.compactMap {
+            server.name(of: $0.member) == nil ? $0.member : nil
+        }
         server.comparison.settle(removed, in: position)
         let range = server.comparison.open[position]
         let isOver = isOver || !isAwaited(range, by: server)
-        let voters = server.core.configuration.voters.map(\.uid)
+        let voters = server.core.configuration.members.lazy.filter(\.isVoter).map(\.uid)
         // A term has one leader, so all members that decide by this rule choose the same winner.
         let leader = range.term == server.core.term ? server.core.leader : nil
         let (groups, verdict) = range.judge(voters: voters, leader: leader)
