@@ -44,6 +44,7 @@ struct ReplicationTests {
         try await cluster.result(of: cluster.put("key", "new", on: new), on: new)
 
         #expect(try await cluster.value(of: cluster.get("key", .local, on: old), on: old) == "old")
+        // The request may still wait or may have failed, but must not have succeeded.
         #expect((try? old.outcomes[early]?.get()) == nil)
         for node in others {
             #expect(try await cluster.value(of: cluster.get("key", .consistent, on: node), on: node) == "new")

@@ -71,6 +71,7 @@ final class EngineCluster {
 
     deinit {
         for node in nodes { node.engine.tearDown() }
+        // A leftover temporary directory does not affect the result of a test.
         try? FileManager.default.removeItem(atPath: root)
     }
 

@@ -61,6 +61,7 @@ import Testing
                 for _ in 0..<2 {
                     let link = rig.kernel.engine.accepted().id
                     var buffer = ByteBuffer(bytes: frame)
+                    // Ignore protocol errors, because many of these numbers are invalid.
                     try? rig.kernel.engine.receive(&buffer, on: link)
                     rig.kernel.engine.closed(link, reason: "the next one comes")
                 }

@@ -124,6 +124,7 @@ final class FleetChanges: Sendable {
         while keepsPolling(node) {
             let next = ContinuousClock.now + Self.interval
             if let last = number { number = await ask(node.address, after: last, client) }
+            // Poll, because a node finds changes by comparison, which keeps that work off the path of commands.
             try await Task.sleep(until: next)
         }
     }
