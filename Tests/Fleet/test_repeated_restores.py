@@ -55,6 +55,15 @@ class RepeatedRestoreTests(unittest.TestCase):
         self.assertEqual(self.restore_all("--replace"), ("restored", "late"))
         self.assertEqual(fleet.voters("kv"), ["n1", "n2", "n3"])
 
+    def test_the_last_write_before_a_deletion_is_restored(self):
+        self.begin()
+        fleet = self.fleet
+        fleet.shell("flotilla put /key last; flotilla cluster delete kv")
+        until("the archive has the deletion",
+              lambda: "deleted" in fleet.shell("flotilla-archiver list --database archive.sqlite"))
+        fleet.shell("flotilla-archiver restore --database archive.sqlite --from kv --cluster kv")
+        self.assertEqual(self.value(), "last")
+
     def test_one_cluster_is_replaced_only_if_the_restore_is_possible(self):
         moment = self.begin()
         fleet = self.fleet

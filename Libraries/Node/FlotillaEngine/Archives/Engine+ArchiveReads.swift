@@ -132,6 +132,11 @@ extension Engine {
         for server in servers { logs.renewLogHold(of: server, for: link.id.rawValue) }
     }
 
+    /// Returns whether a connected client, such as an archiver, still has to read an entry before `index`.
+    package func isLogUnread(before index: LogIndex, of server: HostedServer) -> Bool {
+        server.log.clients.needsEntries(before: index, isConnected: isConnected(client:))
+    }
+
     package func serveLog(from index: LogIndex, of server: HostedServer, _ ticket: RequestTicket) {
         let need: WaitingWork.Need = index < server.table.firstIndex ? .read : .answer
         serve(ticket, by: server, needing: need) { $0.readLog(from: index, of: server, ticket) }

@@ -57,7 +57,7 @@ extension Kernel {
     /// A follower is deleted as soon as it has applied and durably stored the `endOfLife` entry, because it has then
     /// acknowledged the entry. The leader is deleted last, so that the followers learn that the entry is committed, and
     /// so that the name is free when the client gets its response. The leader waits at most `deletionTimeout` for the
-    /// other nodes.
+    /// other nodes, and for archivers to read the cluster's last writes.
     ///
     /// - Returns: whether the member was deleted.
     func deleteIfClusterEnded(_ server: HostedServer) -> Bool {
@@ -83,7 +83,7 @@ extension Kernel {
         server.failure != nil || engine.isBlockedByJob(server) || server.core.role != .leader && server.isApplyStalled
     }
 
-    /// How long the leader of a deleted cluster waits for the other nodes to delete their members.
+    /// How long the leader of a deleted cluster waits for archivers, and for the other nodes to delete their members.
     private static let deletionTimeout = Duration.seconds(2)
     /// How often the leader resends the deletion. A node acknowledges a deletion only when it receives the deletion
     /// again after storing it.
@@ -92,7 +92,8 @@ extension Kernel {
     /// Sends the cluster's deletion to all nodes that do not receive it through log replication. Any such node may host
     /// a stopped or removed member, which would block a new cluster with the same name on that node.
     ///
-    /// - Returns: whether all running nodes have acknowledged the deletion, or `deletionTimeout` has elapsed.
+    /// - Returns: whether all running nodes have acknowledged the deletion and all archivers have read the log, or
+    ///   `deletionTimeout` has elapsed.
     private func hasWaitedForOthers(_ server: HostedServer, _ end: PeerMessage.DeletedCluster) -> Bool {
         guard let ending = server.fleet.ending, now < ending.since + Self.deletionTimeout else { return true }
         let following = server.members.filter { server.core.isUp($0.uid) }
@@ -104,7 +105,7 @@ extension Kernel {
             server.fleet.ending?.nextNotice = now + Self.noticeInterval
             for peer in others { engine.send(.clustersDeleted([end]), to: peer) }
         }
-        return following.isEmpty && others.isEmpty
+        return following.isEmpty && others.isEmpty && !engine.isLogUnread(before: end.index, of: server)
     }
 
     /// Records that `peer` has confirmed the deletion of `cluster`, so that the leader stops waiting for that node.
@@ -160,6 +161,4 @@ extension Kernel {
         }
         endingServers.removeAll { $0.fleet.endWaiters.isEmpty && $0.fleet.ending == nil }
     }
-
-    // MARK: Storage
 }

@@ -38,6 +38,11 @@ package struct ClientReaders {
         cursors.filter { now < $0.requestedAt + Self.logTimeout }.map(\.next)
     }
 
+    /// Returns whether a connected client has not read all entries before `index` yet.
+    package func needsEntries(before index: LogIndex, isConnected: (Client) -> Bool) -> Bool {
+        cursors.contains { $0.next < index && isConnected($0.client) }
+    }
+
     mutating func moveCursor(of client: Client, to index: LogIndex, at now: Instant, isConnected: (Client) -> Bool) {
         // Also remove a disconnected client's cursor at the same index, because an archiver that reconnects continues
         // where its previous connection stopped.

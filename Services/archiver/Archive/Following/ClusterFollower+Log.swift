@@ -14,8 +14,10 @@ extension ClusterFollower {
         var pause = Self.pause
         while true {
             do {
-                try await followLog(&progress)
+                let hasAdvanced = try await followLog(&progress)
                 pause = Self.pause
+                // The leader of a deleted cluster waits only briefly for the archiver to read the last entries.
+                if hasAdvanced { continue }
             } catch {
                 try Task.checkCancellation()
                 cluster.noteLogIsStuck()
@@ -67,9 +69,11 @@ extension ClusterFollower {
     }
 
     /// Reads the log after the last archived entry from each member in turn, until one has supplied new entries.
-    private func followLog(_ progress: inout LogProgress) async throws {
+    ///
+    /// - Returns: whether entries were archived.
+    private func followLog(_ progress: inout LogProgress) async throws -> Bool {
         // Wait for the first snapshot, because log entries cannot be restored without a preceding snapshot.
-        guard let end = try await database.reading({ try $0.logEnd(of: cluster.id) }) else { return }
+        guard let end = try await database.reading({ try $0.logEnd(of: cluster.id) }) else { return false }
         let last = progress.start(after: end)
         cluster.noteRead(through: last)
         while isIdle(after: last) {
@@ -82,7 +86,9 @@ extension ClusterFollower {
             do {
                 switch try await follow(server, after: last) {
                 case .gap(let first): firsts.append(first)
-                case .quiet where cluster.view.goal.index <= last: return progress.goesOn()
+                case .quiet where cluster.view.goal.index <= last:
+                    progress.goesOn()
+                    return false
                 case .quiet: break
                 case .lost(let error): throw error
                 }
@@ -92,16 +98,21 @@ extension ClusterFollower {
                 // the metric for the age of the archived log.
                 if error is ArchiveError { failure = error }
             }
-            if try await database.reading({ try $0.lastEntry(of: view.id) }) > last { return progress.goesOn() }
+            if try await database.reading({ try $0.lastEntry(of: view.id) }) > last {
+                progress.goesOn()
+                return true
+            }
         }
         guard let first = firsts.min() else {
             progress.goesOn()
             if let failure { throw failure }
-            return
+            return false
         }
         cluster.noteLogIsStuck()
-        guard progress.isGone(at: firsts.count, of: view.nodes.count) else { return }
-        try await skip(after: last, to: first, &progress)
+        if progress.isGone(at: firsts.count, of: view.nodes.count) {
+            try await skip(after: last, to: first, &progress)
+        }
+        return false
     }
 
     private func follow(_ server: ServerPlace, after last: LogIndex) async throws -> LogArchiver.End {

@@ -45,15 +45,15 @@ extension ArchiveDatabase {
     func backlog(of cluster: ClusterID) throws -> SnapshotDeferral.Backlog? {
         try reader.read { db in
             try SnapshotDeferral.Backlog.fetchOne(
-                db,
-                sql: """
-                    SELECT fileBytes + entryBytes AS snapshotBytes, newest.archivedAt AS archivedAt,
-                      coalesce(sum(rawBytes), 0) AS logBytes, count(firstIndex) AS stretches,
-                      coalesce(sum(lastIndex - max(firstIndex - 1, logIndex)) < max(lastIndex) - logIndex, 0) AS hasGap
-                    FROM (SELECT * FROM snapshot WHERE clusterID = ?1 ORDER BY term DESC, logIndex DESC LIMIT 1) AS newest
-                    LEFT JOIN logChunk ON logChunk.clusterID = ?1 AND lastIndex > logIndex
-                    GROUP BY newest.id
-                    """, arguments: [cluster.description])
+                db.cachedStatement(
+                    sql: """
+                        SELECT fileBytes + entryBytes AS snapshotBytes, newest.archivedAt AS archivedAt,
+                          coalesce(sum(rawBytes), 0) AS logBytes, count(firstIndex) AS stretches,
+                          coalesce(sum(lastIndex - max(firstIndex - 1, logIndex)) < max(lastIndex) - logIndex, 0) AS hasGap
+                        FROM (SELECT * FROM snapshot WHERE clusterID = ?1 ORDER BY term DESC, logIndex DESC LIMIT 1) AS newest
+                        LEFT JOIN logChunk ON logChunk.clusterID = ?1 AND lastIndex > logIndex
+                        GROUP BY newest.id
+                        """), arguments: [cluster.description])
         }
     }
 }
